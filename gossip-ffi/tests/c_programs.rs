@@ -126,6 +126,21 @@ fn the_shared_map() {
 }
 
 #[test]
+fn opening_with_settings() {
+    passes("open");
+}
+
+#[test]
+fn services() {
+    passes("services");
+}
+
+#[test]
+fn handlers_of_topics() {
+    passes("handlers");
+}
+
+#[test]
 fn requests() {
     passes("requests");
 }

@@ -80,6 +80,13 @@ fn requests() {
 }
 
 #[test]
+fn services() {
+    for name in ["open", "services", "handlers"] {
+        passes_under_valgrind(name);
+    }
+}
+
+#[test]
 fn logging() {
     passes_under_valgrind("log");
 }

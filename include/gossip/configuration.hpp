@@ -201,21 +201,21 @@ public:
     /// Overflows, shutdowns, results, requests and questions can't be removed.
     pool_config &leave_out(event_type type, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        left_out_ |= std::uint64_t{1} << static_cast<std::int32_t>(type);
-        fail.ok(gossip_pool_config_set_queue_events(c_handle(), ~left_out_, fail.c_handle()));
+        types_ &= ~(std::uint64_t{1} << static_cast<std::int32_t>(type));
+        fail.ok(gossip_pool_config_set_queue_events(c_handle(), types_, fail.c_handle()));
         return *this;
     }
 
-    /// Adds a type of event to the queue. Only `suspect` is off by default.
+    /// Adds a type of event to the queue. Only `suspect` and `servers` are off by default.
     pool_config &include(event_type type, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        left_out_ &= ~(std::uint64_t{1} << static_cast<std::int32_t>(type));
-        fail.ok(gossip_pool_config_set_queue_events(c_handle(), ~left_out_, fail.c_handle()));
+        types_ |= std::uint64_t{1} << static_cast<std::int32_t>(type);
+        fail.ok(gossip_pool_config_set_queue_events(c_handle(), types_, fail.c_handle()));
         return *this;
     }
 
 private:
-    std::uint64_t left_out_ = std::uint64_t{1} << GOSSIP_EVENT_SUSPECT;
+    std::uint64_t types_ = ((std::uint64_t{1} << GOSSIP_EVENT_SERVERS) - 1) & ~(std::uint64_t{1} << GOSSIP_EVENT_SUSPECT);
 };
 
 } // namespace GOSSIP_HPP_NAMESPACE

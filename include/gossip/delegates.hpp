@@ -179,6 +179,9 @@ public:
     /// Other members had declared this node dead. Drop any data that they may have taken over.
     virtual void notify_declared_dead() {}
 
+    /// A server of some topic has come, gone or restarted. Read `pool::servers` again.
+    virtual void notify_servers() {}
+
     /// `other` claims the name of `existing`, and was refused.
     virtual void notify_conflict(member existing, member other) { (void)existing, (void)other; }
 
@@ -291,6 +294,7 @@ struct callbacks {
     std::function<void(bytes state, bool join, state_sender)> merge_remote_state_from = {};
     std::function<void(map_entry)> notify_entry = {};
     std::function<void()> notify_declared_dead = {};
+    std::function<void()> notify_servers = {};
 };
 
 namespace detail {
@@ -400,6 +404,11 @@ template <class Cell> struct trampolines {
     static void notify_declared_dead(void *user_data) noexcept
     {
         run(user_data, "notify_declared_dead", [&](auto &to) { to.notify_declared_dead(); });
+    }
+
+    static void notify_servers(void *user_data) noexcept
+    {
+        run(user_data, "notify_servers", [&](auto &to) { to.notify_servers(); });
     }
 
     static void notify_broadcast_room(void *user_data) noexcept
@@ -526,6 +535,7 @@ template <class Cell> struct trampolines {
         table.merge_remote_state_from = merge_remote_state_from;
         table.notify_entry = notify_entry;
         table.notify_declared_dead = notify_declared_dead;
+        table.notify_servers = notify_servers;
         return table;
     }
 };
@@ -573,6 +583,7 @@ inline gossip_delegate_t table_of(const callbacks &cell) noexcept
     keep_if(table.merge_remote_state_from, bool(cell.merge_remote_state_from));
     keep_if(table.notify_entry, bool(cell.notify_entry));
     keep_if(table.notify_declared_dead, bool(cell.notify_declared_dead));
+    keep_if(table.notify_servers, bool(cell.notify_servers));
     return table;
 }
 

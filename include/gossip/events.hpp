@@ -179,6 +179,7 @@ enum class event_type : std::int32_t {
     entry = GOSSIP_EVENT_ENTRY,
     declared_dead = GOSSIP_EVENT_DECLARED_DEAD,
     request = GOSSIP_EVENT_REQUEST,
+    servers = GOSSIP_EVENT_SERVERS,
 };
 
 /// `join`, `ask_merge` and so on. The string is static.

@@ -208,6 +208,7 @@ typedef enum {
     GOSSIP_EVENT_ENTRY = 24,
     GOSSIP_EVENT_DECLARED_DEAD = 25,
     GOSSIP_EVENT_REQUEST = 26,
+    GOSSIP_EVENT_SERVERS = 27,
 } gossip_event_type_t;
 typedef enum {
     GOSSIP_MAP_KEY_MAX = 255,
@@ -238,6 +239,7 @@ typedef enum {
     GOSSIP_REFUSAL_DECLINED = 12,
     GOSSIP_REFUSAL_OTHER = 13,
     GOSSIP_REFUSAL_OTHER_NAME = 14,
+    GOSSIP_REFUSAL_NO_SERVER = 15,
 } gossip_refusal_t;
 typedef struct gossip_buffer_t gossip_buffer_t;
 typedef struct gossip_config_t gossip_config_t;
@@ -314,6 +316,7 @@ typedef struct gossip_delegate_t {
                                     const gossip_addr_t *addr);
     void (*notify_entry)(void *user_data, const gossip_entry_t *entry);
     void (*notify_declared_dead)(void *user_data);
+    void (*notify_servers)(void *user_data);
 } gossip_delegate_t;
 typedef int gossip_fd_t;
 typedef void (*gossip_log_cb_t)(void *user_data, const gossip_record_t *record);
@@ -323,6 +326,7 @@ typedef void (*gossip_progress_cb_t)(void *user_data,
                                      const char *trouble,
                                      size_t done,
                                      size_t total);
+typedef void (*gossip_handler_cb_t)(void *user_data, const gossip_event_t *request);
 const char *gossip_status_name(gossip_status_t status);
 const char *gossip_status_message(gossip_status_t status);
 int32_t gossip_status_is_retriable(gossip_status_t status);
@@ -409,6 +413,11 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
                                           int32_t *kind,
                                           const char **range,
                                           const char **about);
+gossip_status_t gossip_open(const char *const *settings,
+                            const gossip_queue_t *queue,
+                            gossip_t **node,
+                            gossip_pool_t **pool,
+                            gossip_error_t **err);
 gossip_status_t gossip_new(const gossip_config_t *config,
                            gossip_t **node,
                            gossip_error_t **err);
@@ -543,6 +552,11 @@ size_t gossip_owners(const void *key,
                      size_t count,
                      size_t *order,
                      size_t cap);
+size_t gossip_members_owners(const gossip_members_t *members,
+                             const void *key,
+                             size_t key_len,
+                             const gossip_member_t **owners,
+                             size_t cap);
 gossip_status_t gossip_pool_broadcast(const gossip_pool_t *pool,
                                       const void *data,
                                       size_t len,
@@ -651,6 +665,44 @@ gossip_status_t gossip_pool_serve(const gossip_pool_t *pool,
                                   const gossip_queue_t *queue,
                                   uint64_t tag,
                                   gossip_error_t **err);
+gossip_status_t gossip_pool_serve_with(const gossip_pool_t *pool,
+                                       const char *topic,
+                                       size_t threads,
+                                       gossip_handler_cb_t handler,
+                                       void *user_data,
+                                       void (*destroy)(void *user_data),
+                                       gossip_error_t **err);
+gossip_status_t gossip_pool_servers(const gossip_pool_t *pool,
+                                    const char *topic,
+                                    gossip_members_t **members);
+gossip_status_t gossip_pool_call(const gossip_pool_t *pool,
+                                 const char *topic,
+                                 const void *key,
+                                 size_t key_len,
+                                 const void *data,
+                                 size_t len,
+                                 int32_t timeout_ms,
+                                 gossip_event_t **reply,
+                                 gossip_error_t **err);
+gossip_status_t gossip_pool_call_async(const gossip_pool_t *pool,
+                                       const char *topic,
+                                       const void *key,
+                                       size_t key_len,
+                                       const void *data,
+                                       size_t len,
+                                       int32_t timeout_ms,
+                                       const gossip_queue_t *queue,
+                                       uint64_t tag,
+                                       gossip_error_t **err);
+gossip_status_t gossip_pool_request_all(const gossip_pool_t *pool,
+                                        const gossip_member_t *const *members,
+                                        size_t count,
+                                        const char *topic,
+                                        const void *data,
+                                        size_t len,
+                                        int32_t timeout_ms,
+                                        gossip_event_t **results,
+                                        gossip_error_t **err);
 gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
                                 const char *key,
                                 const void *value,
@@ -757,7 +809,8 @@ gossip_status_t gossip_event_reply_verdict(const gossip_event_t *event,
 gossip_status_t gossip_event_reply_bytes(const gossip_event_t *event,
                                          const void *data,
                                          size_t len);
-gossip_status_t gossip_event_fail(const gossip_event_t *event, const char *reason);
+gossip_status_t gossip_event_fail(const gossip_event_t *event,
+                                  const char *reason);
 gossip_status_t gossip_event_decline(const gossip_event_t *event);
 gossip_status_t gossip_pool_join_async(const gossip_pool_t *pool,
                                        const char *const *seeds,
@@ -830,6 +883,8 @@ gossip_status_t gossip_pool_migrate_async(const gossip_pool_t *pool,
                                           gossip_error_t **err);
 gossip_status_t gossip_queue_cancel(const gossip_queue_t *queue, uint64_t tag);
 gossip_status_t gossip_event_result(const gossip_event_t *event, gossip_error_t **err);
+const gossip_event_t *gossip_event_result_at(const gossip_event_t *event,
+                                             size_t index);
 int32_t gossip_event_delivery(const gossip_event_t *event);
 int32_t gossip_event_readiness(const gossip_event_t *event);
 gossip_status_t gossip_event_take_fd(const gossip_event_t *event,

@@ -9,11 +9,14 @@
  *
  * Overview
  * --------
- * gossip_new binds one port for TCP and UDP, and gossip_register_pool adds up to 256 pools, which
- * use the protocol of hashicorp/memberlist. gossip_start starts the node, and gossip_pool_join
- * joins a cluster. Members call each other with gossip_pool_request and gossip_pool_serve. Your
- * own protocols can share the port: gossip_listen, gossip_listen_prefix and gossip_listen_tcp give
- * you ordinary sockets, and gossip_packets gives you datagrams.
+ * gossip_open starts a node with one pool. Members serve topics with gossip_pool_serve_with, and
+ * call them with gossip_pool_call.
+ *
+ * For more control, gossip_new binds one port for TCP and UDP, and gossip_register_pool adds up to
+ * 256 pools, which use the protocol of hashicorp/memberlist. gossip_start starts the node, and
+ * gossip_pool_join joins a cluster. gossip_pool_request calls a single member. Your own protocols
+ * can share the port: gossip_listen, gossip_listen_prefix and gossip_listen_tcp give you ordinary
+ * sockets, and gossip_packets gives you datagrams.
  * examples/c has complete programs.
  *
  *
@@ -165,10 +168,10 @@
 //     gossip_pool_config_set_meta gossip_pool_config_set_label gossip_pool_config_free
 //     gossip_pool_config_key_count gossip_pool_config_key_at
 // Nodes
-//     gossip_new gossip_start gossip_stop_accepting gossip_leave gossip_shutdown gossip_free
-//     gossip_is_running gossip_node_name gossip_local_addr gossip_local_addrs gossip_advertise_addr
-//     gossip_udp_recv_buffer gossip_register_pool gossip_get_pool gossip_list_pools
-//     gossip_new_with_sockets gossip_sockets_from_systemd
+//     gossip_open gossip_new gossip_start gossip_stop_accepting gossip_leave gossip_shutdown
+//     gossip_free gossip_is_running gossip_node_name gossip_local_addr gossip_local_addrs
+//     gossip_advertise_addr gossip_udp_recv_buffer gossip_register_pool gossip_get_pool
+//     gossip_list_pools gossip_new_with_sockets gossip_sockets_from_systemd
 // Pools
 //     gossip_pool_id gossip_pool_get_config gossip_pool_protocol_version gossip_pool_leave
 //     gossip_pool_members gossip_pool_num_members gossip_pool_local_node gossip_pool_health_score
@@ -182,7 +185,7 @@
 //     gossip_members_len gossip_members_version gossip_members_get gossip_members_find
 //     gossip_members_free gossip_member_clone gossip_member_name gossip_member_meta
 //     gossip_member_addr_text gossip_member_addr gossip_member_state gossip_member_incarnation
-//     gossip_member_versions gossip_state_name gossip_owners
+//     gossip_member_versions gossip_state_name gossip_owners gossip_members_owners
 // Sending messages and pings
 //     gossip_pool_broadcast gossip_pool_broadcast_named gossip_pool_max_broadcast_size
 //     gossip_pool_send_best_effort gossip_pool_send_to_address gossip_pool_send_best_effort_to
@@ -194,6 +197,9 @@
 // Requests
 //     gossip_pool_request gossip_pool_request_async gossip_pool_request_first
 //     gossip_pool_request_first_async gossip_pool_serve
+// Services
+//     gossip_pool_serve_with gossip_pool_servers gossip_pool_call gossip_pool_call_async
+//     gossip_pool_request_all
 // The shared map
 //     gossip_pool_put gossip_pool_put_many gossip_pool_get gossip_pool_entries gossip_pool_each
 //     gossip_pool_map_is_complete gossip_entries_len gossip_entries_get gossip_entries_free
@@ -219,8 +225,8 @@
 //     gossip_pool_update_node_async gossip_pool_send_reliable_async
 //     gossip_pool_send_best_effort_async gossip_pool_ping_async gossip_pool_dial_async
 //     gossip_pool_doctor_async gossip_pool_migrate_async gossip_queue_cancel gossip_event_result
-//     gossip_event_delivery gossip_event_readiness gossip_event_take_fd gossip_event_diagnosis
-//     gossip_event_migration
+//     gossip_event_result_at gossip_event_delivery gossip_event_readiness gossip_event_take_fd
+//     gossip_event_diagnosis gossip_event_migration
 // Interrupting blocked calls
 //     gossip_interrupt_new gossip_interrupt_attach gossip_interrupt_raise gossip_interrupt_free
 // Keys and labels
@@ -691,6 +697,9 @@ typedef enum {
     /// `deadline_ms`. Answer it once, from any thread, with `gossip_event_reply_bytes` or
     /// `gossip_event_reply_verdict`. Freeing it unanswered fails the request.
     GOSSIP_EVENT_REQUEST = 26,
+    /// A server of some topic has come, gone or restarted, so call `gossip_pool_servers` again. Never
+    /// dropped. Off by default, except with `gossip_open`: see `gossip_pool_config_set_queue_events`.
+    GOSSIP_EVENT_SERVERS = 27,
 } gossip_event_type_t;
 
 /// The limits of the shared map.
@@ -752,6 +761,8 @@ typedef enum {
     GOSSIP_REFUSAL_OTHER = 13,
     /// Another node has the address of the member.
     GOSSIP_REFUSAL_OTHER_NAME = 14,
+    /// No member served the topic before the timeout of a call by topic expired.
+    GOSSIP_REFUSAL_NO_SERVER = 15,
 } gossip_refusal_t;
 
 /// A buffer for the answer of a callback. It is valid until the callback returns.
@@ -949,6 +960,8 @@ typedef struct gossip_delegate_t {
     void (*notify_entry)(void *user_data, const gossip_entry_t *entry);
     /// Other members had declared this node dead: see GOSSIP_EVENT_DECLARED_DEAD.
     void (*notify_declared_dead)(void *user_data);
+    /// The servers of some topic have changed: see GOSSIP_EVENT_SERVERS.
+    void (*notify_servers)(void *user_data);
 } gossip_delegate_t;
 
 /// A file descriptor.
@@ -965,6 +978,9 @@ typedef void (*gossip_progress_cb_t)(void *user_data,
                                      const char *trouble,
                                      size_t done,
                                      size_t total);
+
+/// Handles a GOSSIP_EVENT_REQUEST, which is valid until the handler returns.
+typedef void (*gossip_handler_cb_t)(void *user_data, const gossip_event_t *request);
 
 #ifdef __cplusplus
 extern "C" {
@@ -1224,9 +1240,12 @@ gossip_status_t gossip_pool_config_set_queue(gossip_pool_config_t *config,
                                              gossip_error_t **err);
 
 /// Selects the events that the queue receives. `types` has the bit `UINT64_C(1) << type` set for
-/// each `gossip_event_type_t` that you want. The default is all types except SUSPECT. Leave out
-/// PING_COMPLETE to avoid a wake-up for every probe. OVERFLOW, SHUTDOWN, RESULT, LOG, REQUEST and
-/// questions aren't affected. Without MESSAGE, reliable messages are refused.
+/// each `gossip_event_type_t` that you want. The default is all types except SUSPECT and SERVERS.
+/// Leave out PING_COMPLETE to avoid a wake-up for every probe. OVERFLOW, SHUTDOWN, RESULT, LOG,
+/// REQUEST and questions aren't affected. Without MESSAGE, reliable messages are refused.
+///
+/// A mask that also has bits above the last type, such as `UINT64_MAX`, doesn't select SERVERS. For
+/// all types, pass `(UINT64_C(2) << GOSSIP_EVENT_SERVERS) - 1`.
 ///
 /// Memory: none. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG.
@@ -1285,6 +1304,32 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 // =================================================================================================
 // Nodes
 // =================================================================================================
+
+/// Creates a node with one pool and starts it. It doesn't wait until the node has joined.
+///
+/// `settings` alternates keys and values, and ends with NULL:
+/// `const char *settings[] = {"name", "ada", "seeds", "10.0.0.2", NULL};`. It accepts the keys of
+/// `gossip_config_set` and `gossip_pool_config_set`, each once, and three more: `id` (1 by default),
+/// `preset` (`lan`, `wan` or `local`), and `log_level` for standard error (`warn` by default). Here
+/// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
+/// metadata and labels. A NULL value is an error, so an unset variable can't turn encryption off.
+///
+/// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: SERVERS, and the
+/// default types except PING_COMPLETE.
+///
+/// After a failure nothing is open, and `gossip_error_field` names the setting that caused it.
+///
+/// Memory: copies `settings`; free `node` with gossip_free, and `pool` with gossip_pool_free.
+/// Threads: any. Blocks: as gossip_new.
+/// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown or repeated key, or for a missing or invalid
+/// value; those of gossip_new, gossip_register_pool and gossip_start.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_open(const char *const *settings,
+                            const gossip_queue_t *queue,
+                            gossip_t **node,
+                            gossip_pool_t **pool,
+                            gossip_error_t **err);
 
 /// Checks the configuration and binds the port for TCP and UDP. The node doesn't respond before
 /// `gossip_start`. If `config` is NULL, it uses the defaults.
@@ -1816,6 +1861,18 @@ size_t gossip_owners(const void *key,
                      size_t *order,
                      size_t cap);
 
+/// Like `gossip_owners`, for a snapshot such as that of `gossip_pool_servers`. Writes the first `cap`
+/// owners of the key to `owners`, and returns their number: the smaller of `cap` and the size of the
+/// snapshot. Returns 0 if a pointer is NULL, or if the key is larger than 20 MiB.
+///
+/// Memory: the owners live as long as `members`; borrows `key` for the call. Threads: any. Blocks: no.
+GOSSIP_API
+size_t gossip_members_owners(const gossip_members_t *members,
+                             const void *key,
+                             size_t key_len,
+                             const gossip_member_t **owners,
+                             size_t cap);
+
 // =================================================================================================
 // Sending messages and pings
 // =================================================================================================
@@ -2139,6 +2196,117 @@ gossip_status_t gossip_pool_serve(const gossip_pool_t *pool,
                                   gossip_error_t **err);
 
 // =================================================================================================
+// Services
+// =================================================================================================
+
+/// Serves `topic` like `gossip_pool_serve`, but runs `handler` for each request on 1 to 1024 new
+/// `threads`. With one thread, it gets each caller's requests in order. Up to `GOSSIP_SERVE_LIMIT`
+/// requests may be queued or running.
+///
+/// The handler responds before it returns, for example with `gossip_event_reply_bytes`, and doesn't
+/// free the event. If it doesn't respond, the caller gets REQUEST_FAILED. It is a callback: it must
+/// not unwind, and may call any function except a shutdown of its pool or node, which returns
+/// DEADLOCK. A leave waits for the responses to all requests, so respond before you leave.
+///
+/// To stop serving, call `gossip_pool_serve` with a NULL queue, which doesn't wait: the threads
+/// still handle the queued requests. A shutdown drops those, and waits for the running handlers. A
+/// leave keeps the handler for a later join. A forked child has no handler, and never calls `destroy`.
+///
+/// `destroy` may be NULL. Otherwise it is called exactly once with `user_data`, after the last
+/// handler has returned, and before a shutdown returns OK. If this call fails, that happens before
+/// it returns.
+///
+/// Memory: copies `topic`; `user_data` must stay valid until `destroy`. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, CLOSED, FORKED; INVALID_ARG for an empty or too long topic, or for
+/// `threads`; INVALID_STATE if the topic is already served; RESOURCE_LIMIT if a thread can't be
+/// started.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_serve_with(const gossip_pool_t *pool,
+                                       const char *topic,
+                                       size_t threads,
+                                       gossip_handler_cb_t handler,
+                                       void *user_data,
+                                       void (*destroy)(void *user_data),
+                                       gossip_error_t **err);
+
+/// Returns a snapshot of the members that serve `topic`, sorted by name. It may include this node. A
+/// member serves a topic while it has a handler or a queue for it, has been ready, and hasn't begun
+/// to leave. GOSSIP_EVENT_SERVERS reports changes.
+///
+/// Memory: free `members` with gossip_members_free. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED.
+GOSSIP_API
+gossip_status_t gossip_pool_servers(const gossip_pool_t *pool,
+                                    const char *topic,
+                                    gossip_members_t **members);
+
+/// Sends a request to the owner of `key` among the servers of `topic`, and waits for the reply. If
+/// `key` is NULL, the calls are spread over the servers. It moves on to the next owner like
+/// `gossip_pool_request_first`, with the same promises. While the topic has no server, it waits for
+/// one; after the timeout it then returns NOT_TAKEN, with GOSSIP_REFUSAL_NO_SERVER.
+///
+/// `reply` may be NULL. Otherwise it receives a RESULT event: `gossip_event_data` is the reply, and
+/// `gossip_event_member` the member that has sent it.
+///
+/// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
+/// `timeout_ms`.
+/// Status: as gossip_pool_request.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_call(const gossip_pool_t *pool,
+                                 const char *topic,
+                                 const void *key,
+                                 size_t key_len,
+                                 const void *data,
+                                 size_t len,
+                                 int32_t timeout_ms,
+                                 gossip_event_t **reply,
+                                 gossip_error_t **err);
+
+/// Starts `gossip_pool_call`. `gossip_event_result` returns its status, `gossip_event_data` the
+/// reply, and `gossip_event_member` the member that was tried last, or NULL.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_request_async.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_call_async(const gossip_pool_t *pool,
+                                       const char *topic,
+                                       const void *key,
+                                       size_t key_len,
+                                       const void *data,
+                                       size_t len,
+                                       int32_t timeout_ms,
+                                       const gossip_queue_t *queue,
+                                       uint64_t tag,
+                                       gossip_error_t **err);
+
+/// Sends a request to `count` members at once or, if `members` is NULL, to all servers of `topic`.
+/// It returns OK when each has a result, even if they have all failed. A member that doesn't respond
+/// delays the return until the timeout, but changes no other result.
+///
+/// `results` receives an event, from which `gossip_event_result_at` reads the result for each member:
+/// in the order of `members`, or else by name. If the topic has no server, there are none. In an event
+/// loop, call `gossip_pool_request_async` for each member of `gossip_pool_servers` instead.
+///
+/// Memory: copies the arguments; free `results` with gossip_event_free. Threads: any. Blocks: up to
+/// `timeout_ms`.
+/// Status: NULL_ARG, INVALID_UTF8, INVALID_ARG for an empty or too long topic, TOO_LARGE above 1 MiB,
+/// INVALID_STATE before the start, CANCELLED, CLOSED, FORKED.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_request_all(const gossip_pool_t *pool,
+                                        const gossip_member_t *const *members,
+                                        size_t count,
+                                        const char *topic,
+                                        const void *data,
+                                        size_t len,
+                                        int32_t timeout_ms,
+                                        gossip_event_t **results,
+                                        gossip_error_t **err);
+
+// =================================================================================================
 // The shared map
 // =================================================================================================
 
@@ -2293,7 +2461,7 @@ GOSSIP_API gossip_status_t gossip_delegate_init(gossip_delegate_t *delegate, siz
 /// calls it for every exception.
 ///
 /// Memory: copies `reason`, which may be NULL. Threads: the callback's. Blocks: no.
-/// Status: INVALID_STATE outside the callbacks of a delegate.
+/// Status: INVALID_STATE outside the callbacks of a delegate and the handlers of topics.
 GOSSIP_API gossip_status_t gossip_callback_failed(const char *reason);
 
 /// Appends to a callback's answer. On failure the buffer is unchanged.
@@ -2587,7 +2755,9 @@ gossip_status_t gossip_event_reply_bytes(const gossip_event_t *event,
 /// Memory: borrows `reason` for the call. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for other events; INVALID_STATE if it has been
 /// answered; TIMEOUT if it is too late; CLOSED if the pool is shut down.
-GOSSIP_API gossip_status_t gossip_event_fail(const gossip_event_t *event, const char *reason);
+GOSSIP_API
+gossip_status_t gossip_event_fail(const gossip_event_t *event,
+                                  const char *reason);
 
 /// Declines a REQUEST that you haven't acted on, for example because too little time is left. The
 /// caller gets NOT_TAKEN, and may send the request to another member.
@@ -2763,6 +2933,15 @@ GOSSIP_API gossip_status_t gossip_queue_cancel(const gossip_queue_t *queue, uint
 /// Status: that of the blocking function; CANCELLED if the call was cancelled or the queue was
 /// closed; CLOSED if the pool was shut down; NULL_ARG; NOT_FOUND for other events.
 GOSSIP_API gossip_status_t gossip_event_result(const gossip_event_t *event, gossip_error_t **err);
+
+/// Returns the result of `gossip_pool_request_all` at `index`, or NULL after the last one and for
+/// other events. It is a RESULT event: `gossip_event_member` says whose it is, `gossip_event_result`
+/// returns the status of that request, and `gossip_event_data` the reply.
+///
+/// Memory: the result lives as long as `event`; don't free it. Threads: any. Blocks: no.
+GOSSIP_API
+const gossip_event_t *gossip_event_result_at(const gossip_event_t *event,
+                                             size_t index);
 
 /// Returns the `gossip_delivery_t` of a successful `gossip_pool_send_reliable_async`, or 0.
 ///

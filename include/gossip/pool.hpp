@@ -8,12 +8,22 @@
 namespace gossip {
 inline namespace GOSSIP_HPP_NAMESPACE {
 
-/// The result of `pool::request_first`.
+/// The result of `pool::request_first` and `pool::call`.
 struct first_reply {
-    /// The member of the list that was tried last, even if the request has failed there. Empty if none was.
+    /// The member that has replied. After a failure of `request_first`, the one that was tried last, if any.
     gossip::member member;
     /// The reply, which owns its data.
     bytes data;
+};
+
+/// The result of `pool::request_all` for one member. It owns its contents.
+struct member_reply {
+    /// The member that was asked.
+    gossip::member member;
+    /// The reply. Empty after a failure.
+    bytes data;
+    /// Why there is no reply, as for `pool::request`. It converts to false after a success.
+    gossip::failure failure;
 };
 
 /// The options of `pool::serve` with a handler.
@@ -635,6 +645,57 @@ public:
         return request_to_first(candidates, topic, data, timeout, fail);
     }
 
+    /// A snapshot of the members that serve `topic`, sorted by name. A member serves a topic while it has a
+    /// handler or a queue for it, has been ready, and hasn't begun to leave.
+    gossip::members servers(std::string_view topic, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(topic);
+        gossip_members_t *made = nullptr;
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_servers(c_handle(), text.get(), &made));
+        return gossip::members(made);
+    }
+
+    /// Sends a request to one of the servers of `topic`, and moves on like `request_first`. While the topic
+    /// has no server, it waits for one.
+    ///
+    /// Memory: the result owns its member and its data. Blocks: up to `timeout` in all. Errors: as
+    /// `request_first`; not_taken with `refusal::no_server` if no server has appeared.
+    first_reply call(std::string_view topic, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return call_server(topic, nullptr, 0, data, timeout, fail);
+    }
+
+    /// As above, for the owner of `key` among the servers.
+    first_reply call(std::string_view topic, bytes key, bytes data, milliseconds timeout,
+                     on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return call_server(topic, key_address(key), key.size(), data, timeout, fail);
+    }
+
+    /// Sends a request to all servers of `topic` at once, and returns one result for each, sorted by name. A
+    /// member that doesn't respond delays the return until the timeout, but changes no other result.
+    ///
+    /// Blocks: up to `timeout`. Errors: too_large, invalid_arg, invalid_utf8, cancelled, closed. The failure
+    /// of a single request is in its result.
+    std::vector<member_reply> request_all(std::string_view topic, bytes data, milliseconds timeout,
+                                          on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return request_to_all(nullptr, 0, topic, data, timeout, fail);
+    }
+
+    /// As above, for these members and in their order. Empty members are skipped.
+    std::vector<member_reply> request_all(const std::vector<member> &to, std::string_view topic, bytes data,
+                                          milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const auto handles = handles_of(to);
+        // An empty vector may have no address, and NULL would stand for all servers.
+        const gossip_member_t *const nobody = nullptr;
+        return request_to_all(handles.empty() ? &nobody : handles.data(), handles.size(), topic, data, timeout, fail);
+    }
+
     /// Serves `topic`, which has 1 to 255 bytes, for as long as the result exists. `handler` runs on the
     /// server's own threads, and has one of two forms:
     ///
@@ -900,6 +961,20 @@ public:
                   data.data(), data.size());
     }
 
+    /// Starts `call`, like `request_first_async`.
+    void call_async(std::string_view topic, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+                    on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        start_call(topic, nullptr, 0, data, timeout, results, tag, fail);
+    }
+
+    /// As above, for the owner of `key`.
+    void call_async(std::string_view topic, bytes key, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+                    on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        start_call(topic, key_address(key), key.size(), data, timeout, results, tag, fail);
+    }
+
     /// Starts `send_best_effort_to`.
     void send_best_effort_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                                 on_error fail GOSSIP_HPP_OR_THROW) const
@@ -991,6 +1066,64 @@ private:
             result.member = *std::find_if(candidates.begin(), candidates.end(),
                                           [&](const member &candidate) { return candidate.c_handle() == handles[chosen]; });
         return result;
+    }
+
+    /// An empty key may have no address, and NULL would stand for no key.
+    static const void *key_address(const bytes &key) noexcept
+    {
+        return key.size() == 0 ? static_cast<const void *>("") : key.data();
+    }
+
+    /// The member and the data of `result`, which `owner` keeps alive.
+    static first_reply reply_in(const gossip_event_t *result, const std::shared_ptr<gossip_event_t> &owner)
+    {
+        std::size_t len = 0;
+        const std::uint8_t *data = gossip_event_data(result, &len);
+        return {member(gossip_event_member(result), owner), bytes(data, len, owner)};
+    }
+
+    first_reply call_server(std::string_view topic, const void *key, std::size_t key_len, const bytes &data,
+                            milliseconds timeout, on_error &fail) const
+    {
+        const detail::c_text text(topic);
+        gossip_event_t *reply = nullptr;
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_call(c_handle(), text.get(), key, key_len, data.data(), data.size(), detail::c_timeout(timeout),
+                                     &reply, fail.c_handle()));
+        return reply == nullptr ? first_reply() : reply_in(reply, std::shared_ptr<gossip_event_t>(reply, gossip_event_free));
+    }
+
+    void start_call(std::string_view topic, const void *key, std::size_t key_len, const bytes &data, milliseconds timeout,
+                    const queue &results, std::uint64_t tag, on_error &fail) const
+    {
+        const detail::c_text text(topic);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            start(gossip_pool_call_async, timeout, results, tag, fail, text.get(), key, key_len, data.data(), data.size());
+    }
+
+    std::vector<member_reply> request_to_all(const gossip_member_t *const *to, std::size_t count, std::string_view topic,
+                                             const bytes &data, milliseconds timeout, on_error &fail) const
+    {
+        const detail::c_text text(topic);
+        gossip_event_t *made = nullptr;
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_request_all(c_handle(), to, count, text.get(), data.data(), data.size(),
+                                            detail::c_timeout(timeout), &made, fail.c_handle()));
+        const std::shared_ptr<gossip_event_t> results(made, gossip_event_free);
+        std::vector<member_reply> replies;
+        while (const gossip_event_t *result = gossip_event_result_at(made, replies.size())) {
+            gossip_error_t *why = nullptr;
+            const gossip_status_t status = gossip_event_result(result, &why);
+            first_reply reply = reply_in(result, results);
+            replies.push_back({std::move(reply.member), std::move(reply.data), failure(status, why)});
+        }
+        return replies;
     }
 
     /// Leaves out empty members, such as the result of `find` for a member that has left.

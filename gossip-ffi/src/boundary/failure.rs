@@ -78,6 +78,16 @@ impl Failure {
         }
     }
 
+    /// Names the setting that has caused the failure.
+    pub(crate) fn in_setting(self, field: &'static str) -> Self {
+        Self { field, message: format!("{field}: {}", self.message).into(), ..self }
+    }
+
+    /// Whether a system call has failed.
+    pub(crate) fn is_from_system(&self) -> bool {
+        self.os_errno != 0
+    }
+
     /// The object that the caller receives.
     pub(crate) fn into_object(self) -> gossip_error_t {
         let text = |problem: Problem| ProblemText {

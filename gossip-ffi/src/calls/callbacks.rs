@@ -44,7 +44,7 @@ fn record_failure(why: String) -> bool {
 
 /// Runs a callback. If it reports a failure, this unwinds, so that the core counts and logs it and uses the default
 /// answer. Unlike after a panic, a reliable message is still acknowledged.
-fn run_callback<T>(callback: impl FnOnce() -> T) -> T {
+pub(crate) fn run_callback<T>(callback: impl FnOnce() -> T) -> T {
     // If a callback calls `exit`, thread-local data is destroyed before the `atexit` handlers run.
     let _ = RUNNING.try_with(|running| running.borrow_mut().push(None));
     let done = with_callback_mask(callback);
@@ -124,6 +124,7 @@ impl Delegate for OwnedDelegate {
             (table.merge_remote_state_from.is_some(), EventKind::RemoteStateFrom),
             (table.notify_entry.is_some(), EventKind::Entry),
             (table.notify_declared_dead.is_some(), EventKind::DeclaredDead),
+            (table.notify_servers.is_some(), EventKind::Servers),
             // Reliable messages are acknowledged even without a callback.
             (true, EventKind::Message),
             (true, EventKind::Ended),
@@ -153,6 +154,10 @@ impl Delegate for OwnedDelegate {
 
     fn notify_declared_dead(&self) {
         self.notify(self.table().notify_declared_dead);
+    }
+
+    fn notify_servers(&self) {
+        self.notify(self.table().notify_servers);
     }
 
     fn notify_broadcast_room(&self) {
@@ -312,7 +317,7 @@ fn verdict(answer: i32, reason: gossip_buffer_t) -> Result<(), String> {
 /// calls it for every exception.
 ///
 /// Memory: copies `reason`, which may be NULL. Threads: the callback's. Blocks: no.
-/// Status: INVALID_STATE outside the callbacks of a delegate.
+/// Status: INVALID_STATE outside the callbacks of a delegate and the handlers of topics.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_callback_failed(reason: *const c_char) -> gossip_status_t {
     uncancellable(None, || {

@@ -145,6 +145,8 @@ pub struct gossip_delegate_t {
     pub notify_entry: Option<unsafe extern "C" fn(user_data: *mut c_void, entry: *const gossip_entry_t)>,
     /// Other members had declared this node dead: see GOSSIP_EVENT_DECLARED_DEAD.
     pub notify_declared_dead: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
+    /// The servers of some topic have changed: see GOSSIP_EVENT_SERVERS.
+    pub notify_servers: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
 }
 
 /// The return value of `local_state`.

@@ -7,8 +7,8 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use gossip_core::{
-    Answer, CallResult, Event, Member, NodeName, Notice, PeerState, PoolId, Question, Readiness, Response,
-    Source,
+    Answer, CallResult, Error, Event, Member, NodeName, Notice, PeerState, PoolId, Question, Readiness,
+    RequestEnd, Response, Source,
 };
 use gossip_os::Origin;
 
@@ -66,6 +66,14 @@ pub(crate) struct Outcome {
     /// The connection of a dial, until the program takes it.
     pub(crate) connection: Mutex<Option<TcpStream>>,
     pub(crate) readiness: Option<Readiness>,
+    /// The result for each member of a request to all.
+    pub(crate) parts: Vec<gossip_event_t>,
+}
+
+impl Outcome {
+    fn new(result: Result<Response, Failure>) -> Self {
+        Self { result, connection: Mutex::new(None), readiness: None, parts: Vec::new() }
+    }
 }
 
 impl From<Event> for gossip_event_t {
@@ -145,6 +153,24 @@ impl gossip_event_t {
         Self { pool_id: pool.0.into(), member, data, ..Self::new(GOSSIP_EVENT_RESULT) }
     }
 
+    /// The result of a request to all. `given` has the members in the same order, unless the pool has chosen them.
+    pub(crate) fn results_of_all(pool: PoolId, ends: Vec<RequestEnd<Error>>, given: Vec<Member>) -> Self {
+        let mut given = given.into_iter();
+        let mut parts = Vec::with_capacity(ends.len());
+        for end in ends {
+            let member = end.chosen.map(|chosen| chosen.member).or(given.next());
+            parts.push(match end.result {
+                Ok(data) => Self::reply_from(pool, member, data),
+                Err(error) => {
+                    let outcome = Outcome::new(Err(Failure::from(error).about(end.subject.as_deref())));
+                    Self { outcome: Some(Box::new(outcome)), ..Self::reply_from(pool, member, Bytes::new()) }
+                }
+            });
+        }
+        let outcome = Outcome { parts, ..Outcome::new(Ok(Response::Done)) };
+        Self { outcome: Some(Box::new(outcome)), ..Self::reply_from(pool, None, Bytes::new()) }
+    }
+
     fn finished(call: CallResult) -> Self {
         let mut event = Self { tag: call.tag, pool_id: call.pool.0.into(), ..Self::new(GOSSIP_EVENT_RESULT) };
         event.member = call.chosen.map(|chosen| Box::new(gossip_member_t::new(chosen.member)));
@@ -159,7 +185,11 @@ impl gossip_event_t {
         }
         let result =
             call.result.map_err(|error| Failure::of_call(error, call.is_late).about(call.subject.as_deref()));
-        let outcome = Outcome { result, connection: Mutex::new(call.connection), readiness: call.readiness };
+        let outcome = Outcome {
+            connection: Mutex::new(call.connection),
+            readiness: call.readiness,
+            ..Outcome::new(result)
+        };
         Self { outcome: Some(Box::new(outcome)), ..event }
     }
 
@@ -172,6 +202,7 @@ impl gossip_event_t {
             Notice::Suspected(member) => Self::about(GOSSIP_EVENT_SUSPECT, member),
             Notice::BroadcastRoom => Self::new(GOSSIP_EVENT_BROADCAST_ROOM),
             Notice::DeclaredDead => Self::new(GOSSIP_EVENT_DECLARED_DEAD),
+            Notice::Servers => Self::new(GOSSIP_EVENT_SERVERS),
             Notice::Conflict { existing, other } => Self {
                 other_member: Some(Box::new(gossip_member_t::claimant(other))),
                 ..Self::about(GOSSIP_EVENT_CONFLICT, existing)

@@ -77,6 +77,9 @@ pub enum gossip_event_type_t {
     /// `deadline_ms`. Answer it once, from any thread, with `gossip_event_reply_bytes` or
     /// `gossip_event_reply_verdict`. Freeing it unanswered fails the request.
     GOSSIP_EVENT_REQUEST = 26,
+    /// A server of some topic has come, gone or restarted, so call `gossip_pool_servers` again. Never
+    /// dropped. Off by default, except with `gossip_open`: see `gossip_pool_config_set_queue_events`.
+    GOSSIP_EVENT_SERVERS = 27,
 }
 
 use gossip_event_type_t::*;
@@ -110,6 +113,7 @@ const TYPES: &[(gossip_event_type_t, &CStr, Option<EventKind>)] = &[
     (GOSSIP_EVENT_ENTRY, c"entry", Some(EventKind::Entry)),
     (GOSSIP_EVENT_DECLARED_DEAD, c"declared_dead", Some(EventKind::DeclaredDead)),
     (GOSSIP_EVENT_REQUEST, c"request", None),
+    (GOSSIP_EVENT_SERVERS, c"servers", Some(EventKind::Servers)),
 ];
 
 impl gossip_event_type_t {
@@ -119,10 +123,13 @@ impl gossip_event_type_t {
 }
 
 /// The types that a queue receives by default.
-pub(crate) const DEFAULT_TYPES: u64 = !(1 << GOSSIP_EVENT_SUSPECT as u64);
+pub(crate) const DEFAULT_TYPES: u64 = !(1 << GOSSIP_EVENT_SUSPECT as u64 | 1 << GOSSIP_EVENT_SERVERS as u64);
 
 /// The kinds of the core for a mask of event types.
 pub(crate) fn kinds_of(mask: u64) -> EventKinds {
+    // Programs that were written before SERVERS pass masks such as `~0`, and must not begin to receive it.
+    let has_spare_bits = mask >> TYPES.len() != 0;
+    let mask = if has_spare_bits { mask & !(1 << GOSSIP_EVENT_SERVERS as u64) } else { mask };
     let selected = TYPES.iter().filter(|(number, ..)| mask >> *number as u64 & 1 == 1);
     selected.filter_map(|(.., kind)| *kind).chain([EventKind::Ended]).collect()
 }

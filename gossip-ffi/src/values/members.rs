@@ -87,6 +87,10 @@ impl gossip_members_t {
         members.sort_by(|a, b| a.member.name().cmp(b.member.name()));
         Self { list: Arc::new(List { members, version }) }
     }
+
+    pub(crate) fn as_slice(&self) -> &[gossip_member_t] {
+        &self.list.members
+    }
 }
 
 impl ListCache {

@@ -7,7 +7,7 @@ use gossip_core::pool::api::rendezvous::first_owners;
 
 use crate::boundary::entry::or_on_panic;
 use crate::boundary::pointers::{bytes, list};
-use crate::values::members::gossip_member_t;
+use crate::values::members::{gossip_member_t, gossip_members_t};
 
 /// Orders `count` members for a key, by rendezvous hashing. The first owns the key, and the next ones
 /// are its replicas or successors. The order depends only on the key and the names, and is the same in
@@ -47,5 +47,35 @@ pub unsafe extern "C" fn gossip_owners(
             member.member().name().as_bytes()
         };
         first_owners(key, count, name_at, order)
+    })
+}
+
+/// Like `gossip_owners`, for a snapshot such as that of `gossip_pool_servers`. Writes the first `cap`
+/// owners of the key to `owners`, and returns their number: the smaller of `cap` and the size of the
+/// snapshot. Returns 0 if a pointer is NULL, or if the key is larger than 20 MiB.
+///
+/// Memory: the owners live as long as `members`; borrows `key` for the call. Threads: any. Blocks: no.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn gossip_members_owners(
+    members: Option<&gossip_members_t>,
+    key: *const c_void,
+    key_len: usize,
+    owners: *mut *const gossip_member_t,
+    cap: usize,
+) -> usize {
+    or_on_panic(0, || {
+        // SAFETY: the header's rule for bytes.
+        let Ok(key) = (unsafe { bytes(key, key_len, "key") }) else { return 0 };
+        let Some(members) = members.map(gossip_members_t::as_slice) else { return 0 };
+        if owners.is_null() {
+            return 0;
+        }
+        let mut order = vec![0; cap.min(members.len())];
+        first_owners(key, members.len(), |index| members[index].member().name().as_bytes(), &mut order);
+        for (place, index) in order.iter().enumerate() {
+            // SAFETY: the caller gives room for `cap` pointers, and there are no more owners than that.
+            unsafe { owners.add(place).write(&raw const members[*index]) };
+        }
+        order.len()
     })
 }

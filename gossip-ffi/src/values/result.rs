@@ -47,6 +47,19 @@ pub extern "C-unwind" fn gossip_event_result(
     })
 }
 
+/// Returns the result of `gossip_pool_request_all` at `index`, or NULL after the last one and for
+/// other events. It is a RESULT event: `gossip_event_member` says whose it is, `gossip_event_result`
+/// returns the status of that request, and `gossip_event_data` the reply.
+///
+/// Memory: the result lives as long as `event`; don't free it. Threads: any. Blocks: no.
+#[unsafe(no_mangle)]
+pub extern "C" fn gossip_event_result_at(
+    event: Option<&gossip_event_t>,
+    index: usize,
+) -> Option<&gossip_event_t> {
+    or_on_panic(None, || event?.outcome.as_ref()?.parts.get(index))
+}
+
 /// Returns the `gossip_delivery_t` of a successful `gossip_pool_send_reliable_async`, or 0.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.

@@ -83,7 +83,7 @@ fn structs() -> Vec<Struct> {
             local_state notify_merge
             notify_alive allow_tcp_ping notify_isolated notify_healed notify_migrated notify_restart notify_suspect
             notify_broadcast_room notify_broadcasts_lost merge_remote_state_from notify_entry
-            notify_declared_dead),
+            notify_declared_dead notify_servers),
     ]
 }
 

@@ -9,6 +9,7 @@ mod forms;
 pub(crate) mod async_gossip;
 pub mod dial;
 pub mod gossip;
+mod handler_threads;
 mod joining;
 mod keys;
 pub(crate) mod map;

@@ -122,6 +122,7 @@ impl NodeInner {
             state.phase = Phase::Freeing;
             state.runtime.take()
         };
+        self.workers.join_dedicated();
         if let Some(runtime) = runtime {
             self.workers.end(self.clock.until(deadline).max(GRACE));
             end(runtime, self.clock.until(deadline).max(GRACE));

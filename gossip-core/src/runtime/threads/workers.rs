@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex};
-use std::thread::JoinHandle;
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use crate::base::lock::{lock, wait_while};
@@ -32,6 +32,8 @@ pub(crate) struct Workers {
 struct WorkersState {
     jobs: VecDeque<Job>,
     threads: Vec<JoinHandle<()>>,
+    /// Threads that run one long job each. The other fields don't count them.
+    dedicated: Vec<JoinHandle<()>>,
     /// Threads that have not ended.
     running: usize,
     /// Threads that wait for a job.
@@ -66,6 +68,23 @@ impl Workers {
         } else if state.running < THREADS_MAX {
             // On an error, an existing thread runs the job later.
             let _ = self.add(&mut state);
+        }
+    }
+
+    /// Runs `job` on a new thread that does nothing else.
+    pub(crate) fn start_dedicated(&self, name: &str, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
+        let thread = gossip_os::thread(name).spawn(job)?;
+        let mut state = lock(&self.state);
+        state.dedicated.retain(|thread| !thread.is_finished());
+        state.dedicated.push(thread);
+        Ok(())
+    }
+
+    /// Waits until the dedicated threads are gone. Call it when their jobs are done.
+    pub(crate) fn join_dedicated(&self) {
+        let threads = std::mem::take(&mut lock(&self.state).dedicated);
+        for other in threads.into_iter().filter(|other| other.thread().id() != thread::current().id()) {
+            let _ = other.join();
         }
     }
 

@@ -1,0 +1,69 @@
+//! Threads that run the handler of a topic. They count as callbacks of the pool, so a shutdown waits for them.
+
+use std::iter;
+use std::sync::Arc;
+
+use crossbeam_channel::bounded;
+
+use crate::pool::api::request::DEFAULT_SERVE_LIMIT;
+use crate::runtime::error::Error;
+use crate::runtime::events::event::Event;
+use crate::runtime::events::queue::Events;
+use crate::runtime::handles::pool::Pool;
+use crate::runtime::node::pool::PoolInner;
+
+type Handler = Arc<dyn Fn(Event) + Send + Sync>;
+
+impl Pool {
+    /// Serves `topic` by passing each [`Event::Requested`] to `handler`, on `threads` new threads. They end after
+    /// [`stop_serving`](Self::stop_serving), when they have handled the queued requests, or with the pool. The last of
+    /// them drops `handler`. After an error, it has already been dropped.
+    #[doc(hidden)]
+    pub fn serve_on_threads(
+        &self,
+        topic: &str,
+        threads: usize,
+        handler: impl Fn(Event) + Send + Sync + 'static,
+    ) -> Result<(), Error> {
+        let pool = self.shared();
+        let requests = Events::new(1);
+        // The threads get the handler only when nothing can fail any more.
+        let (give, given) = bounded::<Handler>(threads);
+        for _ in 0..threads {
+            let (own_pool, requests, given) = (Arc::clone(pool), Arc::clone(&requests), given.clone());
+            let running = pool.resources.wait_group.enter();
+            let work = move || {
+                if let Ok(handler) = given.recv() {
+                    handle_requests(&own_pool, &requests, handler);
+                }
+                drop((own_pool, requests));
+                drop(running);
+            };
+            pool.resources.workers.start_dedicated("gossip-serve", work).map_err(Error::System)?;
+        }
+        let server = self.serve(topic, DEFAULT_SERVE_LIMIT, &requests, 0)?;
+        pool.topics.close_when_stopped(topic, requests);
+        server.detach();
+        for handler in iter::repeat_n(Arc::new(handler) as Handler, threads) {
+            // The channel has room for all, and this function holds a receiver.
+            let _ = give.send(handler);
+        }
+        Ok(())
+    }
+}
+
+fn handle_requests(pool: &PoolInner, requests: &Events, handler: Handler) {
+    while let Ok(event) = requests.take_one(None) {
+        let is_running = pool.running(|_| ()).is_ok();
+        // The responses fail only if the pool has ended.
+        match event {
+            Event::Requested { responder, .. } if !is_running => drop(responder.refuse()),
+            Event::Requested { responder, .. } if responder.time_left().is_zero() => {
+                drop(responder.decline())
+            }
+            Event::Requested { .. } => pool.callbacks.guarded(|| handler(event)),
+            _ => {}
+        }
+    }
+    pool.callbacks.guarded(move || drop(handler));
+}

@@ -1,0 +1,235 @@
+//! Starts a node with one pool from a list of settings.
+
+use std::ffi::c_char;
+use std::mem::MaybeUninit;
+use std::time::Duration;
+
+use gossip_core::config_keys::{self as keys, Kind};
+use gossip_core::{
+    CONFIG_KEYS, CommandError, Config, ConfigError, Error, EventKind, Gossip, LogLevel, POOL_KEYS, Pool,
+    PoolConfig,
+};
+
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::Shared;
+use crate::boundary::pointers::{c_bytes, required, text};
+use crate::boundary::signals::{SignalsBlocked, remember_mask};
+use crate::boundary::status::Status::{GOSSIP_ERR_ADDR_IN_USE, GOSSIP_ERR_ADDR_INVALID, GOSSIP_ERR_CONFIG};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::FOREVER;
+use crate::calls::node::gossip_t;
+use crate::calls::pool::gossip_pool_t;
+use crate::calls::queue::{Attachment, gossip_queue_t};
+use crate::values::event_type::{DEFAULT_TYPES, kinds_of};
+
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The keys that only `gossip_open` has.
+const OWN_KEYS: [&str; 3] = ["id", "preset", "log_level"];
+
+/// The settings of `gossip_open`, each under its name in the key tables.
+struct Settings<'a>(Vec<(&'static str, &'a str)>);
+
+impl<'a> Settings<'a> {
+    /// # Safety
+    /// `list` holds C strings that live for `'a`, followed by NULL.
+    unsafe fn read(mut list: *const *const c_char) -> Result<Self, Failure> {
+        let mut settings = Self(Vec::new());
+        loop {
+            // SAFETY: no NULL has been read yet, so the list goes on.
+            let key = unsafe { list.read() };
+            if key.is_null() {
+                return Ok(settings);
+            }
+            // SAFETY: the header's rule for texts.
+            let key = String::from_utf8_lossy(unsafe { c_bytes(key, "settings") }?);
+            let name = known_key(trim(&key)).ok_or_else(|| settings.unknown(trim(&key)))?;
+            if settings.get(name).is_some() {
+                return Err(Failure::argument(GOSSIP_ERR_CONFIG, name, "is given twice; remove one"));
+            }
+            // SAFETY: the key wasn't NULL, so the list goes on.
+            let value = unsafe { list.add(1).read() };
+            if value.is_null() {
+                let rule = "must have a value; check for an unset variable or a missing string";
+                return Err(ConfigError::new(name, "NULL", rule).into());
+            }
+            // SAFETY: the header's rule for texts.
+            let value = unsafe { text(value, name) }?;
+            settings.0.push((name, clean(name, value)));
+            // SAFETY: the value wasn't NULL either.
+            list = unsafe { list.add(2) };
+        }
+    }
+
+    fn get(&self, name: &str) -> Option<&'a str> {
+        self.0.iter().find(|(key, _)| *key == name).map(|(_, value)| *value)
+    }
+
+    /// If a string is missing, values stand where keys should. So the error doesn't repeat what may be a secret: a
+    /// text as long as an encryption key, without the underscore that all long names have.
+    fn unknown(&self, key: &str) -> Failure {
+        let may_be_secret = key.len() >= 16 && !key.contains('_');
+        let shown = if may_be_secret { format!("{} bytes long", key.len()) } else { format!("{key:?}") };
+        let rule = match self.0.last() {
+            Some((before, _)) => format!("must be a configuration key; it follows the value of {before}"),
+            None => "must be a configuration key".to_owned(),
+        };
+        ConfigError::new("key", shown, rule).into()
+    }
+
+    /// Applies the settings that are in `table`.
+    fn apply<C: Clone>(&self, table: &'static [keys::Key<C>], config: &mut C) -> Result<(), ConfigError> {
+        for (name, value) in &self.0 {
+            if table.iter().any(|row| row.name == *name) {
+                keys::set(table, config, name, value)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn node(&self) -> Result<Config, ConfigError> {
+        let mut config = Config::default();
+        self.apply(CONFIG_KEYS, &mut config)?;
+        Ok(config)
+    }
+
+    fn pool(&self) -> Result<PoolConfig, ConfigError> {
+        let id = self.get("id").unwrap_or("1");
+        let id =
+            keys::parse_count(id, 0, 255).map_err(|rule| ConfigError::new("id", format!("{id:?}"), rule))?;
+        let preset = self.get("preset").unwrap_or("lan");
+        let mut config = match preset.to_ascii_lowercase().as_str() {
+            "lan" => PoolConfig::lan(id),
+            "wan" => PoolConfig::wan(id),
+            "local" => PoolConfig::local(id),
+            _ => return Err(ConfigError::new("preset", format!("{preset:?}"), "must be lan, wan or local")),
+        };
+        config.ready_timeout = READY_TIMEOUT;
+        self.apply(POOL_KEYS, &mut config)?;
+        Ok(config)
+    }
+
+    fn log_level(&self) -> Result<Option<LogLevel>, ConfigError> {
+        let Some(name) = self.get("log_level") else { return Ok(None) };
+        let level = LogLevel::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(name));
+        let rule = "must be off, error, warn, info, debug or trace";
+        level.map(Some).ok_or_else(|| ConfigError::new("log_level", format!("{name:?}"), rule))
+    }
+}
+
+/// The name of `key` in the tables, where durations have no `_ms`.
+fn known_key(key: &str) -> Option<&'static str> {
+    fn find<C>(table: &'static [keys::Key<C>], key: &str) -> Option<&'static str> {
+        let is_meant =
+            |row: &&keys::Key<C>| row.name == key || row.kind == Kind::Duration && row.text_name() == key;
+        table.iter().find(is_meant).map(|row| row.name)
+    }
+    let own = OWN_KEYS.into_iter().find(|own| *own == key);
+    own.or_else(|| find(CONFIG_KEYS, key)).or_else(|| find(POOL_KEYS, key))
+}
+
+/// Removes the white space and the byte order mark that come with text from files.
+fn trim(text: &str) -> &str {
+    text.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}')
+}
+
+fn clean<'a>(name: &str, value: &'a str) -> &'a str {
+    match name {
+        // Other programs compare these byte for byte.
+        "meta" | "label" | "framing" | "next_label" | "former_label" => value,
+        // A blank path is refused. An empty one would turn encryption off.
+        "key_file" if trim(value).is_empty() => value,
+        _ => trim(value),
+    }
+}
+
+/// Names the setting that a failure to bind the port is about.
+fn name_bind_setting(failure: Failure, settings: &Settings<'_>) -> Failure {
+    match failure.status {
+        GOSSIP_ERR_ADDR_IN_USE => failure.in_setting("bind_port"),
+        GOSSIP_ERR_ADDR_INVALID if failure.is_from_system() || settings.get("advertise_addr").is_none() => {
+            failure.in_setting("bind_addr")
+        }
+        GOSSIP_ERR_ADDR_INVALID => failure.in_setting("advertise_addr"),
+        _ => failure,
+    }
+}
+
+/// Names the setting that has made the pool refuse its own node.
+fn name_pool_setting(error: Error) -> Failure {
+    match error {
+        Error::Command(CommandError::OwnAddressNotAllowed(_)) => {
+            Failure::from(error).in_setting("cidrs_allowed")
+        }
+        _ => error.into(),
+    }
+}
+
+fn start(
+    node: &Gossip,
+    config: PoolConfig,
+    log_level: Option<LogLevel>,
+    queue: Option<Attachment>,
+) -> Result<Pool, Failure> {
+    if let Some(level) = log_level {
+        node.set_log(level, None)?;
+    }
+    let wants = kinds_of(DEFAULT_TYPES).without(EventKind::Pinged).with(EventKind::Servers);
+    let delegate = queue.map(|queue| queue.delegate(wants)).transpose()?;
+    let pool = node.register_pool(config, delegate).map_err(name_pool_setting)?;
+    node.start().map_err(name_pool_setting)?;
+    Ok(pool)
+}
+
+/// Creates a node with one pool and starts it. It doesn't wait until the node has joined.
+///
+/// `settings` alternates keys and values, and ends with NULL:
+/// `const char *settings[] = {"name", "ada", "seeds", "10.0.0.2", NULL};`. It accepts the keys of
+/// `gossip_config_set` and `gossip_pool_config_set`, each once, and three more: `id` (1 by default),
+/// `preset` (`lan`, `wan` or `local`), and `log_level` for standard error (`warn` by default). Here
+/// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
+/// metadata and labels. A NULL value is an error, so an unset variable can't turn encryption off.
+///
+/// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: SERVERS, and the
+/// default types except PING_COMPLETE.
+///
+/// After a failure nothing is open, and `gossip_error_field` names the setting that caused it.
+///
+/// Memory: copies `settings`; free `node` with gossip_free, and `pool` with gossip_pool_free.
+/// Threads: any. Blocks: as gossip_new.
+/// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown or repeated key, or for a missing or invalid
+/// value; those of gossip_new, gossip_register_pool and gossip_start.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_open(
+    settings: *const *const c_char,
+    queue: Option<&gossip_queue_t>,
+    node: Option<&mut MaybeUninit<*mut gossip_t>>,
+    pool: Option<&mut MaybeUninit<*mut gossip_pool_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        if settings.is_null() {
+            return Err(Failure::null("settings"));
+        }
+        let (node_out, pool_out) = (required(node, "node")?, required(pool, "pool")?);
+        // SAFETY: the header requires a list that ends with NULL.
+        let settings = unsafe { Settings::read(settings) }?;
+        let (node_config, pool_config, log_level) =
+            (settings.node()?, settings.pool()?, settings.log_level()?);
+        let queue = queue.map(|queue| Attachment::new(queue, 0, 0)).transpose()?;
+
+        remember_mask();
+        let _blocked = SignalsBlocked::new();
+        let node = Gossip::new(node_config).map_err(|error| name_bind_setting(error.into(), &settings))?;
+        // The shutdown can't fail: the node has no callbacks, and no time limit.
+        let pool =
+            start(&node, pool_config, log_level, queue).inspect_err(|_| drop(node.shutdown(FOREVER)))?;
+
+        let gossip = Shared::new(node);
+        pool_out.write(Box::into_raw(Box::new(gossip_pool_t::new(gossip.sibling(pool)))));
+        node_out.write(Box::into_raw(Box::new(gossip_t { gossip })));
+        Ok(())
+    })
+}

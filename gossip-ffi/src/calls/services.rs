@@ -1,0 +1,267 @@
+//! Calls that address a topic instead of a member, and handlers on threads of the library.
+
+use std::ffi::{c_char, c_void};
+use std::mem::{self, MaybeUninit};
+
+use bytes::Bytes;
+use gossip_core::runtime::buffers;
+use gossip_core::{Event, MAX_REQUEST_LEN, Member, Target};
+
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{bytes, bytes_up_to, list, required, text, write_handle};
+use crate::boundary::signals::SignalsBlocked;
+use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
+use crate::calls::callbacks::run_callback;
+use crate::calls::pool::{gossip_pool_t, pool_of};
+use crate::calls::queue::{events_of, gossip_queue_t};
+use crate::values::event::gossip_event_t;
+use crate::values::members::{gossip_member_t, gossip_members_t};
+
+/// More threads than requests (`GOSSIP_SERVE_LIMIT`) would have nothing to do.
+const THREADS_MAX: usize = gossip_core::DEFAULT_SERVE_LIMIT;
+
+/// Handles a GOSSIP_EVENT_REQUEST, which is valid until the handler returns.
+pub type gossip_handler_cb_t =
+    Option<unsafe extern "C" fn(user_data: *mut c_void, request: *const gossip_event_t)>;
+
+/// Calls `destroy` when it is dropped.
+struct OwnedHandler {
+    handler: gossip_handler_cb_t,
+    user_data: *mut c_void,
+    destroy: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
+}
+
+// SAFETY: the header requires that `handler` can run on as many threads of the library as the program asks for,
+// and that `destroy` can run on any thread. Rust never dereferences `user_data`.
+unsafe impl Send for OwnedHandler {}
+// SAFETY: as above; a shared reference allows only the same calls.
+unsafe impl Sync for OwnedHandler {}
+
+impl OwnedHandler {
+    fn handle(&self, request: Event) {
+        let Some(handler) = self.handler else { return };
+        let request = gossip_event_t::from(request);
+        // SAFETY: the program's own function, with its own data; `request` outlives the call.
+        run_callback(|| unsafe { handler(self.user_data, &raw const request) });
+        if !request.origin.is_here() {
+            // The handler has forked. A response would be sent to threads that exist in the parent only.
+            mem::forget(request);
+        }
+    }
+}
+
+impl Drop for OwnedHandler {
+    fn drop(&mut self) {
+        if let Some(destroy) = self.destroy {
+            // SAFETY: the program passed `destroy` for this purpose. The handler is dropped once,
+            // after its last call.
+            unsafe { destroy(self.user_data) };
+        }
+    }
+}
+
+/// Serves `topic` like `gossip_pool_serve`, but runs `handler` for each request on 1 to 1024 new
+/// `threads`. With one thread, it gets each caller's requests in order. Up to `GOSSIP_SERVE_LIMIT`
+/// requests may be queued or running.
+///
+/// The handler responds before it returns, for example with `gossip_event_reply_bytes`, and doesn't
+/// free the event. If it doesn't respond, the caller gets REQUEST_FAILED. It is a callback: it must
+/// not unwind, and may call any function except a shutdown of its pool or node, which returns
+/// DEADLOCK. A leave waits for the responses to all requests, so respond before you leave.
+///
+/// To stop serving, call `gossip_pool_serve` with a NULL queue, which doesn't wait: the threads
+/// still handle the queued requests. A shutdown drops those, and waits for the running handlers. A
+/// leave keeps the handler for a later join. A forked child has no handler, and never calls `destroy`.
+///
+/// `destroy` may be NULL. Otherwise it is called exactly once with `user_data`, after the last
+/// handler has returned, and before a shutdown returns OK. If this call fails, that happens before
+/// it returns.
+///
+/// Memory: copies `topic`; `user_data` must stay valid until `destroy`. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, CLOSED, FORKED; INVALID_ARG for an empty or too long topic, or for
+/// `threads`; INVALID_STATE if the topic is already served; RESOURCE_LIMIT if a thread can't be
+/// started.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_serve_with(
+    pool: Option<&gossip_pool_t>,
+    topic: *const c_char,
+    threads: usize,
+    handler: gossip_handler_cb_t,
+    user_data: *mut c_void,
+    destroy: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    uncancellable(err, || {
+        // This comes first, so that `destroy` is called whatever fails.
+        let owned = OwnedHandler { handler, user_data, destroy };
+        let pool = pool_of(pool)?;
+        // SAFETY: the header's rule for texts.
+        let topic = unsafe { text(topic, "topic") }?;
+        required(handler, "handler")?;
+        if !(1..=THREADS_MAX).contains(&threads) {
+            let rule = format!("is {threads}, must be from 1 to {THREADS_MAX}");
+            return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "threads", rule));
+        }
+        let _blocked = SignalsBlocked::new();
+        Ok(pool.serve_on_threads(topic, threads, move |request| owned.handle(request))?)
+    })
+}
+
+/// Returns a snapshot of the members that serve `topic`, sorted by name. It may include this node. A
+/// member serves a topic while it has a handler or a queue for it, has been ready, and hasn't begun
+/// to leave. GOSSIP_EVENT_SERVERS reports changes.
+///
+/// Memory: free `members` with gossip_members_free. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_servers(
+    pool: Option<&gossip_pool_t>,
+    topic: *const c_char,
+    members: Option<&mut MaybeUninit<*mut gossip_members_t>>,
+) -> gossip_status_t {
+    cancellable(None, || {
+        let pool = pool_of(pool)?;
+        // SAFETY: the header's rule for texts.
+        let servers = pool.servers(unsafe { text(topic, "topic") }?);
+        write_handle(members, "members", || Ok(gossip_members_t::new(servers.members(), 0)))
+    })
+}
+
+/// Reads the topic and the data of a request.
+///
+/// # Safety
+/// As for `text` and `bytes`.
+unsafe fn topic_and_data<'a>(
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+) -> Result<(&'a str, Bytes), Failure> {
+    // SAFETY: this function's contract is the same.
+    let (topic, data) = unsafe { (text(topic, "topic")?, bytes_up_to(MAX_REQUEST_LEN, data, len, "data")?) };
+    Ok((topic, buffers::copy(data)))
+}
+
+/// Reads the key of a call. `(NULL, 0)` means that it has none.
+///
+/// # Safety
+/// As for `bytes`.
+unsafe fn key_of<'a>(key: *const c_void, len: usize) -> Result<Option<&'a [u8]>, Failure> {
+    // SAFETY: this function's contract is the same.
+    let bytes = unsafe { bytes(key, len, "key") }?;
+    Ok((!key.is_null()).then_some(bytes))
+}
+
+/// Sends a request to the owner of `key` among the servers of `topic`, and waits for the reply. If
+/// `key` is NULL, the calls are spread over the servers. It moves on to the next owner like
+/// `gossip_pool_request_first`, with the same promises. While the topic has no server, it waits for
+/// one; after the timeout it then returns NOT_TAKEN, with GOSSIP_REFUSAL_NO_SERVER.
+///
+/// `reply` may be NULL. Otherwise it receives a RESULT event: `gossip_event_data` is the reply, and
+/// `gossip_event_member` the member that has sent it.
+///
+/// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
+/// `timeout_ms`.
+/// Status: as gossip_pool_request.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_call(
+    pool: Option<&gossip_pool_t>,
+    topic: *const c_char,
+    key: *const c_void,
+    key_len: usize,
+    data: *const c_void,
+    len: usize,
+    timeout_ms: i32,
+    reply: Option<&mut MaybeUninit<*mut gossip_event_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let pool = pool_of(pool)?;
+        // SAFETY: the header's rules for texts and bytes.
+        let ((topic, data), key) = unsafe { (topic_and_data(topic, data, len)?, key_of(key, key_len)?) };
+        let end = pool.call_service(topic, key, data, Timeout(timeout_ms).duration())?;
+        let data = end.result.map_err(|error| Failure::from(error).about(end.subject.as_deref()))?;
+        let member = end.chosen.map(|chosen| chosen.member);
+        if let Some(reply) = reply {
+            reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), member, data).boxed()));
+        }
+        Ok(())
+    })
+}
+
+/// Starts `gossip_pool_call`. `gossip_event_result` returns its status, `gossip_event_data` the
+/// reply, and `gossip_event_member` the member that was tried last, or NULL.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_request_async.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_call_async(
+    pool: Option<&gossip_pool_t>,
+    topic: *const c_char,
+    key: *const c_void,
+    key_len: usize,
+    data: *const c_void,
+    len: usize,
+    timeout_ms: i32,
+    queue: Option<&gossip_queue_t>,
+    tag: u64,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let (pool, events) = (pool_of(pool)?, events_of(queue)?);
+        // SAFETY: the header's rules for texts and bytes.
+        let ((topic, data), key) = unsafe { (topic_and_data(topic, data, len)?, key_of(key, key_len)?) };
+        Ok(events.call_service(&pool, topic, key, data, Timeout(timeout_ms).duration(), tag)?)
+    })
+}
+
+/// Sends a request to `count` members at once or, if `members` is NULL, to all servers of `topic`.
+/// It returns OK when each has a result, even if they have all failed. A member that doesn't respond
+/// delays the return until the timeout, but changes no other result.
+///
+/// `results` receives an event, from which `gossip_event_result_at` reads the result for each member:
+/// in the order of `members`, or else by name. If the topic has no server, there are none. In an event
+/// loop, call `gossip_pool_request_async` for each member of `gossip_pool_servers` instead.
+///
+/// Memory: copies the arguments; free `results` with gossip_event_free. Threads: any. Blocks: up to
+/// `timeout_ms`.
+/// Status: NULL_ARG, INVALID_UTF8, INVALID_ARG for an empty or too long topic, TOO_LARGE above 1 MiB,
+/// INVALID_STATE before the start, CANCELLED, CLOSED, FORKED.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_request_all(
+    pool: Option<&gossip_pool_t>,
+    members: *const *const gossip_member_t,
+    count: usize,
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+    timeout_ms: i32,
+    results: Option<&mut MaybeUninit<*mut gossip_event_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let (pool, results) = (pool_of(pool)?, required(results, "results")?);
+        // SAFETY: the header's rules for arrays, texts and bytes.
+        let (listed, (topic, data)) =
+            unsafe { (list(members, count, "members")?, topic_and_data(topic, data, len)?) };
+        let mut given: Vec<Member> = Vec::with_capacity(count);
+        for member in listed {
+            // SAFETY: it is NULL or valid.
+            given.push(required(unsafe { member.as_ref() }, "members")?.member().clone());
+        }
+        let timeout = Timeout(timeout_ms).duration();
+        let ends = if members.is_null() {
+            pool.request_all(topic, data, timeout)?
+        } else {
+            pool.request_all_of(given.iter().map(Target::from), topic, data, timeout)?
+        };
+        results.write(Box::into_raw(gossip_event_t::results_of_all(pool.id(), ends, given).boxed()));
+        Ok(())
+    })
+}
