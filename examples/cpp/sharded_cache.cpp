@@ -33,10 +33,8 @@ namespace {
 
 using steady = std::chrono::steady_clock;
 
-// The topic for requests from other copies. They aren't forwarded again, so they can't circulate.
+// The members that serve this topic own the keys. An agent that joins to look at the cluster owns none.
 constexpr std::string_view topic = "cache";
-// The metadata of the members that own keys. An agent that joins to look at the cluster doesn't have it.
-constexpr std::string_view role = "role=cache";
 // How long an owner has to respond.
 constexpr auto response_timeout = 500ms;
 constexpr auto ttl = 60s;
@@ -97,18 +95,6 @@ std::string take_word(std::string_view &text)
     return word;
 }
 
-// The result is valid for as long as `members`.
-std::optional<gossip::member> owner_of(const std::string &key, const gossip::members &members)
-{
-    std::vector<gossip::member> candidates;
-    for (const gossip::member member : members) {
-        if (member.meta().text() == role)
-            candidates.push_back(member);
-    }
-    const std::vector<gossip::member> first = gossip::owners(key, candidates, 1);
-    return first.empty() ? std::nullopt : std::optional(first[0]);
-}
-
 // The values of this copy.
 class shard {
 public:
@@ -116,9 +102,9 @@ public:
 
     bool owns(const std::string &key) const
     {
-        const gossip::members members = pool_.members();
-        const std::optional<gossip::member> owner = owner_of(key, members);
-        return owner && owner->name() == name_;
+        const gossip::members servers = pool_.servers(topic);
+        const std::vector<gossip::member> owners = gossip::owners(key, servers, 1);
+        return !owners.empty() && owners[0].name() == name_;
     }
 
     std::string respond(std::string_view request)
@@ -167,22 +153,17 @@ private:
 // Sends each request to the owner of its key.
 class router {
 public:
-    router(std::string name, const gossip::pool &pool, shard &own) : name_(std::move(name)), pool_(pool), shard_(own) {}
+    router(const gossip::pool &pool, shard &own) : pool_(pool), shard_(own) {}
 
     std::string respond(std::string_view request)
     {
         std::string_view words = request;
         take_word(words);
         const std::string key = take_word(words);
-        const gossip::members members = pool_.members();
-        if (const std::optional<gossip::member> owner = owner_of(key, members); owner && owner->name() != name_) {
-            // While the owner is silent, this copy responds at once. It stores nothing, so the key keeps a single writer.
-            std::error_code failed;
-            const auto reply = pool_.request_first({*owner, pool_.local_node()}, topic, request, response_timeout, failed);
-            if (!failed)
-                return reply.data.str();
-        }
-        return shard_.respond(request);
+        // While the owner is silent, the next copy responds. It stores nothing, so the key keeps a single writer.
+        std::error_code failed;
+        const gossip::first_reply reply = pool_.call(topic, key, request, response_timeout, failed);
+        return failed ? shard_.respond(request) : reply.data.str();
     }
 
     // Drops the values that another copy may replace. They would be outdated if their keys came back.
@@ -193,8 +174,7 @@ public:
             shard_.keep_if([](const std::string &) { return false; });
             std::cout << "declared dead: dropped all values" << std::endl;
             break;
-        case gossip::event_type::join:
-        case gossip::event_type::update:
+        case gossip::event_type::servers:
             shard_.keep_if([this](const std::string &key) { return shard_.owns(key); });
             break;
         default:
@@ -203,7 +183,6 @@ public:
     }
 
 private:
-    const std::string name_;
     const gossip::pool &pool_;
     shard &shard_;
 };
@@ -272,7 +251,7 @@ private:
     std::thread accepting_;
 };
 
-void run(const std::string &name, const std::vector<std::string> &seeds)
+void run(const std::string &name, const std::string &seeds)
 {
     // All threads inherit this mask, so only `sigwait` receives the signals.
     sigset_t stop;
@@ -285,34 +264,28 @@ void run(const std::string &name, const std::vector<std::string> &seeds)
     const char *const key = from_environment != nullptr ? from_environment : "only for trying this on loopback";
     const gossip::queue events(10000, 64 << 20);
     const gossip::node node(gossip::config().set("name", name).set("bind_addr", "127.0.0.1").set("bind_port", 0));
-    const gossip::pool pool = node.register_pool(gossip::pool_config(1).add_key(key).set_queue(events));
+    gossip::pool_config lan(1);
+    lan.add_key(key).set("seeds", seeds).set("ready_timeout_ms", 10s);
+    lan.set_queue(events).include(gossip::event_type::servers);
+    const gossip::pool pool = node.register_pool(lan);
     shard own(name, pool);
-    router routes(name, pool, own);
+    router routes(pool, own);
     const gossip::server copies = pool.serve(topic, [&](gossip::bytes request, gossip::message) { return own.respond(request.text()); });
     line_server clients(node.listen_tcp(), [&](std::string_view request) { return routes.respond(request); });
     node.start();
 
-    // `add_seeds` keeps trying if the join fails, and metadata still spreads after a timeout.
-    std::error_code ignored;
-    if (!seeds.empty()) {
-        pool.add_seeds(seeds);
-        pool.join(seeds, 10s, ignored);
-    }
     std::thread following([&] {
         for (const gossip::event &event : events.events())
             routes.follow(event);
     });
-    // Only a copy that is ready announces its role.
-    pool.update_node(role, 2s, ignored);
     std::cout << "at " << node.local_addr().str() << std::endl;
     int number = 0;
     sigwait(&stop, &number);
 
-    // The other copies stop sending requests before this one stops serving them.
-    pool.update_node("", 2s, ignored);
+    clients.drain(2s);
     events.close();
     following.join();
-    clients.drain(2s);
+    // The leave withdraws the topic, and finishes the requests that this copy has accepted.
     node.leave(5s);
 }
 
@@ -320,12 +293,12 @@ void run(const std::string &name, const std::vector<std::string> &seeds)
 
 int main(int argc, char **argv)
 {
-    if (argc < 2) {
-        std::cerr << "usage: sharded_cache NAME [SEED...]\n";
+    if (argc < 2 || argc > 3) {
+        std::cerr << "usage: sharded_cache NAME [SEED,SEED...]\n";
         return 2;
     }
     try {
-        run(argv[1], {argv + 2, argv + argc});
+        run(argv[1], argc > 2 ? argv[2] : "");
     } catch (const gossip::error &error) {
         std::cerr << error.what() << "\n";
         return 1;

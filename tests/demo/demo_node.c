@@ -9,6 +9,8 @@
  *     join ADDR              join both pools
  *     members                list the members of each pool
  *     broadcast POOL TEXT    a message to every member of a pool
+ *     servers                list the members that serve the topic "whoami"
+ *     call KEY               a request to the owner of KEY among them
  *     mux ADDR TEXT          a line to the echo service of the node at ADDR
  *     http ADDR              a request to its web service
  *     datagram ADDR TEXT     a datagram to it, from the shared port
@@ -144,6 +146,15 @@ static void on_message(void *user_data, const uint8_t *data, size_t len, const g
     printf(",\"pool\":%d", pool_id(user_data));
     put_field("text", (const char *)data, len);
     end_event();
+}
+
+static void on_whoami(void *unused, const gossip_event_t *request)
+{
+    char reply[LINE];
+
+    (void)unused;
+    snprintf(reply, sizeof reply, "%s (C)", name);
+    gossip_event_reply_bytes(request, reply, strlen(reply));
 }
 
 /* ---- services --------------------------------------------------------------------- */
@@ -294,6 +305,47 @@ static void list_members(gossip_pool_t *pool, int id)
     gossip_members_free(members);
 }
 
+static void list_servers(void)
+{
+    gossip_members_t *servers;
+
+    if (gossip_pool_servers(pools[0], "whoami", &servers) != GOSSIP_OK)
+        return;
+    begin_event("servers");
+    printf(",\"names\":[");
+    for (size_t i = 0; i < gossip_members_len(servers); i++) {
+        size_t len;
+        const char *who = gossip_member_name(gossip_members_get(servers, i), &len);
+
+        if (i > 0)
+            putchar(',');
+        put_string(who, len);
+    }
+    putchar(']');
+    end_event();
+    gossip_members_free(servers);
+}
+
+static void call(const char *key)
+{
+    gossip_event_t *reply;
+    gossip_error_t *err;
+    size_t name_len, len;
+
+    if (gossip_pool_call(pools[0], "whoami", key, strlen(key), key, strlen(key), WAIT_MS, &reply, &err) != GOSSIP_OK) {
+        report("call", err);
+        return;
+    }
+    const char *who = gossip_member_name(gossip_event_member(reply), &name_len);
+    const char *text = (const char *)gossip_event_data(reply, &len);
+
+    begin_event("call");
+    put_field("member", who, name_len);
+    put_field("reply", text, len);
+    end_event();
+    gossip_event_free(reply);
+}
+
 static void broadcast(const char *pool, const char *text)
 {
     gossip_error_t *err;
@@ -373,7 +425,11 @@ static int obey(char *line)
     if (strcmp(command, "members") == 0) {
         for (int i = 0; i < POOLS; i++)
             list_members(pools[i], i + 1);
-    } else if (strcmp(command, "join") == 0 && target != NULL)
+    } else if (strcmp(command, "servers") == 0)
+        list_servers();
+    else if (strcmp(command, "call") == 0 && target != NULL)
+        call(target);
+    else if (strcmp(command, "join") == 0 && target != NULL)
         join(target);
     else if (strcmp(command, "http") == 0 && target != NULL)
         ask_http(target);
@@ -431,7 +487,8 @@ static void open_services(void)
 {
     gossip_error_t *err;
 
-    if (gossip_listen(node, ECHO_ID, &echo_listener, &err) != GOSSIP_OK ||
+    if (gossip_pool_serve_with(pools[0], "whoami", 1, on_whoami, NULL, NULL, &err) != GOSSIP_OK ||
+        gossip_listen(node, ECHO_ID, &echo_listener, &err) != GOSSIP_OK ||
         gossip_listen_tcp(node, &http_listener, &err) != GOSSIP_OK ||
         gossip_packets(node, &packets, &err) != GOSSIP_OK)
         die("services", err);

@@ -35,6 +35,45 @@ fn the_examples_compile_and_the_first_one_runs() {
 }
 
 #[test]
+fn the_first_call_gets_its_reply() {
+    if has("cc", "the example of a call") {
+        assert_eq!(run(&mut Command::new(compile_c("examples/c/call.c"))), "hello from ada\n");
+    }
+}
+
+#[test]
+fn the_sharded_cache_stores_each_key_at_its_owner() {
+    if !has("cc", "the sharded cache") {
+        return;
+    }
+    let program = compile_c("examples/c/sharded_cache.c");
+    let mut ada = Chatter::start(&program, &["ada"]);
+    let addr = ada.hears("at ").split_off("at ".len());
+    let mut client = BufReader::new(TcpStream::connect(&addr).expect("the port accepts"));
+    client.get_ref().set_read_timeout(Some(DEADLINE)).expect("it is a socket");
+    let mut ask = |request: &str| {
+        client.get_mut().write_all(format!("{request}\r\n").as_bytes()).expect("it reads");
+        let mut response = String::new();
+        client.read_line(&mut response).expect("it responds");
+        response.trim_end().to_owned()
+    };
+    let keys: Vec<_> = (0..20).map(|number| format!("key-{number}")).collect();
+    assert!(keys.iter().all(|key| ask(&format!("SET {key} old")) == "ada OK"));
+    assert!(ask("GET").starts_with("ada ERROR"));
+
+    let bob = Chatter::start(&program, &["bob", &addr]);
+    let mut attempts = keys.iter().cycle().take(1_000_000);
+    let moved =
+        attempts.find(|key| ask(&format!("SET {key} two words")) == "bob OK").expect("bob owns a key");
+    assert_eq!(ask(&format!("GET {moved}")), "bob VALUE two words");
+    assert!(keys.iter().any(|key| ask(&format!("GET {key}")).starts_with("ada VALUE")));
+
+    bob.obeys_sigterm();
+    assert_eq!(ask(&format!("GET {moved}")), "ada MISS");
+    ada.obeys_sigterm();
+}
+
+#[test]
 fn a_cluster_changes_key_and_label_without_losing_a_message() {
     if has("cc", "the example of key rotation") {
         let told = run(&mut Command::new(compile_c("examples/c/key_rotation.c")));
@@ -61,7 +100,7 @@ fn the_code_in_the_manual_compiles_and_its_program_runs() {
     let blocks = manual.split("```c\n").skip(1).filter_map(|rest| rest.split("```").next());
     let blocks: Vec<_> = blocks.filter(|block| !block.contains("uv_")).collect();
     assert!(blocks.len() > 4, "only {} blocks found", blocks.len());
-    let headers = ["gossip/gossip.h", "string.h", "sys/socket.h", "unistd.h"];
+    let headers = ["gossip/gossip.h", "stdio.h", "stdlib.h", "string.h", "sys/socket.h", "unistd.h"];
     let includes = headers.map(|header| format!("#include <{header}>\n")).concat();
     let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual.c");
     // One block is the event loop, and the others add functions to it.
@@ -187,6 +226,9 @@ fn the_demo_node_runs_commands_and_prints_json() {
     assert!(told("mux").contains(&format!("{name} echoes: hello there")));
     assert!(told("http").contains(&format!("hello from {name} (C)")));
     assert!(told("datagram").contains(&format!("{name} got: one")));
+    input.write_all(b"call key\nservers\n").expect("it listens");
+    assert!(told("call").contains(&format!("\"member\":\"{name}\",\"reply\":\"{name} (C)\"")));
+    assert!(told("servers").contains(&format!("[\"{name}\"]")));
     input.write_all(b"quit\n").expect("it listens");
     assert!(child.wait().expect("it ends").success());
 }

@@ -1,0 +1,32 @@
+/* Serves the topic "greet", and calls it. In a cluster, any member that serves the topic may reply. */
+#include <gossip/gossip.h>
+#include <stdio.h>
+
+static void greet(void *text, const gossip_event_t *request)
+{
+    gossip_event_reply_bytes(request, text, 5);
+}
+
+int main(void)
+{
+    const char *settings[] = {"name", "ada", "bind_addr", "127.0.0.1", "bind_port", "0", "seeds", "", NULL};
+    gossip_t *node;
+    gossip_pool_t *pool;
+    gossip_event_t *reply;
+    gossip_error_t *err;
+    size_t len;
+
+    if (gossip_open(settings, NULL, &node, &pool, &err) != GOSSIP_OK ||
+        gossip_pool_serve_with(pool, "greet", 1, greet, "hello", NULL, &err) != GOSSIP_OK ||
+        gossip_pool_call(pool, "greet", NULL, 0, "hi", 2, 5000, &reply, &err) != GOSSIP_OK) {
+        fprintf(stderr, "%s\n", gossip_error_message(err));
+        return 1;
+    }
+    const uint8_t *text = gossip_event_data(reply, &len);
+    printf("%.*s from %s\n", (int)len, text, gossip_member_name(gossip_event_member(reply), NULL));
+
+    gossip_event_free(reply);
+    gossip_leave(node, 5000, NULL);
+    gossip_pool_free(pool);
+    gossip_free(node);
+}
