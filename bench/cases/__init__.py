@@ -7,6 +7,7 @@ from harness.tables import Table
 
 from .accept import accept
 from .broadcast import broadcast
+from .call import call
 from .codec import codec
 from .crash import crash, outage
 from .datagrams import datagrams
@@ -51,6 +52,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "python": (python, 55),
     "pyrequests": (python_requests, 50),
     "requests": (requests, 30),
+    "call": (call, 15),
     "distance": (distance, 15),
     # Late, because it leaves thousands of sockets in TIME_WAIT.
     "messages": (messages, 36),
