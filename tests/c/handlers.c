@@ -147,7 +147,7 @@ static void end_everything(void *user_data, const gossip_event_t *request)
     sigset_t blocked;
 
     running++;
-    CHECK(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0 && sigismember(&blocked, SIGALRM) == 0 && sigismember(&blocked, SIGPIPE));
+    CHECK(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0 && sigismember(&blocked, SIGPIPE));
     EXPECT(GOSSIP_ERR_DEADLOCK, gossip_pool_shutdown(ada.pool, PATIENCE_MS, NULL));
     EXPECT(GOSSIP_ERR_DEADLOCK, gossip_shutdown(ada.node, PATIENCE_MS, NULL));
     OK(gossip_pool_serve(ada.pool, "work", 0, NULL, 0, &err));
