@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+from itertools import groupby
 from pathlib import Path
 
 import gossip
@@ -45,12 +46,22 @@ def test_the_alerts_fire_for_a_troubled_topic_only(node: gossip.Gossip, tmp_path
     subprocess.run(["promtool", "test", "rules", "test.yml"], cwd=tmp_path, check=True)
 
 
-@pytest.mark.parametrize(("part", "entries"), [("routes", HTTP), ("saved maps", SAVED_MAPS)])
-def test_the_manual_has_the_tables_of_the_man_page(part: str, entries: dict[str, str]) -> None:
+def markdown(entries: dict[str, str], head: str) -> str:
+    """A section of the man page. Entries with a title become paragraphs, and the others rows of a table."""
+    parts = []
+    for is_prose, group in groupby(entries.items(), lambda entry: entry[0].istitle()):
+        if is_prose:
+            parts += [f"**{title}.** {text}\n" for title, text in group]
+        else:
+            parts.append(f"| {head} | |\n| --- | --- |\n" + "".join(f"| `{name}` | {text} |\n" for name, text in group))
+    return "\n" + "\n".join(parts) + "\n"
+
+
+@pytest.mark.parametrize(("part", "head", "entries"), [("routes", "route", HTTP), ("saved maps", "field", SAVED_MAPS)])
+def test_the_manual_has_the_tables_of_the_man_page(part: str, head: str, entries: dict[str, str]) -> None:
     path, begin, end = ROOT / "docs/agent.md", f"<!-- generated: {part} -->\n", "<!-- end -->"
-    rows = (f"| {f'**{name}**' if name.istitle() else f'`{name}`'} | {about} |\n" for name, about in entries.items())
     front, rest = path.read_text().split(begin)
-    fresh = f"{front}{begin}| | |\n| --- | --- |\n{''.join(rows)}{rest[rest.index(end) :]}"
+    fresh = front + begin + markdown(entries, head) + rest[rest.index(end) :]
     if os.environ.get("UPDATE_DOCS"):
         path.write_text(fresh)
 
