@@ -155,7 +155,7 @@ fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     {
         return;
     }
-    // joining.md#join-once: `join` waits two more seconds for the other seeds
+    // conditions.md#how-long-join-takes: `join` waits two more seconds for the other seeds
     // limits.md#joining: `join` waits for the check of the old address
     let mut limit = secs(2).max(run.limits.address_check) + run.limits.round_trips * 2 + delay;
     // joining.md#join-once: the members that the seeds listed have been checked
@@ -220,7 +220,7 @@ fn expect_mutual_listing(run: &mut Run, join: &Join) {
             if is_second_move {
                 limit += check * 3 / 2;
             }
-            // limits.md#joining: A node that has just moved learns of other moves up to 2 s later
+            // exemptions.md#joining: A node that has just moved learns of other moves up to 2 s later
             if has_moved_since(run, member, begun - check) {
                 limit += check;
             }

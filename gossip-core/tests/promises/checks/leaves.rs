@@ -76,7 +76,7 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
             limit += last_silence(run, leave).since(leave.begun).min(run.limits.about_a_second);
         }
     }
-    // limits.md#leaving: a node without members waits for the seeds that it is joining
+    // exemptions.md#leaving: a node without members waits for the seeds that it is joining
     if is_healthy
         && leave.members.is_empty()
         && run.seed_addresses().iter().any(|&addr| {

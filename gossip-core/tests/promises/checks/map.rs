@@ -108,7 +108,7 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
             if is_bulk || !is_steady {
                 limit += run.limits.about_a_second;
             }
-            // limits.md#the-map: a write is late if the members that pass it on can't be reached
+            // exemptions.md#the-map: a write is late if the members that pass it on can't be reached
             if run.is_cut(&way, at) {
                 limit += run.limits.repair;
             }

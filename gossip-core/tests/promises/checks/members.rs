@@ -121,7 +121,7 @@ pub fn on_declared_dead(run: &mut Run, pid: Pid) {
     let incarnation = run.world.belief(host, host).unwrap().incarnation;
     run.processes[pid].learnt_of_death = Some((run.now(), incarnation));
     run.processes[pid].deaths_notified += 1;
-    // limits.md#joining: A restarted node can get it needlessly from a member that has only met the earlier process
+    // exemptions.md#joining: A restarted node can get it needlessly from a member that has only met the earlier process
     let process = &run.processes[pid];
     let is_mistaken = process.started < run.now() - secs(4)
         && run.processes.iter().any(|other| other.lost.contains(&process.host) && !other.met.contains(&pid));
@@ -222,7 +222,7 @@ fn is_unrefutable(run: &Run, pid: Pid, subject: Pid, member: &Member) -> bool {
     // The four pings of the check are spread over `probe_timeout`. The first may be on its way when a cut begins.
     let pause = run.limits.address_check / 16;
     if member.state == State::Left {
-        // limits.md#leaving: without UDP, a restarted node can be listed as left
+        // exemptions.md#leaving: without UDP, a restarted node can be listed as left
         run.network.lacks_datagrams(&hosts, now - pause)
             && run.predecessor(subject).is_some_and(|old| run.processes[old].left.is_some())
     } else {

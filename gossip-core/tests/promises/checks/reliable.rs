@@ -81,7 +81,7 @@ pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
         _ => {}
     }
     // messages.md#send-to-one-member: If the receiver has restarted meanwhile, you get the error *reset* or *timeout*
-    // limits.md#messages: keep connections open for 10 seconds
+    // exemptions.md#messages: keep connections open for 10 seconds
     let process = &run.processes[receiver];
     let may_have_connection = run.reliable[..number].iter().any(|earlier| {
         let old = &run.processes[earlier.receiver];
