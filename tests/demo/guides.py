@@ -5,14 +5,12 @@ If a line that prints ends with a comment, the comment must be what it prints.
 """
 
 import contextlib
-import http.server
 import io
 import os
 import re
 import socket
 import sys
 import threading
-import urllib.request
 from pathlib import Path
 from typing import Any
 
@@ -40,7 +38,7 @@ def run(block: str) -> list[str]:
         bob.register_pool(gossip.PoolConfig.lan(9, framing="bare"))
         pool.join([bob.address], timeout=PATIENCE)
         pool.wait_for(lambda pool: pool.servers("shout"), timeout=PATIENCE)
-        names: dict[str, Any] = {module.__name__: module for module in (gossip, http, os, socket, threading)}
+        names: dict[str, Any] = {module.__name__: module for module in (gossip, os, socket, threading)}
         names.update(node=node, pool=pool, go_address=bob.address, seeds=[bob.address])
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             exec(compile(block, "the manual", "exec"), names)
@@ -50,11 +48,6 @@ def run(block: str) -> list[str]:
                 names["send_to_all"](bytes(size))
             for inbox in inboxes:
                 assert [len(inbox.get(PATIENCE).data) for _ in range(len(sizes) + 1)][1:] == sizes
-        if "httpd" in names:
-            with contextlib.redirect_stderr(io.StringIO()):
-                direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-                direct.open("http://{}:{}/".format(*node.address), timeout=PATIENCE).close()
-                names["httpd"].shutdown()
         return printed.getvalue().splitlines()
 
 

@@ -16,6 +16,7 @@ import sys
 import tempfile
 import threading
 import time
+import urllib.request
 from pathlib import Path
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "tutorial.md"
@@ -24,13 +25,20 @@ PATIENCE = 60
 
 # The programs get a free port instead of the default one, on addresses that no other test uses.
 ADDRS = ("127.0.0.36", "127.0.0.37")
+SEEDS = '"127.0.0.1, 127.0.0.2"'
 PLACES = {
     "python": ("Config(name=name", "Config(bind_port={port}, name=name"),
-    "c": (
-        "check(gossip_new(config, &node, &err));",
-        'check(gossip_config_set(config, "bind_port", "{port}", &err));check(gossip_new(config, &node, &err));',
-    ),
+    "c": ('{"name", argv[1]', '{{"bind_port", "{port}", "name", argv[1]'),
 }
+# The first node waits in vain for its seeds, so it gets less time than on the page.
+SHORT_WAITS = {"python": ("timeout=3)", "timeout=0.2)"), "c": ("pool, 3000,", "pool, 200,")}
+
+
+def quoted(line: str) -> str:
+    """A line of output, which the page must show."""
+    if not re.search(rf"[`\n]{re.escape(line)}[`\n]", PAGE.read_text(encoding="utf-8")):
+        sys.exit(f"{PAGE.name} doesn't show {line!r}")
+    return line
 
 
 class Program:
@@ -49,16 +57,31 @@ class Program:
         for line in self.process.stdout:
             self.lines.put(line.rstrip())
 
-    def expect(self, wanted: str) -> None:
-        """Waits for a line."""
-        seen, deadline = [], time.monotonic() + PATIENCE
+    def read(self) -> str:
+        """Waits for the next line, except those of the log."""
         while True:
             try:
-                seen.append(self.lines.get(timeout=max(0.0, deadline - time.monotonic())))
+                line = self.lines.get(timeout=PATIENCE)
             except queue.Empty:
-                sys.exit(f"{self.name} didn't print {wanted!r}, but {seen}")
-            if seen[-1] == wanted:
-                return
+                sys.exit(f"{self.name} prints nothing")
+            if line.startswith(("ready: ", "servers:", "error: ")) or " replies: " in line:
+                return line
+            print(f"{self.name}: {line}", file=sys.stderr)
+
+    def expect(self, wanted: str) -> None:
+        """The next line must be this one."""
+        if (line := self.read()) != quoted(wanted):
+            sys.exit(f"{self.name} printed {line!r} instead of {wanted!r}")
+
+    def repeat_until(self, command: str, wanted: str) -> None:
+        """Types a command until it has this result. A test types sooner than a change can spread."""
+        deadline = time.monotonic() + PATIENCE
+        self.type(command)
+        while (line := self.read()) != quoted(wanted):
+            if time.monotonic() > deadline:
+                sys.exit(f"{self.name} prints {line!r} instead of {wanted!r}")
+            time.sleep(0.02)
+            self.type(command)
 
     def type(self, line: str) -> None:
         assert self.process.stdin
@@ -74,15 +97,16 @@ class Program:
 def build(folder: Path, language: str, text: str, port: int, compiler: list[list[str]]) -> list[str]:
     """The command that runs a program of the page."""
     place, replacement = PLACES[language]
-    if text.count(place) != 1:
-        sys.exit(f"the {language} program has no single {place!r}")
+    if text.count(place) != 1 or text.count(SEEDS) != 1:
+        sys.exit(f"the {language} program has no single {place!r} or {SEEDS}")
+    text = text.replace(SEEDS, f'"{", ".join(ADDRS)}"')
     source = folder / f"{language}.{'py' if language == 'python' else 'c'}"
     source.write_text(text.replace(place, replacement.format(port=port)), encoding="utf-8")
     if language == "python":
         return [sys.executable, "-u", str(source)]
     compile_c, link = compiler
     program = source.with_suffix("")
-    subprocess.run([*compile_c, str(source), "-o", str(program), *link], check=True)
+    subprocess.run([*compile_c, "-pthread", str(source), "-o", str(program), *link], check=True)
     return [str(program)]
 
 
@@ -93,42 +117,45 @@ def free_port() -> int:
         return int(probe.getsockname()[1])
 
 
-def follow(first: list[str], second: list[str], seed: str) -> None:
+def follow(first: list[str], second: list[str], port: int) -> None:
     """The steps of the page."""
     ada = Program("ada", [*first, "ada", ADDRS[0]])
     running = [ada]
+
+    def start_grace() -> Program:
+        running.append(Program("grace", [*second, "grace", ADDRS[1]]))
+        running[-1].expect("ready: joined")
+        for program in (ada, running[-1]):
+            program.repeat_until("servers", "servers: ada grace")
+        return running[-1]
+
     try:
-        ada.expect("ada joined")
-        grace = Program("grace", [*second, "grace", ADDRS[1], seed])
-        running.append(grace)
-        ada.expect("grace joined")
-        grace.expect("ada joined")
-        grace.type("hello")
-        ada.expect("message: grace says hello")
+        ada.expect("ready: alone")
+        grace = start_grace()
+        for program in (ada, grace):
+            program.type("Alan")
+            program.expect("grace replies: Hello, Alan")
+        ada.type("set Welcome")
+        ada.repeat_until("Alan", "grace replies: Welcome, Alan")
+
         grace.process.kill()
-        ada.expect("grace is gone: dead")
-        grace = Program("grace", [*second, "grace", ADDRS[1], seed])
-        running.append(grace)
-        ada.expect("grace joined")
-        grace.expect("ada joined")
+        grace.process.wait()
+        ada.repeat_until("servers", "servers: ada")
+        ada.type("Alan")
+        ada.expect("ada replies: Welcome, Alan")
+        grace = start_grace()
+        ada.type("Alan")
+        ada.expect("grace replies: Welcome, Alan")
+
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(f"http://{ADDRS[0]}:{port}/", timeout=PATIENCE) as response:
+            if (page := response.read().decode()) != quoted("The greeter is running.") + "\n":
+                sys.exit(f"ada serves {page!r}")
         grace.press_ctrl_d()
-        ada.expect("grace is gone: left")
         ada.press_ctrl_d()
     finally:
         for program in running:
             program.process.kill()
-
-
-def join_in_vain(command: list[str]) -> None:
-    """A program whose seed refuses the connection prints the error that the page quotes."""
-    with socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        seed = f"127.0.0.1:{closed.getsockname()[1]}"
-        run = subprocess.run(
-            [*command, "grace", ADDRS[1], seed], input="", capture_output=True, text=True, timeout=PATIENCE
-        )
-    if run.returncode != 1 or "could not join" not in run.stderr:
-        sys.exit(f"without a seed, {command} ended with {run.returncode}: {run.stderr!r}")
 
 
 def main(arguments: list[str]) -> None:
@@ -140,14 +167,13 @@ def main(arguments: list[str]) -> None:
     if sys.platform != "linux":
         print("SKIPPED: the tutorial; it needs more loopback addresses")
         return
+
     with tempfile.TemporaryDirectory() as folder:
         for first, second in (("python", "c"), ("c", "python")):
             port = free_port()
-            commands = [
-                build(Path(folder), language, programs[language], port, compiler) for language in (first, second)
-            ]
-            follow(*commands, f"{ADDRS[0]}:{port}")
-            join_in_vain(commands[1])
+            ada = build(Path(folder), first, programs[first].replace(*SHORT_WAITS[first]), port, compiler)
+            grace = build(Path(folder), second, programs[second], port, compiler)
+            follow(ada, grace, port)
             print(f"tutorial, {first} and {second}: as the page says")
 
 
