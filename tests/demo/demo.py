@@ -22,6 +22,7 @@ Event = dict[str, Any]
 
 POOLS = {1: "blue", 2: "green"}
 PATIENCE = 15.0
+KEYS = [f"user:{number}" for number in range(12)]
 COLOUR = sys.stdout.isatty() and "NO_COLOR" not in os.environ
 
 
@@ -140,6 +141,33 @@ def wait_members(node: Node, pool: int, names: set[str]) -> list[Event]:
         time.sleep(0.05)
 
 
+def wait_servers(node: Node, names: set[str]) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while set(servers := node.ask("servers", "servers")["names"]) != names:
+        if time.monotonic() > deadline:
+            raise Unseen(f"{node.name} lists the servers {servers}, not {sorted(names)}")
+        time.sleep(0.05)
+
+
+def call_keys(callers: list[Node], servers: list[Node]) -> dict[str, str]:
+    """Lets each caller call the topic with every key. Returns the member that has replied for each key."""
+    replies = {node.name: f"{node.name} ({node.lang})" for node in servers}
+    owners: dict[str, str] = {}
+    for caller in callers:
+        for key in KEYS:
+            event = caller.ask(f"call {key}", "call")
+            if replies.get(event["member"]) != event["reply"]:
+                raise Unseen(f"{caller.name} called with the key {key}, and got {event}")
+            if owners.setdefault(key, event["member"]) != event["member"]:
+                raise Unseen(f"{key} went to {owners[key]}, but {caller.name} reached {event['member']}")
+    for name, reply in replies.items():
+        keys = [key for key in KEYS if owners[key] == name]
+        if not keys:
+            raise Unseen(f"no call reached {name}")
+        seen(f"{reply:<15}replied for {', '.join(keys)}")
+    return owners
+
+
 def run(commands: dict[str, list[str]], nodes: list[Node]) -> None:
     step("Three nodes start, each on one port number, TCP and UDP")
     for (lang, command), name in zip(commands.items(), ["ada", "grace", "linus"], strict=True):
@@ -195,6 +223,11 @@ def run(commands: dict[str, list[str]], nodes: list[Node]) -> None:
             raise Unseen(f"{client.name} was answered {event}")
         seen(f"{client.name} → {server.addr} → {event['reply']!r}")
 
+    step("All three call the topic 'whoami' without naming a member; each key has one owner")
+    for node in nodes:
+        wait_servers(node, names)
+    owners = call_keys(nodes, nodes)
+
     step(f"{linus.name} is killed; the others find out by themselves")
     for node in (ada, grace):
         node.backlog.clear()
@@ -213,6 +246,11 @@ def run(commands: dict[str, list[str]], nodes: list[Node]) -> None:
                 raise Unseen(f"{node.name} says that {linus.name} {gone['state']}")
             seen(f"{node.name} declares {linus.name} dead in pool {pool} after {took * 1000:.0f} ms")
     show_table(1, wait_members(ada, 1, {ada.name, grace.name}))
+
+    step(f"The same calls still succeed, and only the keys of {linus.name} have moved")
+    for key, owner in call_keys([ada, grace], [ada, grace]).items():
+        if owners[key] not in (owner, linus.name):
+            raise Unseen(f"{key} has moved from {owners[key]} to {owner}")
 
     step(f"{grace.name} leaves gracefully and is reported as left; {ada.name} warns that no other member remains")
     grace.tell("quit")

@@ -10,6 +10,8 @@ It reports on standard output, one JSON object per line, and reads commands from
     mux ADDR TEXT           ask ADDR's echo service
     http ADDR               ask ADDR's web server
     datagram ADDR TEXT      send a datagram from the shared port
+    servers                 list the members that serve the topic "whoami"
+    call KEY                call that topic at the owner of KEY
     quit                    leave and exit
 
 The end of its input ends it too, without leaving, as a crash would.
@@ -28,6 +30,7 @@ import gossip
 
 POOLS = {1: "blue", 2: "green"}
 ECHO = 0x0101
+TOPIC = "whoami"
 TIMEOUT = 10.0
 
 printing = threading.Lock()
@@ -148,6 +151,12 @@ def report_members(node: gossip.Gossip) -> None:
         report("members", pool=pool.id, members=members)
 
 
+def call(node: gossip.Gossip, key: str) -> None:
+    """Calls the topic, without naming a member."""
+    member, reply = node.pool(1).call(TOPIC, key.encode(), key=key, timeout=TIMEOUT)
+    report("call", member=member.name, reply=reply.decode())
+
+
 def join(node: gossip.Gossip, address: str) -> None:
     """Joins both pools of the node at this address."""
     for pool in node.pools.values():
@@ -163,6 +172,8 @@ def obey(node: gossip.Gossip, packets: gossip.Packets) -> bool:
         "mux": lambda address, text: report("mux", reply=ask_echo(address, text)),
         "http": lambda address: report("http", reply=ask_http(address)),
         "datagram": lambda address, text: packets.sendto(text.encode(), address),
+        "servers": lambda: report("servers", names=[member.name for member in node.pool(1).servers(TOPIC)]),
+        "call": lambda key: call(node, key),
     }
     for line in sys.stdin:
         command, *arguments = line.rstrip("\n").split(" ", 2)
@@ -183,6 +194,7 @@ def main() -> None:
     serve_http(node)
     packets = serve_datagrams(node)
     node.start()
+    node.pool(1).serve(TOPIC, lambda _: f"{node.node_name} (Python)".encode())
     report("ready", name=node.node_name, addr="{}:{}".format(*node.address), lang="Python")
 
     if obey(node, packets):

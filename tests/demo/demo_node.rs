@@ -11,13 +11,15 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::{
-    Config, Delegate, Gossip, Listener, Member, Packets, PoolConfig, PoolId, UserMessage, dial,
+    Config, DEFAULT_SERVE_LIMIT, Delegate, Event, Events, Gossip, Listener, Member, Packets, Pool,
+    PoolConfig, PoolId, UserMessage, dial,
 };
 use serde_json::{Value, json};
 
 /// The two bytes that a dialer of the muxed service sends first.
 const ECHO: u16 = 0x0101;
 const POOLS: [u8; 2] = [1, 2];
+const TOPIC: &str = "whoami";
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Prints an event to standard output.
@@ -94,6 +96,35 @@ fn serve_datagrams(packets: &Packets, name: &str) {
     }
 }
 
+/// Answers the requests for the topic until the queue is closed.
+fn serve_topic(requests: &Events, name: &str) {
+    while let Ok(event) = requests.take_one(None) {
+        if let Event::Requested { responder, .. } = event
+            && let Err(error) = responder.reply(format!("{name} (Rust)").into_bytes())
+        {
+            eprintln!("{TOPIC}: {error}");
+        }
+    }
+}
+
+fn first_pool(node: &Gossip) -> Result<Pool, Box<dyn Error>> {
+    Ok(node.pool(PoolId(POOLS[0])).ok_or("no such pool")?)
+}
+
+/// Calls the topic, without naming a member.
+fn call(pool: &Pool, key: &str) -> Result<(), Box<dyn Error>> {
+    let end = pool.call_service(TOPIC, Some(key.as_bytes()), key.to_owned(), PATIENCE)?;
+    let member = end.chosen.as_ref().map(|chosen| chosen.member.name().to_string());
+    let reply = end.into_result()?;
+    say(json!({ "event": "call", "member": member, "reply": String::from_utf8_lossy(&reply) }));
+    Ok(())
+}
+
+fn tell_servers(pool: &Pool) {
+    let names: Vec<_> = pool.servers(TOPIC).iter().map(|member| member.name().to_string()).collect();
+    say(json!({ "event": "servers", "names": names }));
+}
+
 fn ask_echo(addr: &str, text: &str) -> Result<String, Box<dyn Error>> {
     let mut stream = dial(addr, Some(ECHO), PATIENCE)?;
     stream.set_read_timeout(Some(PATIENCE))?;
@@ -144,6 +175,8 @@ fn obey(node: &Gossip, packets: &Packets, line: &str) -> Result<(), Box<dyn Erro
         ["mux", addr, text] => say(json!({ "event": "mux", "reply": ask_echo(addr, text)? })),
         ["http", addr] => say(json!({ "event": "http", "reply": ask_http(addr)? })),
         ["datagram", addr, text] => packets.send_to(text.as_bytes(), addr.parse::<SocketAddr>()?)?,
+        ["servers"] => tell_servers(&first_pool(node)?),
+        ["call", key] => call(&first_pool(node)?, key)?,
         _ => return Err(format!("unknown command: {line}").into()),
     }
     Ok(())
@@ -159,12 +192,15 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     let (echo, http, packets) = (node.listen(ECHO)?, node.listen_tcp()?, node.packets()?);
     node.start()?;
+    let requests = Events::new(DEFAULT_SERVE_LIMIT);
+    let _server = first_pool(&node)?.serve(TOPIC, DEFAULT_SERVE_LIMIT, &requests, 0)?;
     say(json!({ "event": "ready", "name": name, "addr": node.local_addr().to_string(), "lang": "Rust" }));
 
     thread::scope(|scope| {
         scope.spawn(|| serve_echo(&echo, &name));
         scope.spawn(|| serve_http(&http, &name));
         scope.spawn(|| serve_datagrams(&packets, &name));
+        scope.spawn(|| serve_topic(&requests, &name));
         let mut is_leaving = false;
         for line in io::stdin().lines().map_while(Result::ok) {
             is_leaving = line == "quit";
@@ -175,11 +211,10 @@ fn main() -> Result<(), Box<dyn Error>> {
                 say(json!({ "event": "error", "command": line, "error": error.to_string() }));
             }
         }
-        if is_leaving {
-            node.leave(PATIENCE)?;
-        }
+        let left = if is_leaving { node.leave(PATIENCE) } else { Ok(()) };
+        requests.close();
         // Closes the listeners too, which ends the threads above.
-        node.shutdown(PATIENCE)
+        node.shutdown(PATIENCE).and(left)
     })?;
     Ok(())
 }
