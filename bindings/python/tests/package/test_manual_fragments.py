@@ -230,8 +230,8 @@ def test_owners() -> None:
     with Simulation(1) as sim:
         agent, *caches = joined(sim, 4, LOCAL)
         for cache in caches:
-            sim.wait(cache.update_node(b"role=cache"))
-        sim.run_until(lambda: sum(bool(member.meta) for member in agent) == 3)
+            cache.serve("cache", lambda _: b"")
+        sim.run_until(lambda: len(agent.servers("cache")) == 3)
         execute(fragment("first_two"), names := scope(pool=agent))
 
         assert len({member.name for member in names["first_two"]} - {agent.name}) == 2
