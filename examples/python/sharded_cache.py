@@ -21,13 +21,10 @@ import gossip
 from gossip import aio
 
 TOPIC = "cache"
-"""The requests for a key's owner. They aren't forwarded again, so they can't circulate."""
+"""The copies that serve this topic own the keys. An agent that joins to look at the cluster owns none."""
 
 KEY = os.environb.get(b"CACHE_KEY", b"only for trying this on loopback")
 """Protects the traffic between copies, but not that of clients. Set CACHE_KEY to `openssl rand -base64 24`."""
-
-ROLE = b"role=cache"
-"""The metadata of the members that own keys. An agent that joins to look at the cluster doesn't have it."""
 
 TIMEOUT = 0.5
 """Seconds that an owner has to respond."""
@@ -45,12 +42,9 @@ class Shard:
         self.pool = pool
         self.values: dict[bytes, tuple[bytes, float]] = {}
 
-    def owner(self, key: bytes) -> gossip.Member | None:
-        candidates = [member for member in self.pool if member.meta == ROLE]
-        return next(iter(gossip.owners(key, candidates, 1)), None)
-
     def owns(self, key: bytes) -> bool:
-        return (owner := self.owner(key)) is not None and owner.name.encode() == self.name
+        owners = gossip.owners(key, self.pool.servers(TOPIC), 1)
+        return bool(owners) and owners[0].name.encode() == self.name
 
     def respond(self, request: bytes) -> bytes:
         match request.split(b" ", 2):
@@ -79,13 +73,13 @@ class Router:
         self.shard = shard
 
     async def respond(self, request: bytes) -> bytes:
-        owner = self.shard.owner(request.partition(b" ")[2].partition(b" ")[0])
-        if owner and owner.name.encode() != self.shard.name:
-            # While the owner is silent, this copy responds at once. It stores nothing, so the key keeps a single writer.
-            with suppress(gossip.NotTakenError, gossip.RequestError, TimeoutError, ConnectionError):
-                reply = await self.pool.request_first([owner, self.pool.local_node], TOPIC, request, timeout=TIMEOUT)
-                return reply.data
-        return self.shard.respond(request)
+        key = request.partition(b" ")[2].partition(b" ")[0]
+        try:
+            # While the owner is silent, the next copy responds. It stores nothing, so the key keeps a single writer.
+            reply = await self.pool.call(TOPIC, request, key=key, timeout=TIMEOUT)
+        except (gossip.NotTakenError, gossip.RequestError, TimeoutError, ConnectionError):
+            return self.shard.respond(request)
+        return reply.data
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Responds to each line of a client."""
@@ -97,8 +91,7 @@ class Router:
 
     async def follow(self) -> None:
         """Drops the values that another copy may replace. They would be outdated if their keys came back."""
-        kinds = gossip.MemberJoined, gossip.MemberUpdated, gossip.MemberLeft, gossip.MemberRestarted
-        async for event in self.pool.events(*kinds, gossip.DeclaredDead):
+        async for event in self.pool.events(gossip.ServersChanged, gossip.DeclaredDead):
             if isinstance(event, gossip.DeclaredDead):
                 self.shard.values.clear()
                 print("declared dead: dropped all values", flush=True)
@@ -113,7 +106,7 @@ async def main(name: str, *seeds: str) -> None:
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
 
     async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, keys=[KEY]))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, keys=[KEY], ready_timeout=10))
         shard = Shard(name, pool)
         router = Router(pool, shard)
         following = asyncio.create_task(router.follow())
@@ -121,18 +114,9 @@ async def main(name: str, *seeds: str) -> None:
             pool.serve(TOPIC, lambda request: shard.respond(request.data)),
             await aio.start_server(router.serve, node.listen_tcp(), limit=LONGEST_LINE) as clients,
         ):
-            if seeds:
-                with suppress(gossip.JoinError):  # the setting `seeds` keeps trying
-                    await pool.join(seeds, timeout=10)
-            # Only a copy that is ready announces its role. After a timeout, the announcement still spreads.
-            with suppress(TimeoutError):
-                await pool.update_node(ROLE, timeout=2)
             print("at {}:{}".format(*node.address), flush=True)
             await stop.wait()
 
-            # The other copies stop sending requests before this one stops serving them.
-            with suppress(TimeoutError):
-                await pool.update_node(b"", timeout=2)
             clients.close()
             await clients.drain(timeout=2)
             await node.leave()

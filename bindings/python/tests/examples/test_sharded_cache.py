@@ -98,7 +98,7 @@ class Cluster:
         keys = (f"{prefix}-{number}" for number in itertools.count())
         return next(key for key in keys if gossip.owners(key, members, 1)[0].name == name)
 
-    def settle(self) -> None:
+    def wait_for_owners(self) -> None:
         """Waits until a value that is written through one language is read through the other, from its owner."""
 
         def is_served_by(name: str) -> bool:
@@ -110,6 +110,10 @@ class Cluster:
             )
 
         eventually(lambda: all(map(is_served_by, self.copies)), self.step)
+
+    def settle(self) -> None:
+        """Waits for the owners, and then for some of the load."""
+        self.wait_for_owners()
         before = self.counts[self.step]["requests"]
         eventually(lambda: self.counts[self.step]["requests"] >= before + 50)
 
@@ -199,6 +203,7 @@ def test_no_read_fails_while_copies_come_and_go(
         cluster = Cluster(programs, stack)
         seed = cluster.addresses["python-0"]
         witness = node.register_pool(gossip.PoolConfig.lan(1, seeds=[seed], keys=[KEY]))
+        cluster.wait_for_owners()
         with cluster.load():
             cluster.settle()
             pause(cluster, "cpp-0", cluster.clients[0])
