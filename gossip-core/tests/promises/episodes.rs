@@ -9,6 +9,7 @@ use crate::manual::{millis, secs};
 use crate::mix::{SeedList, pick, some_of};
 use crate::process::{Ending, Pid};
 use crate::run::{Run, TIMEOUT};
+use crate::services;
 use crate::traffic;
 use crate::troubles::SMALL_DATAGRAM;
 
@@ -97,6 +98,7 @@ pub fn plan(run: &mut Run) {
         time += run.rng.up_to(run.mix.gap);
     }
     traffic::plan(run, time + secs(3));
+    services::plan(run, time + secs(3));
 }
 
 pub fn begin(run: &mut Run, episode: Episode) {

@@ -24,6 +24,7 @@ mod process;
 mod programs;
 mod run;
 mod scenarios;
+mod services;
 mod table;
 mod traffic;
 mod troubles;

@@ -29,6 +29,8 @@ pub struct Mix {
     pub has_large_values: bool,
     /// Programs sometimes broadcast as fast as they can.
     pub has_floods: bool,
+    /// Programs serve topics and call them.
+    pub has_services: bool,
     pub is_compressed: bool,
     /// Each host's clock is ahead by up to this much.
     pub clock_error: Duration,
@@ -103,6 +105,7 @@ impl Mix {
             has_map: activities.iter().any(|activity| activity.uses_map()),
             has_large_values: rng.chance(0.1),
             has_floods: size <= 3 && activities.contains(&Activity::Broadcasts) && rng.chance(0.4),
+            has_services: seed % 7 < 3,
             is_compressed: rng.chance(0.25),
             clock_error: Duration::from_secs(pick(&[0, 0, 0, 2, 3600], rng)),
             activities,
@@ -135,6 +138,7 @@ impl Mix {
             has_map: false,
             has_large_values: false,
             has_floods: false,
+            has_services: false,
             is_compressed: false,
             clock_error: Duration::ZERO,
             activities: vec![Activity::Metadata],

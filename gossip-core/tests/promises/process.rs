@@ -5,7 +5,9 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use gossip_core::sim::{HostId, World};
-use gossip_core::{NodeName, Time};
+use gossip_core::{NodeName, TaskId, Time};
+
+use crate::checks::servers::ServerList;
 
 /// The number of a process in its run.
 pub type Pid = usize;
@@ -62,6 +64,12 @@ pub struct Process {
     pub last_isolated: Option<Time>,
     pub is_isolated: bool,
     pub last_healed: Option<Time>,
+    /// Its first call of `join`.
+    pub first_join: Option<TaskId>,
+    /// The topics for which it has a handler.
+    pub handlers: BTreeSet<&'static str>,
+    /// The servers of each topic, as it read them at its last event *servers*.
+    pub servers: BTreeMap<&'static str, ServerList>,
 }
 
 pub struct Listing {
@@ -115,6 +123,9 @@ impl Process {
             last_isolated: None,
             is_isolated: false,
             last_healed: None,
+            first_join: None,
+            handlers: BTreeSet::new(),
+            servers: BTreeMap::new(),
         }
     }
 

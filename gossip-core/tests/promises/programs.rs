@@ -13,6 +13,7 @@ use crate::mix::{DAY, Joining, SeedList};
 use crate::network::{Scope, Trouble};
 use crate::process::{Ending, Pid, Process};
 use crate::run::{Host, Returned, Run, TIMEOUT};
+use crate::services;
 
 const DNS_NAME: &str = "pool.example";
 /// No host has this address.
@@ -47,7 +48,7 @@ impl Run {
         let name = NodeName::from(format!("n{index}").as_str());
         let id = self.world.spawn_guest(name.clone(), self.config().check().unwrap(), Asks::default());
         self.world.crash(id);
-        self.world.set_wants(id, EventKinds::ALL.without(EventKind::Pinged));
+        self.world.set_wants(id, EventKinds::ALL.without(EventKind::Pinged).with(EventKind::Servers));
         let is_seed = match self.mix.seed_list {
             SeedList::Addresses(count) => index < count,
             SeedList::Name => true,
@@ -158,6 +159,7 @@ impl Run {
         }
         reunions::on_start(self, pid);
         self.update_dns();
+        services::on_start(self, pid);
         Some(pid)
     }
 
@@ -173,6 +175,7 @@ impl Run {
         let task = self
             .world
             .task(self.processes[pid].host, |machine, now| machine.join(now, targets, Some(TIMEOUT)));
+        self.processes[pid].first_join.get_or_insert(task);
         self.on_return(pid, task, move |run, returned| {
             run.last_change = run.now();
             joins::on_return(run, join, &returned);

@@ -20,6 +20,7 @@ use crate::manual::{Limits, millis, secs};
 use crate::mix::Mix;
 use crate::network::Network;
 use crate::process::{Pid, Process};
+use crate::services;
 use crate::table::Promise;
 
 pub struct Run {
@@ -205,15 +206,26 @@ impl Run {
 
     fn take_events(&mut self) {
         while let Some(event) = self.world.hear() {
-            let GuestEvent::Told { host, life, notice } = event else { continue };
-            let Some(pid) = self.hosts[host.index()].process else { continue };
-            if self.processes[pid].life == life && self.processes[pid].is_running() {
-                if self.is_replay {
-                    self.log(format_args!("    {}: {}", self.processes[pid], describe(&notice)));
+            match event {
+                GuestEvent::Told { host, life, notice } => {
+                    let Some(pid) = self.running_on(host, life) else { continue };
+                    if self.is_replay {
+                        self.log(format_args!("    {}: {}", self.processes[pid], describe(&notice)));
+                    }
+                    checks::on_event(self, pid, &notice);
                 }
-                checks::on_event(self, pid, &notice);
+                GuestEvent::Requested { host, life, request } => {
+                    let Some(pid) = self.running_on(host, life) else { continue };
+                    services::on_request(self, pid, &request);
+                }
+                _ => {}
             }
         }
+    }
+
+    fn running_on(&self, host: HostId, life: u32) -> Option<Pid> {
+        let is_meant = |&pid: &Pid| self.processes[pid].life == life && self.processes[pid].is_running();
+        self.hosts[host.index()].process.filter(is_meant)
     }
 
     fn take_results(&mut self) {

@@ -85,6 +85,9 @@ promises! {
     WaitingBroadcastEnds: Safety, "messages.md", "a broadcast waits for room until its timeout, and fails unsent", "at the timeout";
     RoomFollowsRefusal: Eventually, "messages.md", "broadcast room says when to try again", "5 s after a refusal";
 
+    ServersAgree: Eventually, "services.md", "all members know the same servers, and have had an event for them", "at the end of the run";
+    CallsReachReadyMembers: Safety, "services.md", "no call by topic reaches a member that was never ready", "at each request";
+
     WriterSeesItsWrite: Safety, "map.md", "a program sees its own writes at once", "after each write";
     WritesSpread: Timeliness, "map.md", "others see a write in milliseconds, or a second after a loss", "after that time";
     WritesAreNotUndone: Safety, "map.md", "a write replaces what its writer had, and the later one wins", "at each event";

@@ -1,6 +1,6 @@
 //! The end of a run: once nothing changes any more, all members must agree.
 
-use crate::checks::map;
+use crate::checks::{map, servers};
 use crate::manual::secs;
 use crate::mix::Joining;
 use crate::process::Pid;
@@ -23,6 +23,9 @@ pub fn wait_for_agreement(run: &mut Run) {
     }
     if run.mix.has_map {
         check_maps(run, &groups);
+    }
+    if run.mix.has_services {
+        servers::check_agreement(run, &groups);
     }
     let deadline = deadline.max(run.now() + run.limits.stored + run.limits.repair * 3);
     while !(run.broadcasts.missing.is_empty() && run.overdue.is_empty()) && run.now() < deadline {

@@ -14,6 +14,7 @@ mod members;
 pub mod metadata;
 pub mod reliable;
 pub mod reunions;
+pub mod servers;
 pub mod writes;
 
 use gossip_core::{MapChange, Notice, UserMessage};
@@ -34,6 +35,7 @@ pub fn on_event(run: &mut Run, pid: Pid, notice: &Notice) {
             reliable::on_message(run, pid, number_of(message), message);
         }
         Notice::Message(message) => broadcasts::on_message(run, pid, number_of(message), message),
+        Notice::Servers => servers::on_event(run, pid),
         Notice::BroadcastsLost => losses::on_event(run, pid),
         Notice::BroadcastRoom => broadcasts::on_room(run, pid),
         Notice::Entry(MapChange::Reload) => loading::on_first_event(run, pid),
