@@ -34,6 +34,7 @@ mod ready;
 mod requests;
 mod security;
 mod seeds;
+mod services;
 mod shutdown;
 mod simulated;
 mod stderr;
