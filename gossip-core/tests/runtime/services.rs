@@ -73,6 +73,18 @@ fn replier(end: &RequestEnd<Error>) -> String {
     name
 }
 
+fn warnings(node: &Gossip) -> mpsc::Receiver<Record> {
+    let (log, records) = mpsc::channel();
+    node.set_log(LogLevel::Warn, Some(Arc::new(move |record: &Record| _ = log.send(record.clone()))))
+        .unwrap();
+    records
+}
+
+fn next_warning(log: &mpsc::Receiver<Record>, text: &str) -> Record {
+    let mut records = std::iter::repeat_with(|| log.recv_timeout(PATIENCE).unwrap());
+    records.find(|record| record.message.contains(text)).unwrap()
+}
+
 fn next_result(events: &Events) -> CallResult {
     match events.take_one(Some(PATIENCE)).unwrap() {
         Event::Result(result) => result,
@@ -122,6 +134,22 @@ fn a_call_without_a_server_names_the_topic() {
     assert!(end.chosen.is_none());
     let text = end.into_result().unwrap_err().to_string();
     assert!(text.contains("\"sessions\"") && text.contains("no member serves"), "{text}");
+}
+
+#[test]
+fn a_node_that_is_not_ready_logs_why_its_own_handler_got_no_call() {
+    let node = node("a");
+    let seeds = vec![node.local_addr().to_string()];
+    let a = node.register_pool(PoolConfig { seeds, ..quick(1) }, None).unwrap();
+    let log = warnings(&node);
+    node.start().unwrap();
+    let _handler = Handler::new(&a);
+
+    let end = a.call_service(TOPIC, None, "", Duration::from_millis(10)).unwrap();
+
+    assert!(matches!(end.result, Err(Error::RequestNotTaken(Refusal::NoServer))), "{end:?}");
+    let warning = next_warning(&log, "only once it is ready");
+    assert!(warning.fields.contains("ready_timeout") && warning.fields.contains(TOPIC), "{warning}");
 }
 
 #[test]
@@ -235,17 +263,14 @@ fn a_queue_that_is_closed_or_dropped_withdraws_its_topic() {
 #[test]
 fn a_topic_beyond_the_limit_is_logged_and_still_takes_requests_by_name() {
     let (node, a) = start("a");
-    let (log, records) = mpsc::channel();
-    node.set_log(LogLevel::Warn, Some(Arc::new(move |record: &Record| _ = log.send(record.clone()))))
-        .unwrap();
+    let log = warnings(&node);
     let requests = Events::new(1);
     let topics: Vec<_> = (0..MAX_ANNOUNCED_TOPICS).map(|number| format!("topic {number}")).collect();
     let _servers: Vec<_> = topics.iter().map(|topic| a.serve(topic, 1, &requests, 0).unwrap()).collect();
 
     let _handler = Handler::new(&a);
 
-    let mut warnings = std::iter::repeat_with(|| records.recv_timeout(PATIENCE).unwrap());
-    let warning = warnings.find(|record| record.message.contains("not announced")).unwrap();
+    let warning = next_warning(&log, "not announced");
     assert!(warning.fields.contains("served=33") && warning.fields.contains(TOPIC), "{warning}");
     eventually("the others are announced", || topics.iter().all(|topic| servers(&a, topic) == ["a"]));
     assert!(servers(&a, TOPIC).is_empty());

@@ -96,6 +96,59 @@ fn a_node_with_seeds_serves_only_when_it_is_ready() {
 }
 
 #[test]
+fn a_node_that_serves_before_it_has_seeds_waits_until_it_has_joined() {
+    let ways: [fn(&mut World, HostId, HostId); 2] = [
+        |world, host, seed| _ = world.join(host, seed),
+        |world, host, seed| world.add_seeds(host, &[world.addr(seed).to_string()]).unwrap(),
+    ];
+    for begin_to_join in ways {
+        for_each_seed(3, |world| {
+            let [host, seed] = world.spawn(2, &PoolConfig::lan(1))[..] else { unreachable!() };
+            world.serve(host, TOPIC, 1).unwrap();
+            world.run_until(SECOND, |world| lists(world, host, TOPIC, &[host]));
+            world.pause(seed);
+
+            begin_to_join(world, host, seed);
+            world.run_for(SECOND);
+            assert!(lists(world, host, TOPIC, &[]));
+
+            world.resume(seed);
+            world.run_until(2 * SECOND, |world| all_list(world, &[host, seed], &[host]));
+        });
+    }
+}
+
+#[test]
+fn a_node_that_was_reported_alone_keeps_serving_while_it_joins() {
+    for_each_seed(1, |world| {
+        let [host, seed] = world.spawn(2, &PoolConfig::lan(1))[..] else { unreachable!() };
+        world.serve(host, TOPIC, 1).unwrap();
+        world.begin_task(host, Task::Ready, Some(SECOND)).unwrap();
+        world.pause(seed);
+
+        world.join(host, seed);
+        world.run_for(SECOND);
+
+        assert!(lists(world, host, TOPIC, &[host]));
+    });
+}
+
+#[test]
+fn the_ready_timeout_begins_when_seeds_are_added() {
+    for_each_seed(2, |world| {
+        let host = world.spawn(1, &PoolConfig { ready_timeout: 30 * SECOND, ..PoolConfig::lan(1) })[0];
+        world.run_for(60 * SECOND);
+
+        world.add_seeds(host, &["never"]).unwrap();
+        world.serve(host, TOPIC, 1).unwrap();
+
+        world.run_for(29 * SECOND);
+        assert!(lists(world, host, TOPIC, &[]));
+        world.run_until(10 * SECOND, |world| lists(world, host, TOPIC, &[host]));
+    });
+}
+
+#[test]
 fn a_node_that_is_its_own_only_seed_serves_once_another_has_joined_it() {
     for_each_seed(5, |world| {
         let nodes = world.spawn(2, &seeded("first"));
@@ -152,6 +205,25 @@ fn a_restart_takes_the_topics_of_the_former_process_away() {
         world.join(nodes[0], nodes[1]);
 
         world.run_until(2 * SECOND, |world| all_list(world, &nodes, &[]));
+    });
+}
+
+#[test]
+fn a_restart_at_another_address_is_a_change_of_the_servers() {
+    for_each_seed(5, |world| {
+        let [server, observer] = service(world, 2, 1)[..] else { unreachable!() };
+        let events = world.app(observer).servers_changed.len();
+
+        world.crash(server);
+        world.restart_elsewhere(server);
+        world.serve(server, TOPIC, 1).unwrap();
+        world.join(server, observer);
+        let has_moved = |world: &World| {
+            world.machine(observer).servers(TOPIC).iter().any(|member| member.addr() == world.addr(server))
+        };
+        world.run_until(5 * SECOND, has_moved);
+
+        assert!(world.app(observer).servers_changed.len() > events);
     });
 }
 

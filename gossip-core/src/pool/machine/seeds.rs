@@ -17,6 +17,7 @@ impl Machine {
         self.at(now);
         self.context.config.seeds = seeds;
         self.rejoin.on_change(&self.context);
+        self.begin_own_wait();
         self.serve_rejoin();
     }
 
@@ -24,6 +25,7 @@ impl Machine {
     #[doc(hidden)]
     pub fn expect_seeds(&mut self) {
         self.rejoin.expect_seeds();
+        self.withdraw_topics_until_ready();
     }
 
     /// The response to `Action::Resolve`: the addresses of the seeds, and the number of seeds that could not be

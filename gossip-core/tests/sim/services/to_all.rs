@@ -1,11 +1,13 @@
 //! Requests to all servers of a topic, or to all members of a list.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use gossip_core::pool::api::request::{Callee, RequestError};
 use gossip_core::sim::{HostId, World, for_each_seed};
 use gossip_core::{PoolConfig, Refusal, RequestEnd, TaskId};
 
-use super::{SECOND, TOPIC, lists, service};
+use super::{SECOND, TOPIC, lists, seeded, service};
 
 /// Runs until the request has ended. Meanwhile each of `servers` replies with its name.
 fn finish(world: &mut World, caller: HostId, task: TaskId, servers: &[HostId]) -> Vec<RequestEnd> {
@@ -57,6 +59,43 @@ fn each_given_member_gets_a_result_in_the_order_of_the_list() {
         assert_eq!(ends[0].result, Err(RequestError::NotTaken(Refusal::UnknownTopic)));
         assert_eq!(ends[1].result, Err(RequestError::NotTaken(Refusal::NoMember)));
         assert!(ends.len() == 3 && has_replied(&ends[2]), "{ends:?}");
+    });
+}
+
+#[test]
+fn only_a_request_that_names_it_reaches_a_restarted_server_before_that_is_ready() {
+    for_each_seed(3, |world| {
+        let caller = world.spawn(1, &PoolConfig::lan(1))[0];
+        let server = world.spawn(1, &seeded("seed"))[0];
+        world.set_dns("seed", &[caller]);
+        world.serve(server, TOPIC, 1).unwrap();
+        world.run_until(5 * SECOND, |world| lists(world, caller, TOPIC, &[server]));
+        world.set_dns("seed", &[]);
+        let _udp = world.block_datagrams(&[server]);
+        world.power_off(server);
+        world.restart(server);
+        world.serve(server, TOPIC, 1).unwrap();
+
+        let [by_topic, by_name] = [None, Some(vec![Callee::Named(world.name(server))])].map(|members| {
+            let task = world.request_all(caller, members, TOPIC, "data", SECOND / 4).unwrap();
+            finish(world, caller, task, &[server]).remove(0)
+        });
+
+        assert_eq!(by_topic.result, Err(RequestError::NotTaken(Refusal::UnknownTopic)));
+        assert!(has_replied(&by_name), "{by_name:?}");
+    });
+}
+
+#[test]
+fn a_result_names_its_server_even_without_time_to_ask() {
+    for_each_seed(1, |world| {
+        let nodes = service(world, 2, 1);
+
+        let task = world.request_all(nodes[1], None, TOPIC, "data", Duration::ZERO).unwrap();
+
+        let end = finish(world, nodes[1], task, &[]).remove(0);
+        assert_eq!(end.result, Err(RequestError::NotTaken(Refusal::Expired)));
+        assert_eq!(*end.chosen.unwrap().member.name(), world.name(nodes[0]));
     });
 }
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::base::ids::TaskId;
-use crate::pool::api::request::RequestEnd;
+use crate::pool::api::request::{Chosen, RequestEnd};
+use crate::swim::node::Member;
 
 #[derive(Debug, Default)]
 pub(super) struct Gatherings {
@@ -15,6 +16,8 @@ pub(super) struct Gatherings {
 #[derive(Debug)]
 struct Gathering {
     requests: Vec<TaskId>,
+    /// The live member that each request was for when it began.
+    members: Vec<Option<Member>>,
     ends: Vec<Option<RequestEnd>>,
     missing: usize,
 }
@@ -29,10 +32,10 @@ pub(super) enum Gathered {
 
 impl Gatherings {
     /// The command `task` ends when all of these `requests` have ended. There must be at least one.
-    pub(super) fn insert(&mut self, task: TaskId, requests: Vec<TaskId>) {
+    pub(super) fn insert(&mut self, task: TaskId, requests: Vec<TaskId>, members: Vec<Option<Member>>) {
         self.places.extend(requests.iter().enumerate().map(|(place, request)| (*request, (task, place))));
         let missing = requests.len();
-        self.open.insert(task, Gathering { requests, ends: vec![None; missing], missing });
+        self.open.insert(task, Gathering { requests, members, ends: vec![None; missing], missing });
     }
 
     /// The requests of the command `task`; none if it is another kind of command.
@@ -47,9 +50,8 @@ impl Gatherings {
     pub(super) fn on_end(&mut self, request: TaskId, mut end: RequestEnd) -> Gathered {
         let Some((task, place)) = self.places.remove(&request) else { return Gathered::Single(end) };
         let Some(gathering) = self.open.get_mut(&task) else { return Gathered::Incomplete };
-        if let Some(chosen) = &mut end.chosen {
-            chosen.index = place;
-        }
+        let member = gathering.members.get_mut(place).and_then(Option::take);
+        end.chosen = member.map(|member| Chosen { index: place, member });
         if let Some(slot) = gathering.ends.get_mut(place) {
             *slot = Some(end);
         }
