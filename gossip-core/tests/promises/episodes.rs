@@ -21,6 +21,8 @@ pub enum Episode {
     RollingUpdate,
     /// Some processes end, and start again soon.
     Restart,
+    /// Some processes crash, and start again at their addresses before any member has noticed.
+    UnnoticedRestart,
     /// A process restarts twice within two seconds.
     CrashLoop,
     /// One process ends for good.
@@ -110,6 +112,13 @@ pub fn begin(run: &mut Run, episode: Episode) {
         Episode::ScaleUp => scale_up(run),
         Episode::RollingUpdate => rolling_update(run, &members),
         Episode::Restart => restart(run, &members),
+        Episode::UnnoticedRestart => {
+            for pid in some_of(&members, 3, &mut run.rng) {
+                run.stop(pid, Ending::Crash);
+                let delay = run.rng.up_to(millis(50));
+                run.after(delay, move |run| _ = run.start(run.processes[pid].host, false));
+            }
+        }
         Episode::CrashLoop => {
             let at_new_address = run.rng.chance(0.7);
             crash_loop(run, one, at_new_address, 2);

@@ -81,6 +81,11 @@ impl Mix {
         if seed % 20 == 7 {
             episodes.insert(0, Episode::DisputedDeath);
         }
+        let has_services = seed % 7 < 3;
+        // Few other episodes let a process take the place of a server that is still listed.
+        if has_services && rng.chance(0.5) {
+            episodes.push(Episode::UnnoticedRestart);
+        }
         let has_name = size <= 16 && rng.chance(0.5);
         let is_wan = rng.chance(0.1);
         let mix = Self {
@@ -105,7 +110,7 @@ impl Mix {
             has_map: activities.iter().any(|activity| activity.uses_map()),
             has_large_values: rng.chance(0.1),
             has_floods: size <= 3 && activities.contains(&Activity::Broadcasts) && rng.chance(0.4),
-            has_services: seed % 7 < 3,
+            has_services,
             is_compressed: rng.chance(0.25),
             clock_error: Duration::from_secs(pick(&[0, 0, 0, 2, 3600], rng)),
             activities,

@@ -33,10 +33,8 @@ pub fn on_start(run: &mut Run, pid: Pid) {
     if !run.mix.has_services {
         return;
     }
-    for topic in TOPICS {
-        if run.rng.chance(0.5) {
-            switch_handler(run, pid, topic);
-        }
+    for topic in pick(&[&[][..], &[], &TOPICS[..1], &TOPICS, &TOPICS], &mut run.rng) {
+        switch_handler(run, pid, topic);
     }
     // In a large pool, a few callers are enough.
     if run.rng.chance(3.0 / run.mix.size as f64) {
