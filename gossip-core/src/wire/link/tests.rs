@@ -283,16 +283,92 @@ fn records_arrive_whole_when_the_host_receives_into_the_reader() {
         let records: Vec<_> = [1, 5, 2, 4, 3].map(record).into();
         let sent = frames(&mut LinkWriter::new(cipher(), false), batch(records.clone())).concat();
 
-        let (mut reader, mut rest, mut received) = (reader(cipher()), &*sent, Vec::new());
-        while !rest.is_empty() {
-            let mut spare = reader.spare();
-            assert!((1..5 * BODY_MAX).contains(&spare.remaining_mut()));
-            let len = spare.remaining_mut().min(rest.len()).min(rng.usize(1..400_000));
-            spare.put_slice(rest.split_off(..len).unwrap());
-            received.extend(reader.push(Time::ZERO, &[]).unwrap().unwrap_or_default().records);
-        }
+        let (received, _) = receive(&mut reader(cipher()), &sent, || rng.usize(1..400_000)).unwrap();
 
         assert!(received == records, "seed {seed}");
+    }
+}
+
+/// The start of the buffer that a read has gone to, and its number of bytes.
+type Read = (*const u8, usize);
+
+/// Receives as a host does, with reads of at most `read_len` bytes.
+fn receive(
+    reader: &mut LinkReader,
+    mut sent: &[u8],
+    mut read_len: impl FnMut() -> usize,
+) -> Result<(Vec<LinkRecord>, Vec<Read>), Refused> {
+    let (mut records, mut reads) = (Vec::new(), Vec::new());
+    while !sent.is_empty() {
+        let mut spare = reader.spare();
+        assert!((1..2 * BODY_MAX).contains(&spare.remaining_mut()));
+        let len = spare.remaining_mut().min(sent.len()).min(read_len());
+        reads.push((spare.get_ref().as_ptr(), len));
+        spare.put_slice(sent.split_off(..len).unwrap());
+        records.extend(reader.push(Time::ZERO, &[])?.unwrap_or_default().records);
+    }
+    Ok((records, reads))
+}
+
+fn long_call(number: u64, len: usize) -> LinkRecord {
+    let mut data = vec![0; len];
+    fastrand::Rng::with_seed(number).fill(&mut data);
+    call(number, Some("topic"), data)
+}
+
+#[test]
+fn a_long_record_is_received_and_decrypted_in_its_own_memory() {
+    for (encrypts, frames_at_once) in [(false, 1), (false, 100), (true, 1), (true, 100)] {
+        let cipher = || cipher(Direction::Calls).filter(|_| encrypts);
+        let records = vec![long_call(1, REQUEST_MAX)];
+        let sent = frames(&mut LinkWriter::new(cipher(), false), batch(records.clone()));
+
+        let (mut reader, mut received, mut reads) = (reader(cipher()), Vec::new(), Vec::new());
+        for frames in sent.chunks(frames_at_once) {
+            let (more_records, more_reads) = receive(&mut reader, &frames.concat(), || usize::MAX).unwrap();
+            received.extend(more_records);
+            reads.extend(more_reads);
+        }
+
+        assert!(received == records);
+        let elsewhere = reads.iter().filter(|(place, _)| *place != received[0].data.as_ptr());
+        assert!(
+            elsewhere.map(|(_, len)| len).sum::<usize>() < BODY_MAX + 1000,
+            "only the first frame is copied"
+        );
+    }
+}
+
+#[test]
+fn records_that_end_anywhere_near_a_frame_are_received_in_any_steps() {
+    for seed in 0..100 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let cipher = || cipher(Direction::Calls).filter(|_| seed % 2 == 0);
+        let records = vec![long_call(1, 3 * BODY_MAX - seed as usize), long_call(2, 100)];
+        let sent = frames(&mut LinkWriter::new(cipher(), false), batch(records.clone())).concat();
+
+        let read_len = || if rng.bool() { rng.usize(1..20) } else { BODY_MAX - rng.usize(..40) };
+        let (received, _) = receive(&mut reader(cipher()), &sent, read_len).unwrap();
+
+        assert!(received == records, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_frame_that_is_received_in_place_may_begin_another_record_but_must_be_authentic() {
+    for encrypts in [false, true] {
+        let cipher = || cipher(Direction::Calls).filter(|_| encrypts);
+        let mut writer = LinkWriter::new(cipher(), false);
+        writer.push(batch(vec![long_call(1, 5 * BODY_MAX), long_call(2, 3 * BODY_MAX)]));
+        let mut sent = [next_frame(&mut writer).unwrap(), next_frame(&mut writer).unwrap()].concat();
+        writer.cancel(1);
+        sent.extend(frames(&mut writer, Batch::default()).concat());
+        let read =
+            |sent: &[u8]| receive(&mut reader(cipher()), sent, || usize::MAX).map(|(records, _)| records);
+
+        assert!(read(&sent).unwrap() == [long_call(2, 3 * BODY_MAX)]);
+        sent[BODY_MAX + 1000] ^= 1;
+        assert_eq!(read(&sent).is_err(), encrypts);
     }
 }
 
