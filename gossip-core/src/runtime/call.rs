@@ -78,9 +78,15 @@ pub(super) enum Running {
 }
 
 /// A command that its caller can give up.
-pub(super) trait Cancel: fmt::Debug + Send + Sync + RefUnwindSafe {
+pub(super) trait Cancel: Send + Sync + RefUnwindSafe {
     /// Cancels it, unless it has ended.
     fn cancel(&self);
+}
+
+impl fmt::Debug for dyn Cancel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
 }
 
 impl Call {

@@ -1,6 +1,7 @@
 //! The two ways in which the result of a command reaches its caller.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use tokio::sync::oneshot::Sender;
 
@@ -12,14 +13,17 @@ pub(crate) enum ReplyTo<T> {
     Callback(Callback<T>),
 }
 
-/// A function that is called exactly once: with the result, or with `None` when this value is dropped.
-pub(crate) struct Callback<T>(Option<OnResult<T>>);
+/// Calls a function exactly once: with the result, or with `None` when this value is dropped.
+pub(crate) struct Callback<T>(Option<Arc<dyn OnResult<T>>>);
 
-type OnResult<T> = Box<dyn FnOnce(Option<T>) + Send>;
+/// The function. It shares one allocation with the handle that cancels its command.
+pub(crate) trait OnResult<T>: Send + Sync {
+    fn call(&self, result: Option<T>);
+}
 
 impl<T> ReplyTo<T> {
-    pub(crate) fn callback(call: impl FnOnce(Option<T>) + Send + 'static) -> Self {
-        Self::Callback(Callback(Some(Box::new(call))))
+    pub(crate) fn callback(function: Arc<impl OnResult<T> + 'static>) -> Self {
+        Self::Callback(Callback(Some(function)))
     }
 
     pub(crate) fn send(self, result: T) {
@@ -39,9 +43,9 @@ impl<T> From<Sender<T>> for ReplyTo<T> {
 
 impl<T> Callback<T> {
     fn call(&mut self, result: Option<T>) {
-        if let Some(call) = self.0.take() {
+        if let Some(function) = self.0.take() {
             // A panic in the program's function must not end the pool. The panic hook has reported it.
-            let _ = catch_unwind(AssertUnwindSafe(|| call(result)));
+            let _ = catch_unwind(AssertUnwindSafe(|| function.call(result)));
         }
     }
 }

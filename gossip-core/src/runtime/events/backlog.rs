@@ -9,10 +9,12 @@ use std::mem;
 
 use crate::net::wait::monitor::Level;
 use crate::net::wait::queue::QueueStats;
-use crate::pool::api::action::Notice;
+use crate::pool::api::action::{Notice, UserMessage};
 use crate::pool::api::map::MapChange;
-use crate::runtime::events::event::{Event, Keep, MergeKey};
+use crate::runtime::events::call_result::CallResult;
+use crate::runtime::events::event::{Event, Keep, MergeKey, Source};
 use crate::runtime::events::queued_requests::{QueuedRequest, QueuedRequests};
+use crate::runtime::events::responder::Responder;
 
 /// Pending events, oldest first.
 #[derive(Debug, Default)]
@@ -94,6 +96,28 @@ impl Backlog {
     /// Appends or merges an entry. Returns false if it was dropped.
     pub(crate) fn push(&mut self, entry: Event) -> bool {
         self.insert(entry, false)
+    }
+
+    /// Like `push`, with fewer moves. The topic limits requests, and the queue must be open.
+    pub(super) fn push_request(&mut self, source: Source, message: UserMessage, responder: Responder) {
+        let precedes = self.front + self.queue.len() as u64;
+        self.requests.push(QueuedRequest { precedes, source, message, responder });
+        self.count_accepted();
+    }
+
+    /// Like `push`, with fewer moves. The call has reserved room for its result.
+    pub(super) fn push_result(&mut self, result: CallResult) {
+        if self.closed {
+            self.depth.queue.dropped += 1;
+        } else {
+            self.queue.push_back(Event::Result(result));
+            self.count_accepted();
+        }
+    }
+
+    fn count_accepted(&mut self) {
+        self.depth.queue.accepted += 1;
+        self.depth.peak = self.depth.peak.max(self.pending());
     }
 
     /// A message that a stand-in `has_accepted` is never dropped, because its sender may have been told.
@@ -191,7 +215,7 @@ impl Backlog {
             self.requests_read += 1;
             return Some(request);
         }
-        let entry = self.queue.pop_front()?;
+        let entry = self.queue.front()?;
         let number = self.front;
         self.front += 1;
         self.bytes -= entry.payload_len();
@@ -210,7 +234,7 @@ impl Backlog {
             }
             Keep::Last(_) | Keep::Always => {}
         }
-        Some(entry)
+        self.queue.pop_front()
     }
 
     /// The number and the bytes of the messages. A closed queue has the highest level.
@@ -295,9 +319,7 @@ mod tests {
     use super::*;
     use crate::base::addr::NodeAddr;
     use crate::base::ids::PoolId;
-    use crate::pool::api::action::UserMessage;
     use crate::pool::api::map_entry::EntryFields;
-    use crate::runtime::events::event::Source;
     use crate::swim::node::{Member, Meta, Node, State, Versions};
 
     const BYTES: usize = 64 << 20;

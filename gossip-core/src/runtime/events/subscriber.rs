@@ -145,9 +145,8 @@ impl Subscriber {
     ) -> (bool, Option<Arc<Waker>>) {
         let source = self.source(message.pool);
         let push = |queue: &mut Backlog| {
-            !queue.is_closed()
-                && responder()
-                    .is_some_and(|responder| queue.push(Event::Requested { source, message, responder }))
+            let responder = if queue.is_closed() { None } else { responder() };
+            responder.map(|responder| queue.push_request(source, message, responder)).is_some()
         };
         self.fill(push).unwrap_or_default()
     }

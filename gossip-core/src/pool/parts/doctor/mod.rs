@@ -288,6 +288,11 @@ impl Doctor {
         }
     }
 
+    /// Whether it has requests of its own that haven't ended.
+    pub(crate) fn has_requests(&self) -> bool {
+        !self.requests.is_empty()
+    }
+
     /// A request of this node has ended. Returns false if it isn't the doctor's.
     pub(crate) fn on_result(
         &mut self,
