@@ -2,7 +2,7 @@
 //!
 //! Each call returns a number. When the file descriptor is readable, `take` returns numbers and results.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::io;
 use std::mem;
 use std::os::fd::{IntoRawFd, RawFd};
@@ -90,7 +90,7 @@ impl Results {
 #[derive(Default)]
 struct Open {
     last: u64,
-    calls: HashMap<u64, Call>,
+    calls: BTreeMap<u64, Call>,
 }
 
 impl Drop for Inner {

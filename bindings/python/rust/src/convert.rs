@@ -55,7 +55,8 @@ impl<'a, 'py> FromPyObject<'a, 'py> for Address {
     type Error = PyErr;
 
     fn extract(object: Borrowed<'a, 'py, PyAny>) -> PyResult<Self> {
-        let (host, port): (String, u16) = object.extract()?;
+        let (host, port): (Bound<'py, PyString>, u16) = object.extract()?;
+        let host = host.to_str()?;
         let ip = host.parse().map(|ip: IpAddr| SocketAddr::new(ip, port));
         // With the number of an interface: fe80::1%2.
         let addr = ip.or_else(|_| format!("[{host}]:{port}").parse());
@@ -65,11 +66,23 @@ impl<'a, 'py> FromPyObject<'a, 'py> for Address {
 
 /// A member to talk to: its name, which may be empty, and its address.
 #[derive(FromPyObject)]
-pub(crate) struct Peer(Payload, Address);
+pub(crate) struct Peer(Name, Address);
+
+/// `None` for empty bytes.
+struct Name(Option<NodeName>);
+
+impl<'a, 'py> FromPyObject<'a, 'py> for Name {
+    type Error = PyErr;
+
+    fn extract(object: Borrowed<'a, 'py, PyAny>) -> PyResult<Self> {
+        let name: &[u8] = object.extract()?;
+        Ok(Self((!name.is_empty()).then(|| name.into())))
+    }
+}
 
 impl From<Peer> for Target {
-    fn from(Peer(Payload(name), Address(addr)): Peer) -> Self {
-        Self { name: (!name.is_empty()).then(|| NodeName::from(name.as_slice())), addr }
+    fn from(Peer(Name(name), Address(addr)): Peer) -> Self {
+        Self { name, addr }
     }
 }
 

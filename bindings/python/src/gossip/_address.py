@@ -47,10 +47,12 @@ Peer: TypeAlias = tuple[bytes, HostPort]
 
 def seconds(value: Seconds, name: str = "timeout") -> float:
     """The duration in seconds; it must not be negative."""
-    if isinstance(value, timedelta):
-        value = value.total_seconds()
-    if isinstance(value, bool) or not isinstance(value, (int, float)):
-        raise TypeError(f"{name} must be seconds or a timedelta, not {type(value).__name__}")
+    # Every call comes here, and `isinstance` is slow when it fails.
+    if type(value) is not float and type(value) is not int:
+        if isinstance(value, timedelta):
+            value = value.total_seconds()
+        elif isinstance(value, bool) or not isinstance(value, (int, float)):
+            raise TypeError(f"{name} must be seconds or a timedelta, not {type(value).__name__}")
     # NaN fails this too.
     if not value >= 0:
         raise ValueError(f"{name} is {value}, must be 0 or more seconds")

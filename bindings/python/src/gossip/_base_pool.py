@@ -240,13 +240,13 @@ class BasePool:
 
     def _callee(self, member: Target) -> Peer:
         """Converts the target of a request. The core finds a member by its name, and never resolves a host name."""
-        if isinstance(member, Member):
-            return name_of(member.name), _NO_ADDRESS
         if isinstance(member, str):
             if ":" not in member or member in self or not is_address(member):
                 return name_of(member), _NO_ADDRESS
             name, _, endpoint = member.rpartition("/")
             return name_of(name), split(endpoint)
+        if isinstance(member, Member):
+            return name_of(member.name), _NO_ADDRESS
         if isinstance(found := direct(member), str):
             raise ValueError(f"member is {member!r}, must be a Member, its name, or an IP address with a port")
         return found

@@ -7,6 +7,7 @@ import os
 import socket
 import threading
 from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
 from typing import Any
 
 import gossip
@@ -243,3 +244,34 @@ def test_a_forgotten_node_says_so_and_closes() -> None:
     assert [str(each.message).startswith("unclosed <gossip.Gossip") for each in warned] == [True]
     with socket.create_server(address):
         pass
+
+
+def test_tasks_whose_results_arrive_together_resume_in_order_even_if_one_exits() -> None:
+    name: ContextVar[int] = ContextVar("name")
+    resumed: list[int] = []
+    tasks: list[asyncio.Task[None]] = []
+
+    async def call(pool: aio.Pool, number: int) -> None:
+        name.set(number)
+        await pool.request("a", "echo", b"", timeout=DEADLINE)
+        resumed.append(name.get())
+        if number == 1:
+            raise SystemExit
+
+    async def call_together(node: aio.Gossip) -> None:
+        pool = node.register_pool(pool_config())
+        pool.sync.serve("echo", lambda request: request.data)
+        tasks.extend(asyncio.create_task(call(pool, number)) for number in range(4))
+        await asyncio.sleep(0)
+        # This blocks the loop until the earlier requests have ended.
+        pool.sync.request("a", "echo", b"", timeout=DEADLINE)
+        await asyncio.wait(tasks)
+
+    with asyncio.Runner() as runner:
+        node = runner.run(aio.Gossip(config("a")).start())
+        with pytest.raises(SystemExit):
+            runner.run(call_together(node))
+        runner.run(asyncio.wait(tasks, timeout=DEADLINE))
+        runner.run(node.shutdown())
+
+    assert resumed == [0, 1, 2, 3] and isinstance(tasks[1].exception(), SystemExit)
