@@ -148,7 +148,10 @@ fn every_address_of_a_name_is_tried_and_aliases_and_search_lists_are_followed() 
 
 #[test]
 fn a_search_domain_that_fails_does_not_hide_the_next() {
-    let Some(server) = NameServer::start(Ipv4Addr::new(127, 0, 53, 4), "search broken.test test") else {
+    let Some(server) = NameServer::start(
+        Ipv4Addr::new(127, 0, 53, 4),
+        "search broken.test slow.test test\noptions timeout:2",
+    ) else {
         return;
     };
     let (seed, _) = node("seed", PoolConfig::local(1));

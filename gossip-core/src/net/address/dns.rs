@@ -33,15 +33,25 @@ pub(super) struct Addresses {
 }
 
 /// The addresses of `host`, from the servers of the file at `path`.
+///
+/// Unlike in [`search`], a domain that fails never hides the next one, because released programs rely on that. A silent
+/// domain gets the file's `timeout` before the next one is asked.
 pub(super) async fn lookup(path: &str, host: &str, port: u16) -> io::Result<Addresses> {
-    search(Some(path), host, |server, name| Box::pin(addresses(server, name, port))).await
+    let file = ResolvConf::read(Some(path))?;
+    let ask = |server, name| -> Attempt<'static, _> { Box::pin(addresses(server, name, port)) };
+    let mut queries: Vec<Attempt<'_, _>> = Vec::new();
+    for name in file.names(host).into_iter().flatten() {
+        queries.push(Box::pin(ask_servers(&file, name, &ask)));
+    }
+    first_success(file.timeout(), queries).await
 }
 
 /// Calls `ask` with the names for `host` and the servers of a file, by default the system's, until it succeeds.
 ///
 /// Two search domains may have the same name for different clusters. So the rules are those of glibc's `res_search`: a
 /// later domain counts only if the earlier ones lack the name, or their servers say that they can't find out. Any other
-/// failure, such as silence, ends the search list. The name as it is gets its turn in any case.
+/// failure, such as silence, ends the search list. The name as it is gets its turn in any case, at the latest when
+/// glibc would have given up.
 pub(super) async fn search<T: Send>(
     path: Option<&str>,
     host: &str,
@@ -56,7 +66,7 @@ pub(super) async fn search<T: Send>(
         }
         groups.push(Box::pin(first_in_order(queries, |error| is_absent(error) || is_unknown(error))));
     }
-    first_in_order(groups, |_| true).await
+    first_success(file.longest_silence(), groups).await
 }
 
 /// Asks one server after the other for a name.

@@ -20,6 +20,8 @@ const PATIENCE_MAX: u32 = 150;
 /// The system's resolver caps these options.
 const NDOTS_MAX: u32 = 15;
 const TIMEOUT_MAX: u32 = 30;
+const ATTEMPTS_MAX: u32 = 5;
+const SERVERS_MAX: usize = 3;
 
 pub(super) struct ResolvConf {
     path: String,
@@ -72,6 +74,12 @@ impl ResolvConf {
     /// How long the system's resolver waits for one server.
     pub(super) fn timeout(&self) -> Duration {
         Duration::from_secs(self.config.timeout.clamp(1, TIMEOUT_MAX).into())
+    }
+
+    /// How long the system's resolver waits for a name to which no server responds.
+    pub(super) fn longest_silence(&self) -> Duration {
+        let servers = self.addrs.len().min(SERVERS_MAX) as u32;
+        self.timeout() * self.config.attempts.clamp(1, ATTEMPTS_MAX) * servers
     }
 
     pub(super) fn names(&self, host: &str) -> Vec<Vec<String>> {

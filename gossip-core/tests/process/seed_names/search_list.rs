@@ -138,6 +138,19 @@ fn a_domain_that_is_refused_or_gets_no_response_ends_the_search() {
 }
 
 #[test]
+fn a_silent_domain_delays_the_full_name_no_longer_than_with_glibc() {
+    if is_inside() {
+        serve(&[Staging::Silence], "search staging.test\noptions ndots:5 timeout:1 attempts:1\n");
+        let _seed = start(None, 7001, quick(1));
+        let (_node, pool, _) = start(None, 7000, quick(1));
+
+        let joined = pool.join(&["dnssrv+_g._tcp.web.production.test"], Duration::from_secs(10)).unwrap();
+
+        assert_eq!(joined.reached[0].ip().to_string(), PRODUCTION);
+    }
+}
+
+#[test]
 fn only_a_denial_keeps_the_next_server_from_being_asked() {
     if is_inside() {
         for first in [Staging::Referral, Staging::Empty, Staging::Failure, Staging::Refused] {
