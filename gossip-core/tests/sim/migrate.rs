@@ -406,6 +406,25 @@ fn only_members_whose_crash_was_proved_are_skipped_as_crashed() {
 }
 
 #[test]
+fn every_member_can_skip_a_crashed_one_whose_address_has_vanished_with_it() {
+    for_each_seed(2, |world| {
+        let nodes = cluster(world, 10, &encrypted());
+        let (killed, others) = nodes.split_last().unwrap();
+        world.run_for(SECOND * 20);
+        world.kill(*killed);
+        // The kernel's FINs still leave the host, but nothing reaches it any more.
+        let _vanished = world.cut_one_way(others, &[*killed]);
+        world.run_for(SECOND * 5);
+
+        for (number, coordinator) in (2..).zip(others) {
+            let to = Migration::Key(key(number).without_crashed());
+            let report = migrate(world, *coordinator, to, MigrationOptions::default());
+            assert!(report.is_complete(), "{report}");
+        }
+    });
+}
+
+#[test]
 fn the_text_of_a_report_counts_the_missing_members_and_names_each_kind_of_trouble() {
     let missing = |name: String, trouble| Missing { member: name.as_str().into(), trouble };
     let lost = (0..300).map(|number| missing(format!("worker-{number}"), Trouble::Lost));

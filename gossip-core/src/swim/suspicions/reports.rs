@@ -69,8 +69,17 @@ impl Swim {
             from: Cow::Owned(dead.from.to_vec()),
         };
         let seq = self.fresh_seq();
-        self.suspicions.reports.insert(name.clone(), DeathReport { dead, seq, tries: 0 });
+        self.suspicions
+            .reports
+            .insert(name.clone(), DeathReport { dead, seq, tries: 0, awaits_crash_check: false });
         self.report_due(now, &name);
+    }
+
+    /// Lets the check of a reported death outlast that of the member's crash.
+    pub(crate) fn await_crash_check(&mut self, name: &[u8]) {
+        if let Some(report) = self.suspicions.reports.get_mut(name) {
+            report.awaits_crash_check = true;
+        }
     }
 
     /// Whether the member itself has to be pinged first.
@@ -113,7 +122,7 @@ impl Swim {
         else {
             return;
         };
-        if report.tries == TRIES {
+        if report.tries >= TRIES + u32::from(report.awaits_crash_check) {
             return self.handle_dead(now, &report.dead);
         }
         report.tries += 1;
