@@ -17,7 +17,7 @@ use crate::base::time::Time;
 use crate::swim::diagnosis::evidence::{Death, ProbeEnd, Rtt, SuspicionHistory};
 use crate::swim::node::{Member, Node, State};
 use crate::swim::suspicions::timeout::Suspicion;
-use crate::swim::topics::TopicList;
+use crate::swim::topics::KnownTopics;
 use crate::wire::message::feature;
 
 /// Removed members that can still be explained.
@@ -37,10 +37,8 @@ pub struct Record {
     pub features: u8,
     /// The random number of its start; 0 if the announcement of this incarnation came without one.
     pub boot_id: u64,
-    /// The last list of topics that is known of this process.
-    pub(crate) topics: Option<Arc<TopicList>>,
-    /// Whether that list came with this incarnation.
-    pub(crate) has_current_topics: bool,
+    /// `None` unless this process is known to have announced topics.
+    pub(crate) topics: Option<Box<KnownTopics>>,
     /// Whether it is alive, suspect or dead, or has left.
     pub state: State,
     /// When it entered that state.
@@ -63,7 +61,6 @@ impl Record {
             features: 0,
             boot_id: 0,
             topics: None,
-            has_current_topics: false,
             state: State::Alive,
             since,
             heard: Time::ZERO,
@@ -479,6 +476,6 @@ mod tests {
         let record = size_of::<Record>() * 9 / 8;
         let index = 2 * (size_of::<u32>() + 1) * 16 / 7;
         let bytes = record + 16 + size_of::<Node>() + 32 + index + size_of::<Member>();
-        assert!(bytes <= 221, "a member costs {bytes} bytes");
+        assert!(bytes <= 230, "a member costs {bytes} bytes");
     }
 }

@@ -41,33 +41,51 @@ impl TopicList {
     }
 }
 
+/// The last list that is known of a member's process.
+#[derive(Debug)]
+pub(crate) struct KnownTopics {
+    list: Arc<TopicList>,
+    /// Whether it came with the record's incarnation.
+    is_current: bool,
+}
+
+impl KnownTopics {
+    /// Boxed, so that members without topics stay small.
+    pub(crate) fn current(list: Arc<TopicList>) -> Box<Self> {
+        Box::new(Self { list, is_current: true })
+    }
+}
+
 impl Record {
     /// The topics of a live member, unless it has none.
     pub(crate) fn served(&self) -> Option<&Arc<TopicList>> {
-        self.topics.as_ref().filter(|topics| self.state.is_live() && !topics.is_empty())
+        let list = &self.topics.as_ref()?.list;
+        (self.state.is_live() && !list.is_empty()).then_some(list)
     }
 
     /// The list to pass on with this incarnation.
     pub(crate) fn current_topics(&self) -> Option<&Arc<TopicList>> {
-        self.topics.as_ref().filter(|_| self.has_current_topics)
+        self.topics.as_ref().filter(|known| known.is_current).map(|known| &known.list)
     }
 
     /// Whether the member announces topics, but its latest announcement came without them.
     pub(super) fn lacks_topics(&self) -> bool {
-        !self.has_current_topics && (self.topics.is_some() || self.features & feature::TOPICS != 0)
+        self.topics.as_ref().map_or(self.features & feature::TOPICS != 0, |known| !known.is_current)
     }
 
     /// Stores the topics of an announcement, and returns whether they differ from the earlier ones. `may_be_copy`: it
     /// is of the same process as this record, and another node may have passed it on.
     pub(super) fn set_topics(&mut self, alive: &Alive<'_>, may_be_copy: bool) -> bool {
-        self.has_current_topics = alive.topics.is_some();
-        let announced = alive.topics.as_deref();
-        let may_have_topics = alive.features == 0 || alive.features & feature::TOPICS != 0;
-        let is_kept = announced.is_none() && may_have_topics && may_be_copy;
-        if is_kept || announced == self.topics.as_ref().map(|topics| &*topics.0) {
-            return false;
+        let may_be_dropped = may_be_copy && (alive.features == 0 || alive.features & feature::TOPICS != 0);
+        match (&mut self.topics, alive.topics.as_deref()) {
+            (None, None) => {}
+            (Some(known), None) if may_be_dropped => known.is_current = false,
+            (Some(known), Some(announced)) if *known.list.0 == *announced => known.is_current = true,
+            (known, announced) => {
+                *known = announced.map(|bytes| KnownTopics::current(Arc::new(TopicList(bytes.into()))));
+                return true;
+            }
         }
-        self.topics = announced.map(|bytes| Arc::new(TopicList(bytes.into())));
-        true
+        false
     }
 }

@@ -9,6 +9,7 @@ use crate::pool::machine::Machine;
 use crate::swim::effect::Effect;
 use crate::swim::node::Node;
 use crate::swim::roster::Record;
+use crate::swim::topics::KnownTopics;
 
 impl Machine {
     /// The boot id of the process that this node last knew under a name, so that a check can tell processes apart.
@@ -36,8 +37,7 @@ impl Machine {
             let mut record = Record::alive(Arc::clone(&known.node), known.incarnation, now);
             record.features = known.features;
             record.boot_id = known.boot_id;
-            record.has_current_topics = known.topics.is_some();
-            record.topics.clone_from(&known.topics);
+            record.topics = known.topics.clone().map(KnownTopics::current);
             records.push(record);
             if notifies {
                 names.push(known.node.name.clone());

@@ -35,7 +35,7 @@ impl Record {
         if self.boot_id == 0 {
             alive.boot_id != 0 && self.state != State::Dead || alive.features > self.features
         } else {
-            alive.boot_id == self.boot_id && alive.topics.is_some() && !self.has_current_topics
+            alive.boot_id == self.boot_id && alive.topics.is_some() && self.current_topics().is_none()
         }
     }
 

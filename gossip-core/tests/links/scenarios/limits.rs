@@ -19,8 +19,9 @@ fn one_node_calls_2000_members_with_1024_descriptors() {
         // The simulator's checks of the first host allow only 256 connections.
         let caller = members.remove(1);
         for &member in &members {
-            world.acquaint(&[caller, member]);
+            // In this order it has no member to announce its topic to, so the members don't learn of each other.
             world.serve(member, "echo", 1).unwrap();
+            world.acquaint(&[caller, member]);
         }
 
         let tasks: Vec<_> = members.iter().map(|&to| request(world, caller, to, "hello", SECOND)).collect();
