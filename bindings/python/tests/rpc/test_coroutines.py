@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from contextvars import ContextVar
 from typing import Any
 
 import gossip
@@ -159,6 +160,24 @@ def test_requests_beyond_the_tasks_stay_queued_and_can_be_withdrawn(pools: Pools
             assert await asyncio.gather(*calls) == [bytes([n]) for n in range(6)]
             assert await a.request("b", "t", b"again", timeout=DEADLINE) == b"again"
         assert gate.entered.qsize() == 5
+
+    pools.run(scenario)
+
+
+def test_a_handler_that_waited_for_its_turn_inherits_no_context_variable(pools: Pools) -> None:
+    user = ContextVar("user", default=b"nobody")
+
+    async def log_in(request: Message) -> bytes:
+        before = user.get()
+        user.set(request.data)
+        await asyncio.sleep(0)
+        return before
+
+    async def scenario(a: aio.Pool, b: aio.Pool) -> None:
+        await connect(a, b)
+        async with b.serve("t", log_in, tasks=1):
+            calls = [a.request("b", "t", name, timeout=DEADLINE) for name in (b"ada", b"bob", b"cyd")]
+            assert await asyncio.gather(*calls) == [b"nobody"] * 3
 
     pools.run(scenario)
 

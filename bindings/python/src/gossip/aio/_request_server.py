@@ -4,6 +4,7 @@ import asyncio
 import os
 from collections.abc import Callable
 from contextlib import suppress
+from contextvars import copy_context
 from inspect import isawaitable
 from types import TracebackType
 from typing import Any, Self
@@ -40,6 +41,7 @@ class RequestServer:
         self._source: RequestSource | None = source
         self._handler = handler
         self._loop = loop
+        self._context = copy_context()
         self._process = os.getpid()
         self._watched = -1
         self._tasks: dict[asyncio.Task[None], Responder | None] = {}
@@ -210,7 +212,8 @@ class RequestServer:
             self._starting -= 1
         # A simulated source has no file descriptor that would report its end.
         if self._is_closed or self._is_saturated:
-            self._on_readable()
+            # The next handler must not inherit the context variables of this one.
+            self._context.copy().run(self._on_readable)
         self._release_if_ended()
 
     def _release_if_ended(self) -> None:
