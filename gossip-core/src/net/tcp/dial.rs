@@ -196,6 +196,10 @@ fn connect_blocking(
     let deadline = now + timeout;
     let mut connecting = None;
     while now < deadline && is_wanted() {
+        if connecting.is_none() {
+            // In Python, `is_wanted` waits for the GIL. That delays no connection that is opened afterwards.
+            now = clock.now();
+        }
         let socket = connecting.take().map_or_else(|| begin_connecting(to), Ok)?;
         let is_connected = connects_within(&socket, deadline.since(now).min(CHECK_INTERVAL))?;
         let before = std::mem::replace(&mut now, clock.now());
