@@ -50,6 +50,8 @@ struct Row {
     /// The cancellations since the last response, and when the one came that counts like a deadline.
     cancelled: u64,
     given_up: Time,
+    /// The longest time that a reply has ever taken. Long polls may be rarer than `recent` remembers.
+    longest_reply: Duration,
     limiter: Limiter,
 }
 
@@ -64,6 +66,7 @@ impl ServedTopics {
             response_due: Time::FAR,
             cancelled: 0,
             given_up: Time::FAR,
+            longest_reply: Duration::ZERO,
             limiter: Limiter::default(),
         });
     }
@@ -90,7 +93,7 @@ impl ServedTopics {
         row.cancelled += 1;
         if row.cancelled == CANCELLED_MIN {
             // Handlers that are known to take long, such as long polls, get their time.
-            row.given_up = now + row.recent.longest(now);
+            row.given_up = now + row.longest_reply.max(row.recent.longest(now));
         }
     }
 
@@ -106,6 +109,9 @@ impl ServedTopics {
         let Some(row) = self.topics.get_mut(topic) else { return };
         row.count(now, result, took);
         row.last_response = now;
+        if matches!(result, CallResult::Replied) {
+            row.longest_reply = row.longest_reply.max(took);
+        }
         (row.response_due, row.given_up, row.cancelled) = (Time::FAR, Time::FAR, 0);
         if !matches!(result, CallResult::Late | CallResult::Failed) {
             return;

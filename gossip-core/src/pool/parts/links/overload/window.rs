@@ -153,18 +153,20 @@ impl Window {
             self.refused = now;
             return None;
         }
-        place.is_sample =
-            self.round.is_full && self.round.taken <= self.size / 4 + 1 && self.is_about(&place);
+        let may_be_sample = self.is_about(&place) || self.is_shut();
+        place.is_sample = self.round.is_full && self.round.taken <= self.size / 4 + 1 && may_be_sample;
         self.round.taken += usize::from(place.is_sample);
         Some(place)
     }
 
-    /// A handler has replied, perhaps late. If the topic `is_idle` too, a stall is over.
-    pub(super) fn on_reply(&mut self, now: Time, is_idle: bool) {
+    /// A handler has replied to a request that had `arrived`, perhaps late. If the topic `is_idle` too, a stall is over.
+    pub(super) fn on_reply(&mut self, now: Time, arrived: Time, is_idle: bool) {
         self.hung.take_if(|_| is_idle);
         if self.is_shut() && !self.is_visible && now < self.until {
             // The hidden work is only now being finished, and the rounds need their time after that.
-            self.until = self.until.max(now + self.timeout.saturating_mul(LASTS - 1));
+            if arrived <= self.missed {
+                self.until = self.until.max(now + self.timeout.saturating_mul(LASTS - 1));
+            }
         } else if self.is_shut() && is_idle {
             self.until = now;
         }
@@ -180,7 +182,7 @@ impl Window {
                 self.overtaken = Some(now);
             }
             self.answered = now;
-            self.on_reply(now, place.ahead == 0);
+            self.on_reply(now, place.arrived, place.ahead == 0);
         } else if closing == Closing::Withdrawn {
             (self.refused, self.is_visible) = (now, true);
             self.round.is_full |= place.arrived >= self.missed;
