@@ -132,7 +132,7 @@ static void handle_request(void *unused, const gossip_event_t *event)
 
     (void)unused;
     if (len >= LINE || memchr(data, '\0', len) != NULL) {
-        gossip_event_reply_verdict(event, GOSSIP_VERDICT_REJECT, "the request is too long, or is not text");
+        gossip_event_reject(event, "the request is too long, or is not text");
         return;
     }
     memcpy(request, data, len);

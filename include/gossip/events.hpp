@@ -361,6 +361,19 @@ public:
         report_reply(gossip_event_reply_bytes(c_handle(), answer.data(), answer.size()), fail);
     }
 
+    /// Rejects a request on purpose. The caller gets `request_failed` with `reason`, but the topic doesn't count as
+    /// failing.
+    ///
+    /// Errors: those of `reply`.
+    void reject(std::string_view reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(reason);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            report_reply(gossip_event_reject(c_handle(), text.get()), fail);
+    }
+
     /// Declines a request that you haven't acted on. The caller gets `not_taken`, and may try another member.
     ///
     /// Errors: invalid_arg for other events, invalid_state if it has been answered, closed.

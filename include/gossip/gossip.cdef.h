@@ -809,8 +809,8 @@ gossip_status_t gossip_event_reply_verdict(const gossip_event_t *event,
 gossip_status_t gossip_event_reply_bytes(const gossip_event_t *event,
                                          const void *data,
                                          size_t len);
-gossip_status_t gossip_event_fail(const gossip_event_t *event,
-                                  const char *reason);
+gossip_status_t gossip_event_reject(const gossip_event_t *event,
+                                    const char *reason);
 gossip_status_t gossip_event_decline(const gossip_event_t *event);
 gossip_status_t gossip_pool_join_async(const gossip_pool_t *pool,
                                        const char *const *seeds,

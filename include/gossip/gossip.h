@@ -219,7 +219,7 @@
 //     gossip_event_state_sender gossip_event_rtt_ns gossip_event_dropped gossip_event_returned
 //     gossip_event_missing gossip_event_joined gossip_event_entry gossip_event_record
 //     gossip_event_free gossip_event_deadline_ms gossip_event_reply_verdict
-//     gossip_event_reply_bytes gossip_event_fail gossip_event_decline
+//     gossip_event_reply_bytes gossip_event_reject gossip_event_decline
 // Asynchronous calls
 //     gossip_pool_join_async gossip_pool_wait_ready_async gossip_pool_leave_async
 //     gossip_pool_update_node_async gossip_pool_send_reliable_async
@@ -2726,7 +2726,7 @@ GOSSIP_API int32_t gossip_event_deadline_ms(const gossip_event_t *event);
 /// and may be NULL. An invalid verdict leaves the question open.
 ///
 /// It also answers a REQUEST. After GOSSIP_VERDICT_REJECT the caller gets REQUEST_FAILED with
-/// `reason`. That is a normal result; for an error, call `gossip_event_fail`.
+/// `reason`, and the handler counts as failed; for a normal result, call `gossip_event_reject`.
 /// GOSSIP_VERDICT_ACCEPT sends an empty reply.
 ///
 /// Memory: borrows `reason` for the call. Threads: any. Blocks: no.
@@ -2749,15 +2749,15 @@ gossip_status_t gossip_event_reply_bytes(const gossip_event_t *event,
                                          const void *data,
                                          size_t len);
 
-/// Fails a REQUEST because of an error in its handler. The caller gets REQUEST_FAILED with `reason`,
-/// which may be NULL. Unlike rejections, many such failures make the topic count as failing.
+/// Rejects a REQUEST on purpose. The caller gets REQUEST_FAILED with `reason`, which may be NULL.
+/// That is a normal result: unlike failures, rejections never make the topic count as failing.
 ///
 /// Memory: borrows `reason` for the call. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for other events; INVALID_STATE if it has been
 /// answered; TIMEOUT if it is too late; CLOSED if the pool is shut down.
 GOSSIP_API
-gossip_status_t gossip_event_fail(const gossip_event_t *event,
-                                  const char *reason);
+gossip_status_t gossip_event_reject(const gossip_event_t *event,
+                                    const char *reason);
 
 /// Declines a REQUEST that you haven't acted on, for example because too little time is left. The
 /// caller gets NOT_TAKEN, and may send the request to another member.

@@ -164,7 +164,7 @@ private:
     /// If `reason` isn't UTF-8, the request fails without it when the event is destroyed.
     static void refuse(const event &request, const char *reason) noexcept
     {
-        (void)gossip_event_fail(request.c_handle(), reason);
+        (void)gossip_event_reply_verdict(request.c_handle(), GOSSIP_VERDICT_REJECT, reason);
     }
 
     std::shared_ptr<shared> shared_;

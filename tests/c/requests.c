@@ -67,7 +67,7 @@ static void a_declined_request_goes_to_the_next_member(void)
     gossip_event_t *event = await(requests, GOSSIP_EVENT_REQUEST);
     EXPECT(GOSSIP_OK, gossip_event_decline(event));
     EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_event_decline(event));
-    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_event_fail(event, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_event_reject(event, NULL));
     gossip_event_free(event);
     event = await(requests, GOSSIP_EVENT_REQUEST);
     EXPECT(GOSSIP_OK, gossip_event_reply_bytes(event, "noon", 4));
@@ -76,7 +76,7 @@ static void a_declined_request_goes_to_the_next_member(void)
     CHECK(is_text(event, "noon"));
     CHECK(strcmp(gossip_member_name(gossip_event_member(event), NULL), gossip_member_name(members[1], NULL)) == 0);
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_decline(event));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_fail(event, "broken"));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_reject(event, "broken"));
     gossip_event_free(event);
 
     EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_request_first(ada.pool, members, 3, "none", NULL, 0, PATIENCE_MS, &chosen, NULL, NULL));
@@ -120,6 +120,12 @@ static void a_verdict_or_freeing_the_event_ends_a_request(void)
     EXPECT(GOSSIP_OK, gossip_event_reply_verdict(event, GOSSIP_VERDICT_REJECT, "the clock has stopped"));
     gossip_event_free(event);
     expect_result(GOSSIP_ERR_REQUEST_FAILED, "topic \"time\" at bob: request failed: the clock has stopped");
+
+    start("time", "");
+    event = await(requests, GOSSIP_EVENT_REQUEST);
+    EXPECT(GOSSIP_OK, gossip_event_reject(event, "no such zone"));
+    gossip_event_free(event);
+    expect_result(GOSSIP_ERR_REQUEST_FAILED, "topic \"time\" at bob: request failed: no such zone");
 
     start("time", "");
     gossip_event_free(await(requests, GOSSIP_EVENT_REQUEST));

@@ -82,7 +82,7 @@ pub extern "C" fn gossip_event_deadline_ms(event: Option<&gossip_event_t>) -> i3
 /// and may be NULL. An invalid verdict leaves the question open.
 ///
 /// It also answers a REQUEST. After GOSSIP_VERDICT_REJECT the caller gets REQUEST_FAILED with
-/// `reason`. That is a normal result; for an error, call `gossip_event_fail`.
+/// `reason`, and the handler counts as failed; for a normal result, call `gossip_event_reject`.
 /// GOSSIP_VERDICT_ACCEPT sends an empty reply.
 ///
 /// Memory: borrows `reason` for the call. Threads: any. Blocks: no.
@@ -107,7 +107,7 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_verdict(
         }
         match event.incoming_request()? {
             Some(request) if accepts => request.answer(|responder| responder.reply(Bytes::new())),
-            Some(request) => request.answer(|responder| responder.reject(reason)),
+            Some(request) => request.answer(|responder| responder.fail(reason)),
             None if accepts => event.reply(KINDS, Answer::admit),
             None => event.reply(KINDS, |answer| answer.refuse(reason)),
         }
@@ -142,14 +142,14 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_bytes(
     })
 }
 
-/// Fails a REQUEST because of an error in its handler. The caller gets REQUEST_FAILED with `reason`,
-/// which may be NULL. Unlike rejections, many such failures make the topic count as failing.
+/// Rejects a REQUEST on purpose. The caller gets REQUEST_FAILED with `reason`, which may be NULL.
+/// That is a normal result: unlike failures, rejections never make the topic count as failing.
 ///
 /// Memory: borrows `reason` for the call. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for other events; INVALID_STATE if it has been
 /// answered; TIMEOUT if it is too late; CLOSED if the pool is shut down.
 #[unsafe(no_mangle)]
-pub unsafe extern "C-unwind" fn gossip_event_fail(
+pub unsafe extern "C-unwind" fn gossip_event_reject(
     event: Option<&gossip_event_t>,
     reason: *const c_char,
 ) -> gossip_status_t {
@@ -158,7 +158,7 @@ pub unsafe extern "C-unwind" fn gossip_event_fail(
         // SAFETY: the header's rule for texts.
         let reason = if reason.is_null() { "" } else { unsafe { text(reason, "reason") }? };
         match event.incoming_request()? {
-            Some(request) => request.answer(|responder| responder.fail(reason)),
+            Some(request) => request.answer(|responder| responder.reject(reason)),
             None => Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "event", "is not a request")),
         }
     })

@@ -198,7 +198,7 @@ LEDGER = {
     "event_deadline_ms": "PoolConfig.query_timeout",
     "event_topic": "RequestServer.topic",
     "event_decline": "Declined",
-    "event_fail": "Pool.serve",
+    "event_reject": "Rejected",
     "event_reply_bytes": "Delegate.local_state",
     "event_reply_verdict": "Delegate.notify_alive",
     "event_free": HANDLES,
