@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use gossip_core::pool::api::request::{Rejection, RequestError};
+use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, World, for_each_seed};
 use gossip_core::{PoolConfig, Refusal, RequestEnd, TaskId, owners};
 
@@ -95,6 +96,27 @@ fn a_call_moves_on_from_an_owner_that_is_silent_killed_or_leaving() {
             let end = finish(world, call, &order[1..]);
 
             assert!(is_from(world, &end, order[1]), "{end:?}");
+        });
+    }
+}
+
+#[test]
+fn a_call_that_is_still_connecting_moves_on_from_an_owner_that_has_left() {
+    // In one of these runs, the process ends between its welcome and the arrival of the call.
+    for steps_until_exit in 0..8 {
+        for_each_seed(1, |world| {
+            let nodes = service(world, 3, 2);
+            let order = order(world, &nodes, "key");
+            world.set_quality(Quality::lan().with_latency(Latency::Fixed(SECOND / 50)));
+
+            let call = begin(world, nodes[2], Some("key"));
+            let leave = world.leave(order[0]);
+            world.run_until(SECOND, |world| world.outcome(order[0], leave).is_some());
+            world.run_for(SECOND / 100 * steps_until_exit);
+            world.kill(order[0]);
+            let end = finish(world, call, &order[1..]);
+
+            assert!(is_from(world, &end, order[1]), "{steps_until_exit}: {end:?}");
         });
     }
 }
