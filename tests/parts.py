@@ -100,6 +100,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         yield Job("compat", "released", script, stage=1, seconds=300)
     else:
         yield Job("compat", "released", ["echo", "SKIPPED released: needs GOSSIP_RELEASED"], may_skip=True)
+    yield Job("c", "rollout", [PYTHON, "tests/rollout/run.py", TARGET / "debug"], stage=1, lane="calm", seconds=30)
     without = {"BENCH_WITHOUT": "foca,al8n,euforia,cmux"}
     short = make("bench", "SHORT=1", "CASE=codec memory idle")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")

@@ -1,0 +1,99 @@
+/* A server or a caller for run.py, which describes the input and the output. */
+#define _POSIX_C_SOURCE 200809L
+
+#include <gossip/gossip.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+enum { THREADS = 8, TIMEOUT_MS = 10000 };
+
+static const char *name;
+static gossip_pool_t *pool;
+static gossip_error_t *err;
+
+static void check(gossip_status_t status)
+{
+    if (status != GOSSIP_OK) {
+        fprintf(stderr, "%s: %s\n", name, gossip_error_message(err));
+        exit(1);
+    }
+}
+
+static void work(void *unused, const gossip_event_t *request)
+{
+    size_t len;
+    const char *id = (const char *)gossip_event_data(request, &len);
+    struct timespec pause = {id[0] == 'h' ? 3600 : 0, 5000000};
+    (void)unused;
+
+    printf("took %.*s\n", (int)len, id);
+    nanosleep(&pause, NULL);
+    (void)gossip_event_reply_bytes(request, name, strlen(name));
+}
+
+static void call(const char *id, const char *key)
+{
+    gossip_event_t *reply = NULL;
+    gossip_error_t *why = NULL;
+    gossip_status_t status =
+        gossip_pool_call(pool, "work", key, key ? strlen(key) : 0, id, strlen(id), TIMEOUT_MS, &reply, &why);
+
+    if (status == GOSSIP_OK) {
+        size_t len;
+        const char *server = (const char *)gossip_event_data(reply, &len);
+        printf("replied %s %.*s\n", id, (int)len, server);
+    } else {
+        printf("%s %s %s\n", status == GOSSIP_ERR_CONNECT ? "lost" : "failed", id, gossip_error_message(why));
+    }
+    gossip_event_free(reply);
+    gossip_error_free(why);
+}
+
+static void *make_calls(void *unused)
+{
+    char line[80], id[32], key[32];
+
+    while (fgets(line, sizeof line, stdin)) {
+        int words = sscanf(line, "%31s %31s", id, key);
+        call(id, words == 2 ? key : NULL);
+    }
+    return unused;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 4) {
+        fprintf(stderr, "usage: node server|caller NAME SEEDS\n");
+        return 2;
+    }
+    name = argv[2];
+    setvbuf(stdout, NULL, _IOLBF, 0);
+
+    const char *settings[] = {"name", name, "bind_addr", "127.0.0.1", "bind_port", "0", "seeds", argv[3], NULL};
+    gossip_t *node;
+    gossip_addr_t addr;
+    check(gossip_open(settings, NULL, &node, &pool, &err));
+    check(gossip_local_addr(node, &addr));
+    printf("port %d\n", addr.port);
+
+    if (strcmp(argv[1], "server") == 0) {
+        check(gossip_pool_serve_with(pool, "work", THREADS, work, NULL, NULL, &err));
+        while (getchar() != EOF)
+            continue;
+    } else {
+        pthread_t threads[THREADS];
+        for (int i = 0; i < THREADS; i++)
+            if (pthread_create(&threads[i], NULL, make_calls, NULL) != 0)
+                return 1;
+        for (int i = 0; i < THREADS; i++)
+            pthread_join(threads[i], NULL);
+    }
+
+    check(gossip_leave(node, TIMEOUT_MS, &err));
+    gossip_pool_free(pool);
+    gossip_free(node);
+    return 0;
+}
