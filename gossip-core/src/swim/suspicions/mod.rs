@@ -35,6 +35,7 @@ struct DeathReport {
     dead: Dead<'static>,
     seq: u32,
     tries: u32,
+    has_stream_ping: bool,
     /// A crash was reported. Its check can take as long as this one, and must end first to count as a proof.
     awaits_crash_check: bool,
 }

@@ -69,9 +69,10 @@ impl Swim {
             from: Cow::Owned(dead.from.to_vec()),
         };
         let seq = self.fresh_seq();
-        self.suspicions
-            .reports
-            .insert(name.clone(), DeathReport { dead, seq, tries: 0, awaits_crash_check: false });
+        self.suspicions.reports.insert(
+            name.clone(),
+            DeathReport { dead, seq, tries: 0, has_stream_ping: false, awaits_crash_check: false },
+        );
         self.report_due(now, &name);
     }
 
@@ -129,12 +130,10 @@ impl Swim {
         let node = record.node.clone();
         let seq = report.seq;
         // A connection for every report would cost too many sockets when many members fail together.
-        let is_stream_due = if record.lacks_udp() {
-            report.tries == 1
-        } else {
-            report.tries == 2 && self.tuning.stream_pings && node.understands(3) && self.is_small_pool()
-        };
-        if is_stream_due && report.dead.node != report.dead.from {
+        let is_stream_due = record.lacks_udp()
+            || report.tries == 2 && self.tuning.stream_pings && node.understands(3) && self.is_small_pool();
+        if is_stream_due && !report.has_stream_ping && report.dead.node != report.dead.from {
+            report.has_stream_ping = true;
             let deadline = now + self.tuning.probe_timeout;
             self.effects.push_back(Effect::StreamPing { seq, node: node.clone(), deadline });
         }
