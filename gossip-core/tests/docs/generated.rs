@@ -175,7 +175,7 @@ fn the_refusals_of_each_language_and_the_manual_are_those_of_the_core() {
         let (number, name) = refusal.listed();
         let (upper, rust) = (name.to_uppercase(), format!("{refusal:?}").replace("(0)", ""));
         let find = |next| variants.split_once(&format!("    {rust}{next}"));
-        let (before, _) = find(',').or(find('(')).unwrap();
+        let (before, _) = find(',').or_else(|| find('(')).unwrap();
         // Its doc comment must have one line.
         let meaning = between(before, "/// ", "\n").last().unwrap();
         let _ = writeln!(c, "    /// {meaning}\n    GOSSIP_REFUSAL_{upper} = {number},");

@@ -158,7 +158,8 @@ impl gossip_event_t {
         let mut given = given.into_iter();
         let mut parts = Vec::with_capacity(ends.len());
         for end in ends {
-            let member = end.chosen.map(|chosen| chosen.member).or(given.next());
+            let listed = given.next();
+            let member = end.chosen.map(|chosen| chosen.member).or(listed);
             parts.push(match end.result {
                 Ok(data) => Self::reply_from(pool, member, data),
                 Err(error) => {

@@ -1,8 +1,11 @@
 """Calls that wait start no thread, so they also work in a process that has reached its limit of threads."""
 
+import os
 import subprocess
 import sys
+from pathlib import Path
 
+import gossip
 import pytest
 from support import DEADLINE
 
@@ -81,8 +84,9 @@ asyncio.run(main())
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere the limit counts only processes")
 @pytest.mark.parametrize("api", ["blocking", "asyncio"])
 def test_calls_work_while_no_thread_can_be_started(api: str) -> None:
-    ended = subprocess.run(
-        [sys.executable, "-c", PROGRAM, api], capture_output=True, text=True, timeout=2 * DEADLINE, check=False
-    )
+    command = [sys.executable, "-c", PROGRAM, api]
+    environment = {**os.environ, "PYTHONPATH": str(Path(gossip.__file__).parents[1])}
+
+    ended = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=2 * DEADLINE, check=False)
 
     assert (ended.returncode, ended.stdout.splitlines()) == (0, ["threads are forbidden"]), ended.stderr

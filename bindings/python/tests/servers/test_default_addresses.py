@@ -30,9 +30,10 @@ def test_addresses_are_pairs_unless_the_program_asks_for_ipv6(config: Config, va
             assert peer == client.getsockname()[:values] and client.recv(9) == b"answer"
 
 
-def test_only_the_default_does_without_ipv6() -> None:
+def test_only_the_two_wildcards_do_without_ipv6() -> None:
     with reserved_port() as port, socket.create_server(("::1", port), family=socket.AF_INET6):
         with pytest.raises(OSError, match=rf"\[::\]:{port}"):
-            Gossip(EXPLICIT.replace(bind_port=port))
-        with Gossip(DEFAULT.replace(bind_port=port)) as node:
-            assert node.addresses == (("0.0.0.0", port),)
+            Gossip(DEFAULT.replace(bind_addr="127.0.0.1,::", bind_port=port))
+        for config in (DEFAULT, EXPLICIT):
+            with Gossip(config.replace(bind_port=port)) as node:
+                assert node.addresses == (("0.0.0.0", port),)
