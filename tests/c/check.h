@@ -102,6 +102,13 @@ static inline int count_entries(const char *path)
     return count;
 }
 
+/* ThreadSanitizer has a thread of its own. */
+#ifdef __SANITIZE_THREAD__
+enum { SANITIZER = 1 };
+#else
+enum { SANITIZER = 0 };
+#endif
+
 /* Whether this is the only thread, apart from an emulator's and `others`. */
 static inline int is_single_threaded(int others)
 {

@@ -165,7 +165,7 @@ static void a_handler_may_stop_leave_and_free_its_node(void)
     start_request();
 
     EXPECT(GOSSIP_OK, next_result());
-    EVENTUALLY(destroyed == 1 && is_single_threaded(0));
+    EVENTUALLY(destroyed == 1 && is_single_threaded(SANITIZER));
     gossip_pool_free(ada.pool);
     gossip_queue_free(ada.queue);
 }
@@ -214,6 +214,6 @@ int main(void)
     a_handler_may_stop_leave_and_free_its_node();
     a_node_that_never_starts_destroys_its_handler();
     a_forked_child_has_no_handler();
-    EVENTUALLY(is_single_threaded(0));
+    EVENTUALLY(is_single_threaded(SANITIZER));
     return 0;
 }

@@ -361,13 +361,6 @@ static void cycle(void)
     gossip_pool_free(pool);
 }
 
-/* ThreadSanitizer has a thread of its own. */
-#ifdef __SANITIZE_THREAD__
-enum { SANITIZER = 1 };
-#else
-enum { SANITIZER = 0 };
-#endif
-
 static void cycles_leave_neither_descriptors_nor_threads(void)
 {
     int fds, threads;

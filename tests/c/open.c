@@ -131,6 +131,6 @@ int main(void)
     a_first_node_serves_after_its_ready_timeout();
     a_bad_setting_is_named();
     bad_arguments_are_refused();
-    EVENTUALLY(is_single_threaded(0));
+    EVENTUALLY(is_single_threaded(SANITIZER));
     return 0;
 }
