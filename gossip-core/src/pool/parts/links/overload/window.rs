@@ -214,7 +214,7 @@ impl Window {
         // The times of parallel handlers can follow once by chance, above all with few samples.
         let had_followed = previous.is_some_and(|previous| previous.has_followed);
         // They also follow a growing window if they slow down, but then they overtake each other when that ends.
-        let is_in_order = self.overtaken.is_none_or(|at| now.since(at) / 3 > self.timeout);
+        let is_in_order = self.overtaken.is_none_or(|at| now.since(at) / LASTS > self.timeout);
         let is_certain = is_in_order && (self.is_visible || had_followed || round.ended >= SAMPLES_MIN);
         // A pause that fits the timeout would make the topic look much slower than it is.
         let silence = now.since(self.answered);
