@@ -59,7 +59,9 @@ class Cluster(gossip.Delegate):
         self.pool.wait_for(2, timeout=DEADLINE)
 
     def encode(self, kind: int, value: Any) -> bytes:
-        return bytes([kind, *self.msgpack.packb(value, use_bin_type=False)])
+        packed = self.msgpack.packb(value, use_bin_type=False)
+        assert packed is not None
+        return bytes([kind, *packed])
 
     def local_state(self, join: bool) -> bytes:
         return self.encode(2, dict(self.CLOCKS))
