@@ -82,7 +82,7 @@ help:
 	@: $(info $(HELP))
 
 # Everything that the demo runs: the C library and program, the Python module, the Rust program.
-$(OUT)/demo_node: built
+$(OUT)/demo_node: built tests/demo/demo_node.c
 	@mkdir -p $(OUT)
 	@ln -sf libgossip.so $(BUILD)/debug/$(SONAME)
 	@$(C99) tests/demo/demo_node.c -o $@ $(LINK) -pthread
