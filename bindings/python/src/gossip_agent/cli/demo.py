@@ -41,7 +41,7 @@ COMMANDS = (
 
 def run(arguments: argparse.Namespace) -> int:
     """Plays until Ctrl-C, or once."""
-    # The demo's own messages are no secret.
+    # The demo's own messages aren't secret.
     lines = Lines(arguments.json, message_text="always")
     try:
         with _control_socket() as control:

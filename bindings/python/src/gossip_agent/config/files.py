@@ -131,7 +131,7 @@ def access_warnings(path: str, what: str) -> list[str]:
 
 
 def group_warnings(path: str, what: str) -> list[str]:
-    """A warning if the group can change a file. That is no error, because Kubernetes' `fsGroup` sets it at each mount."""
+    """A warning if the group can change a file. It is not an error: Kubernetes' `fsGroup` sets it at each mount."""
     try:
         mode = stat.S_IMODE(os.stat(path).st_mode)
         if secret_access(mode) != "group_writes" or _is_on_read_only_mount(path):
