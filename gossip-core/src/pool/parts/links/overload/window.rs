@@ -31,8 +31,8 @@ pub(super) struct Window {
     timeout: Duration,
     missed: Time,
     until: Time,
-    /// Whether a request was withdrawn, so that the queue is the library's.
-    is_visible: bool,
+    /// The latest withdrawal.
+    withdrawn: Option<Time>,
     /// The latest refusal or withdrawal.
     refused: Time,
     /// The latest answer, or a time before it.
@@ -94,7 +94,7 @@ impl Window {
             size = size.min(old.size);
             // A request from before the window only shows how much work is still hidden.
             if place.arrived < old.missed {
-                old.size = if old.is_visible { old.size } else { size };
+                old.size = if old.is_visible() { old.size } else { size };
                 return;
             }
             hung = old.is_shut().then_some(now);
@@ -104,7 +104,7 @@ impl Window {
             timeout: place.timeout,
             missed: now,
             until: now + place.timeout.saturating_mul(LASTS),
-            is_visible: closing == Closing::Withdrawn,
+            withdrawn: (closing == Closing::Withdrawn).then_some(now),
             refused: now,
             answered: if answers == 0 { place.arrived } else { now },
             resumed: Time::ZERO,
@@ -121,12 +121,17 @@ impl Window {
     pub(super) fn has_ended(&self, new: &Place) -> bool {
         let calm = new.arrived.since(self.refused);
         let is_calm =
-            calm / 3 > self.timeout || (self.is_visible && new.ahead == 0 && calm > self.timeout / 2);
+            calm / 3 > self.timeout || (self.is_visible() && new.ahead == 0 && calm > self.timeout / 2);
         new.arrived >= self.until || (is_calm && !self.is_shut())
     }
 
     pub(super) fn applies(&self, now: Time, place: &Place) -> bool {
         now < self.until && place.timeout / 3 * 2 <= self.timeout
+    }
+
+    /// Whether the queue is the library's.
+    fn is_visible(&self) -> bool {
+        self.withdrawn.is_some()
     }
 
     fn is_about(&self, place: &Place) -> bool {
@@ -136,6 +141,11 @@ impl Window {
     /// Whether it takes only one request at a time, because the topic answers none.
     pub(super) fn is_shut(&self) -> bool {
         self.size == 0
+    }
+
+    /// Whether a shut window is about to end. The request then gets all of its time, and only its miss prolongs the window.
+    pub(super) fn needs_a_miss(&self, place: &Place) -> bool {
+        self.is_shut() && self.until.since(place.arrived) / 2 < self.timeout
     }
 
     pub(super) fn admit(&mut self, mut place: Place) -> Option<Place> {
@@ -162,7 +172,7 @@ impl Window {
     /// A handler has replied to a request that had `arrived`, perhaps late. If the topic `is_idle` too, a stall is over.
     pub(super) fn on_reply(&mut self, now: Time, arrived: Time, is_idle: bool) {
         self.hung.take_if(|_| is_idle);
-        if self.is_shut() && !self.is_visible && now < self.until {
+        if self.is_shut() && !self.is_visible() && now < self.until {
             // The hidden work is only now being finished, and the rounds need their time after that.
             if arrived <= self.missed {
                 self.until = self.until.max(now + self.timeout.saturating_mul(LASTS - 1));
@@ -178,13 +188,15 @@ impl Window {
             if now.since(self.answered) > self.timeout / 3 {
                 self.resumed = now;
             }
-            if (answers as usize).saturating_mul(2) < place.ahead {
+            // It hasn't passed those that were withdrawn.
+            let has_lost_none = self.withdrawn.is_none_or(|at| at < place.arrived);
+            if has_lost_none && (answers as usize).saturating_mul(2) < place.ahead {
                 self.overtaken = Some(now);
             }
             self.answered = now;
             self.on_reply(now, place.arrived, place.ahead == 0);
         } else if closing == Closing::Withdrawn {
-            (self.refused, self.is_visible) = (now, true);
+            (self.refused, self.withdrawn) = (now, Some(now));
             self.round.is_full |= place.arrived >= self.missed;
             self.round.has_withdrawn |= place.arrived >= self.missed && self.is_about(place);
         }
@@ -215,7 +227,7 @@ impl Window {
         let had_followed = previous.is_some_and(|previous| previous.has_followed);
         // They also follow a growing window if they slow down, but then they overtake each other when that ends.
         let is_in_order = self.overtaken.is_none_or(|at| now.since(at) / LASTS > self.timeout);
-        let is_certain = is_in_order && (self.is_visible || had_followed || round.ended >= SAMPLES_MIN);
+        let is_certain = is_in_order && (self.is_visible() || had_followed || round.ended >= SAMPLES_MIN);
         // A pause that fits the timeout would make the topic look much slower than it is.
         let silence = now.since(self.answered);
         let has_paused = silence > self.timeout / 3 || now.since(self.resumed) < self.timeout;
@@ -259,5 +271,36 @@ impl Backlog {
         self.seconds = (self.seconds + work - now.since(self.at).as_secs_f64()).max(0.0).min(2.0 * timeout);
         self.at = now;
         self.seconds
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Answers a request that had ten ahead of it, none of which was answered.
+    fn has_overtaken(miss: Closing) -> bool {
+        let (arrived, timeout) = (Time::ZERO, Duration::from_secs(1));
+        let place = Place {
+            caller: None,
+            arrived,
+            timeout,
+            ahead: 10,
+            own: 10,
+            is_quiet: false,
+            answers: 0,
+            is_sample: false,
+        };
+        let mut window = None;
+        Window::on_miss(&mut window, arrived + timeout / 2, &place, 10, miss);
+        let mut window = window.unwrap();
+        window.on_close(arrived + timeout * 3 / 4, &place, 1, Closing::Answered);
+        window.overtaken.is_some()
+    }
+
+    #[test]
+    fn a_request_does_not_overtake_those_that_were_withdrawn() {
+        assert!(has_overtaken(Closing::Overdue));
+        assert!(!has_overtaken(Closing::Withdrawn));
     }
 }
