@@ -183,6 +183,14 @@ impl<'a> Path<'a> {
             && !self.calls.iter().any(is_given_up)
     }
 
+    /// Whether the fault is the end of a process that had stopped accepting connections.
+    fn ends_refusals(&self, fault: &Fault) -> bool {
+        let mut processes = self.history.processes.iter().filter(|process| process.host == fault.host);
+        fault.kind == FaultKind::Down
+            && processes
+                .any(|process| process.ended == fault.start && process.stopped_accepting < fault.start)
+    }
+
     fn disruptions(&self, call: &Call, quarter: Duration) -> Vec<Disruption> {
         let tcp_timeout = self.history.tcp_timeout;
         let patience = quarter.max(self.rtt * 4).clamp(MILLISECOND * 20, SILENCE);
@@ -197,7 +205,8 @@ impl<'a> Path<'a> {
             if all.last().is_some_and(|latest| fault.start > latest.recovered + TURN) {
                 doublings = 0;
             }
-            doublings = (doublings + if fault.end > fault.start { 8 } else { 2 }).min(8);
+            let is_long = fault.end > fault.start || self.ends_refusals(fault);
+            doublings = (doublings + if is_long { 8 } else { 2 }).min(8);
             let pause = (MILLISECOND * 15 * (1 << doublings)).min(PAUSE_MAX);
 
             let new = Disruption {
