@@ -25,7 +25,7 @@ pub fn wait_for_agreement(run: &mut Run) {
         check_maps(run, &groups);
     }
     if run.mix.has_services {
-        servers::check_agreement(run, &groups);
+        servers::check_agreement(run);
     }
     let deadline = deadline.max(run.now() + run.limits.stored + run.limits.repair * 3);
     while !(run.broadcasts.missing.is_empty() && run.overdue.is_empty()) && run.now() < deadline {
@@ -35,7 +35,7 @@ pub fn wait_for_agreement(run: &mut Run) {
 }
 
 /// The sets of processes that must find each other: through seeds, or because they have been members together.
-fn groups(run: &Run) -> Vec<Vec<Pid>> {
+pub fn groups(run: &Run) -> Vec<Vec<Pid>> {
     let seeds = run.seed_addresses();
     let looks_for = |one: Pid, other: Pid| {
         run.processes[one].met.contains(&other)

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use gossip_core::{Member, NodeName};
 
+use crate::checks::ending::groups;
 use crate::manual::secs;
 use crate::process::Pid;
 use crate::run::Run;
@@ -51,22 +52,23 @@ fn has_complete_map(run: &Run, pid: Pid) -> bool {
 }
 
 /// The network is calm, and the members of each group list each other.
-pub fn check_agreement(run: &mut Run, groups: &[Vec<Pid>]) {
+pub fn check_agreement(run: &mut Run) {
     // A push/pull makes up for lost announcements, and a node may need one more join to become ready.
     let deadline = run.now() + run.limits.stored + run.limits.attempt;
-    while difference(run, groups).is_some() && run.now() < deadline {
+    while difference(run).is_some() && run.now() < deadline {
         run.pass(secs(1));
     }
     let has_server = |group: &Vec<Pid>| group.iter().any(|&pid| !run.processes[pid].handlers.is_empty());
-    if let Some(what) = difference(run, groups) {
+    if let Some(what) = difference(run) {
         run.check(Promise::ServersAgree, false, |_| what);
-    } else if groups.iter().any(|group| group.len() > 1 && has_server(group)) {
+    } else if groups(run).iter().any(|group| group.len() > 1 && has_server(group)) {
         run.arm(Promise::ServersAgree);
     }
 }
 
-fn difference(run: &Run, groups: &[Vec<Pid>]) -> Option<String> {
-    for group in groups {
+fn difference(run: &Run) -> Option<String> {
+    // Groups that didn't have to find each other can still meet meanwhile.
+    for group in &groups(run) {
         for topic in TOPICS {
             let truth = true_servers(run, group, topic);
             for &pid in group {
