@@ -135,6 +135,24 @@ fn deleting_needs_no_room_and_a_flood_of_deletions_holds_up_writes_only_for_minu
 }
 
 #[test]
+fn the_deletion_of_an_expiring_entry_outlasts_an_earlier_write_beyond_a_partition() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 2, &small());
+        let partition = world.partition(&[&nodes[..1], &nodes[1..]]);
+        world.put(nodes[0], "key", b"lasting", SHARED).unwrap();
+        world.run_for(SECOND);
+        world.put(nodes[1], "key", b"brief", Put { own: false, ttl: Some(SECOND * 5) }).unwrap();
+        world.remove(nodes[1], "key", false).unwrap();
+        world.run_for(MINUTE * 10);
+
+        drop(partition);
+
+        world.run_until(MINUTE * 2, |world| are_equal(world, &nodes));
+        assert!(all_have(world, &nodes, "key", None));
+    });
+}
+
+#[test]
 fn a_node_remembers_received_deletions_for_its_own_reconnect_timeout() {
     for_each_seed(1, |world| {
         let old = pool(world, 1, &small())[0];

@@ -40,8 +40,8 @@ impl MapTable {
         new.kept = new.expires;
         if new.value.is_none() {
             new.expires = now + DELETION_COMPARED.min(self.memory);
-            // An entry that this node doesn't have may be on the other side of a partition.
-            new.kept = if freed.is_some() { new.expires } else { now + self.memory };
+            // An entry that this node doesn't have may be on the other side of a partition, unless it is the only writer.
+            new.kept = if new.is_own && freed.is_some() { new.expires } else { now + self.memory };
             if known.is_none_or(|known| known.is_retired) && usage.deletions >= limit / 2 {
                 new.expires = now;
             }
