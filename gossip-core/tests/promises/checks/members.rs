@@ -222,7 +222,7 @@ fn is_unrefutable(run: &Run, pid: Pid, subject: Pid, member: &Member) -> bool {
     // The four pings of the check are spread over `probe_timeout`. The first may be on its way when a cut begins.
     let pause = run.limits.address_check / 16;
     if member.state == State::Left {
-        // exemptions.md#leaving: without UDP, a restarted node can be listed as left
+        // limits.md#leaving: without UDP, a restarted node can be listed as left
         run.network.lacks_datagrams(&hosts, now - pause)
             && run.predecessor(subject).is_some_and(|old| run.processes[old].left.is_some())
     } else {
