@@ -1,4 +1,4 @@
-//! Joining and leaving. Seeds are resolved and contacted at the same time.
+//! Joining, waiting until the node is ready, and leaving. Seeds are resolved and contacted at the same time.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -10,10 +10,12 @@ use tokio::time::sleep;
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::joined::{Joined, SeedError, family_hint};
+use crate::pool::api::readiness::Readiness;
 use crate::pool::core::{PoolCore, Task};
 use crate::pool::exchange::ExchangeError;
-use crate::runtime::call::Response;
+use crate::runtime::call::{Call, Response};
 use crate::runtime::driver::input::{CallId, Command, Input};
+use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
@@ -41,6 +43,29 @@ interruptible!(
     /// again later.
     pub async fn leave(&self, timeout: Duration) -> Result<(), Error> {
         self.0.run(Task::Leave, timeout).await.map(drop)
+    }
+
+    /// Waits until this node has joined another member and loaded the shared map, or `timeout` has expired, and says
+    /// which. Meanwhile it resolves and tries the pool's seeds every second. Call it once, before the program serves.
+    ///
+    /// A timeout is not an error, because the first node has no member to join. A pool without seeds and members returns
+    /// [`Readiness::Alone`] at once. After [`Readiness::Joined`], later calls return that at once, even during a
+    /// network partition. The call fails after a leave.
+    ///
+    /// Like [`join`](Self::join), it also waits for [`merge_remote_state`](crate::Delegate::merge_remote_state).
+    pub async fn wait_ready(&self, timeout: Duration) -> Result<Readiness, Error> {
+        let deadline = self.0.resources.clock.now() + timeout;
+        let command = |reply| Command::Task {
+            task: Task::Ready,
+            timeout,
+            progress: None,
+            reply: ReplyTo::Channel(reply),
+        };
+        let readiness = Readiness::of(&self.0.request(command).await??).ok_or(Error::Cancelled)?;
+        if readiness == Readiness::Joined {
+            self.await_merges(deadline).await;
+        }
+        Ok(readiness)
     }
 );
 
@@ -74,6 +99,18 @@ immediate!(
     }
 );
 
+impl Pool {
+    /// Begins [`wait_ready`](Self::wait_ready) and returns at once. `done` is called as by [`call`](Self::call).
+    pub fn call_wait_ready(
+        &self,
+        timeout: Duration,
+        done: impl FnOnce(Result<Readiness, Error>) + Send + 'static,
+    ) -> Result<Call, Error> {
+        let pool = self.to_async();
+        self.begin(async move { pool.wait_ready(timeout).await }, done)
+    }
+}
+
 impl AsyncPool {
     /// Joins, unless there have been more than `leaves` leaves by the time that the seeds are resolved.
     async fn join_after(
@@ -99,7 +136,7 @@ impl AsyncPool {
     }
 
     /// Waits until the delegate has merged the states that have arrived.
-    pub(super) async fn await_merges(&self, deadline: Time) {
+    async fn await_merges(&self, deadline: Time) {
         // A callback of this pool must not wait for the merge, which runs after it.
         if let Ok(_waiting) = ShutdownWait::for_end_of(self.0.resources.callback_owner()) {
             let callbacks = Arc::clone(&self.0.callbacks);

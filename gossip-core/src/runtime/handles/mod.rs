@@ -17,8 +17,6 @@ mod messages;
 pub(crate) mod operation;
 pub mod pool;
 mod queued_calls;
-mod readiness;
 pub(crate) mod recipient;
 pub(crate) mod requests;
 mod services;
-mod topics;
