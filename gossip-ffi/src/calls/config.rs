@@ -118,22 +118,15 @@ pub extern "C-unwind" fn gossip_config_key_at(
     about: Option<&mut MaybeUninit<*const c_char>>,
 ) -> gossip_status_t {
     static TABLE: OnceLock<Vec<KeyText>> = OnceLock::new();
-    uncancellable(None, || {
-        let key = key_text(TABLE.get_or_init(|| describe(KEYS)), index)?;
-        write_optional(name, key.name.as_ptr());
-        write_optional(kind, key.kind as i32);
-        write_optional(range, key.range.as_ptr());
-        write_optional(about, key.about.as_ptr());
-        Ok(())
-    })
+    uncancellable(None, || write_key(TABLE.get_or_init(|| describe(KEYS)), index, kind, [name, range, about]))
 }
 
 /// A row of the key table as C reads it.
 pub(crate) struct KeyText {
-    pub(crate) name: CString,
-    pub(crate) kind: gossip_key_kind_t,
-    pub(crate) range: CString,
-    pub(crate) about: CString,
+    name: CString,
+    kind: gossip_key_kind_t,
+    range: CString,
+    about: CString,
 }
 
 pub(crate) fn describe<C>(keys: &[keys::Key<C>]) -> Vec<KeyText> {
@@ -152,6 +145,17 @@ pub(crate) fn describe<C>(keys: &[keys::Key<C>]) -> Vec<KeyText> {
     keys.iter().map(describe).collect()
 }
 
-pub(crate) fn key_text(table: &[KeyText], index: usize) -> Result<&KeyText, Failure> {
-    table.get(index).ok_or_else(|| Failure::out_of_range(index, table.len()))
+/// Writes the description of the key at `index` to optional out-parameters.
+pub(crate) fn write_key(
+    table: &[KeyText],
+    index: usize,
+    kind: Option<&mut MaybeUninit<i32>>,
+    [name, range, about]: [Option<&mut MaybeUninit<*const c_char>>; 3],
+) -> Result<(), Failure> {
+    let key = table.get(index).ok_or_else(|| Failure::out_of_range(index, table.len()))?;
+    write_optional(name, key.name.as_ptr());
+    write_optional(kind, key.kind as i32);
+    write_optional(range, key.range.as_ptr());
+    write_optional(about, key.about.as_ptr());
+    Ok(())
 }

@@ -10,12 +10,10 @@ use gossip_core::{
 
 use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
-use crate::boundary::pointers::{
-    DATAGRAM_MAX, bytes, bytes_up_to, fill_text, required, text, write_handle, write_optional,
-};
+use crate::boundary::pointers::{DATAGRAM_MAX, bytes, bytes_up_to, fill_text, required, text, write_handle};
 use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
 use crate::boundary::status::gossip_status_t;
-use crate::calls::config::{KeyText, describe, key_text};
+use crate::calls::config::{KeyText, describe, write_key};
 use crate::calls::queue::{Attachment, gossip_queue_t};
 use crate::values::addr::gossip_size_t::GOSSIP_LABEL_MAX;
 use crate::values::event_type::{DEFAULT_TYPES, kinds_of};
@@ -273,14 +271,7 @@ pub extern "C-unwind" fn gossip_pool_config_key_at(
     about: Option<&mut MaybeUninit<*const c_char>>,
 ) -> gossip_status_t {
     static TABLE: OnceLock<Vec<KeyText>> = OnceLock::new();
-    uncancellable(None, || {
-        let key = key_text(TABLE.get_or_init(|| describe(KEYS)), index)?;
-        write_optional(name, key.name.as_ptr());
-        write_optional(kind, key.kind as i32);
-        write_optional(range, key.range.as_ptr());
-        write_optional(about, key.about.as_ptr());
-        Ok(())
-    })
+    uncancellable(None, || write_key(TABLE.get_or_init(|| describe(KEYS)), index, kind, [name, range, about]))
 }
 
 /// Checks a pool id. Go truncates it instead, so that 1 and 257 collide.
