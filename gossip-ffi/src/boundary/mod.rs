@@ -11,3 +11,4 @@ pub(crate) mod poison;
 pub(crate) mod signals;
 pub mod status;
 pub(crate) mod timeout;
+pub(crate) mod user_data;

@@ -12,6 +12,7 @@ use crate::boundary::pointers::write_handle;
 use crate::boundary::signals::{SignalsBlocked, with_callback_mask};
 use crate::boundary::status::Status::GOSSIP_ERR_CLOSED;
 use crate::boundary::status::gossip_status_t;
+use crate::boundary::user_data::UserData;
 use crate::calls::node::{gossip_t, node_of};
 use crate::calls::queue::{events_of, gossip_queue_t};
 use crate::values::record::{gossip_record_t, level_of};
@@ -20,38 +21,6 @@ use crate::values::stats::gossip_stats_t;
 /// Receives the log of a node, one record at a time.
 pub type gossip_log_cb_t =
     Option<unsafe extern "C" fn(user_data: *mut c_void, record: *const gossip_record_t)>;
-
-/// Calls `destroy` when it is dropped.
-struct OwnedSink {
-    callback: gossip_log_cb_t,
-    user_data: *mut c_void,
-    destroy: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
-}
-
-// SAFETY: the header requires that `callback` can run on a thread of the library, one call at a time,
-// and that `destroy` can run on any thread. Rust never dereferences `user_data`.
-unsafe impl Send for OwnedSink {}
-// SAFETY: as above; a shared reference allows only the same calls.
-unsafe impl Sync for OwnedSink {}
-
-impl OwnedSink {
-    fn sink(&self, record: &Record) {
-        let Some(callback) = self.callback else { return };
-        let record = gossip_record_t::from(record);
-        // SAFETY: the program's own function, with its own data; `record` outlives the call.
-        with_callback_mask(|| unsafe { callback(self.user_data, &raw const record) });
-    }
-}
-
-impl Drop for OwnedSink {
-    fn drop(&mut self) {
-        if let Some(destroy) = self.destroy {
-            // SAFETY: the program passed `destroy` for this purpose. The sink is dropped once,
-            // after its last callback.
-            unsafe { destroy(self.user_data) };
-        }
-    }
-}
 
 /// Passes the node's log records up to `level`, a `gossip_log_level_t`, to `callback`. It replaces
 /// the previous callback or queue, and may be called at any time. By default, warnings and errors
@@ -81,11 +50,16 @@ pub unsafe extern "C-unwind" fn gossip_set_log(
 ) -> gossip_status_t {
     uncancellable(err, || {
         // This comes first, so that `destroy` is called whatever fails.
-        let owned = OwnedSink { callback, user_data, destroy };
+        let user_data = UserData::new(user_data, destroy);
         let node = node_of(node)?;
         let level = level_of(level)?;
-        let sink =
-            owned.callback.is_some().then(|| Arc::new(move |record: &Record| owned.sink(record)) as LogSink);
+        let sink = callback.map(|callback| -> LogSink {
+            Arc::new(move |record: &Record| {
+                let record = gossip_record_t::from(record);
+                // SAFETY: the program's own function, with its own data; `record` outlives the call.
+                with_callback_mask(|| unsafe { callback(user_data.get(), &raw const record) });
+            })
+        });
         let _blocked = SignalsBlocked::new();
         Ok(node.set_log(level, sink)?)
     })

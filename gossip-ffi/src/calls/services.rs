@@ -14,6 +14,7 @@ use crate::boundary::signals::SignalsBlocked;
 use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
 use crate::boundary::status::gossip_status_t;
 use crate::boundary::timeout::Timeout;
+use crate::boundary::user_data::UserData;
 use crate::calls::callbacks::run_callback;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::calls::queue::{events_of, gossip_queue_t};
@@ -26,42 +27,6 @@ const THREADS_MAX: usize = gossip_core::DEFAULT_SERVE_LIMIT;
 /// Handles a GOSSIP_EVENT_REQUEST, which is valid until the handler returns.
 pub type gossip_handler_cb_t =
     Option<unsafe extern "C" fn(user_data: *mut c_void, request: *const gossip_event_t)>;
-
-/// Calls `destroy` when it is dropped.
-struct OwnedHandler {
-    handler: gossip_handler_cb_t,
-    user_data: *mut c_void,
-    destroy: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
-}
-
-// SAFETY: the header requires that `handler` can run on as many threads of the library as the program asks for,
-// and that `destroy` can run on any thread. Rust never dereferences `user_data`.
-unsafe impl Send for OwnedHandler {}
-// SAFETY: as above; a shared reference allows only the same calls.
-unsafe impl Sync for OwnedHandler {}
-
-impl OwnedHandler {
-    fn handle(&self, request: Event) {
-        let Some(handler) = self.handler else { return };
-        let request = gossip_event_t::from(request);
-        // SAFETY: the program's own function, with its own data; `request` outlives the call.
-        run_callback(|| unsafe { handler(self.user_data, &raw const request) });
-        if !request.origin.is_here() {
-            // The handler has forked. A response would be sent to threads that exist in the parent only.
-            mem::forget(request);
-        }
-    }
-}
-
-impl Drop for OwnedHandler {
-    fn drop(&mut self) {
-        if let Some(destroy) = self.destroy {
-            // SAFETY: the program passed `destroy` for this purpose. The handler is dropped once,
-            // after its last call.
-            unsafe { destroy(self.user_data) };
-        }
-    }
-}
 
 /// Serves `topic` like `gossip_pool_serve`, but runs `handler` for each request on 1 to 1024 new
 /// `threads`. With one thread, it gets each caller's requests in order. Up to `GOSSIP_SERVE_LIMIT`
@@ -97,17 +62,26 @@ pub unsafe extern "C-unwind" fn gossip_pool_serve_with(
 ) -> gossip_status_t {
     uncancellable(err, || {
         // This comes first, so that `destroy` is called whatever fails.
-        let owned = OwnedHandler { handler, user_data, destroy };
+        let user_data = UserData::new(user_data, destroy);
         let pool = pool_of(pool)?;
         // SAFETY: the header's rule for texts.
         let topic = unsafe { text(topic, "topic") }?;
-        required(handler, "handler")?;
+        let handler = required(handler, "handler")?;
         if !(1..=THREADS_MAX).contains(&threads) {
             let rule = format!("is {threads}, must be from 1 to {THREADS_MAX}");
             return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "threads", rule));
         }
+        let handle = move |request: Event| {
+            let request = gossip_event_t::from(request);
+            // SAFETY: the program's own function, with its own data; `request` outlives the call.
+            run_callback(|| unsafe { handler(user_data.get(), &raw const request) });
+            if !request.origin.is_here() {
+                // The handler has forked. A response would be sent to threads that exist in the parent only.
+                mem::forget(request);
+            }
+        };
         let _blocked = SignalsBlocked::new();
-        Ok(pool.serve_on_threads(topic, threads, move |request| owned.handle(request))?)
+        Ok(pool.serve_on_threads(topic, threads, handle)?)
     })
 }
 
