@@ -25,10 +25,13 @@ fn start(
     timeout_ms: i32,
     queue: Option<&gossip_queue_t>,
     tag: u64,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
     operation: impl FnOnce() -> Result<Operation, Failure>,
-) -> Result<(), Failure> {
-    let (pool, events) = (pool_of(pool)?, events_of(queue)?);
-    Ok(events.start(&pool, operation()?, Timeout(timeout_ms).duration(), tag)?)
+) -> gossip_status_t {
+    cancellable(err, || {
+        let (pool, events) = (pool_of(pool)?, events_of(queue)?);
+        Ok(events.start(&pool, operation()?, Timeout(timeout_ms).duration(), tag)?)
+    })
 }
 
 /// Starts `gossip_pool_join`. Read the result with `gossip_event_joined`.
@@ -54,11 +57,9 @@ pub unsafe extern "C-unwind" fn gossip_pool_join_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        start(pool, timeout_ms, queue, tag, || {
-            // SAFETY: the header's rule for arrays.
-            Ok(Operation::Join(unsafe { texts(seeds, count) }?.into_iter().map(String::from).collect()))
-        })
+    start(pool, timeout_ms, queue, tag, err, || {
+        // SAFETY: the header's rule for arrays.
+        Ok(Operation::Join(unsafe { texts(seeds, count) }?.into_iter().map(String::from).collect()))
     })
 }
 
@@ -75,7 +76,7 @@ pub extern "C-unwind" fn gossip_pool_wait_ready_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || start(pool, timeout_ms, queue, tag, || Ok(Operation::WaitReady)))
+    start(pool, timeout_ms, queue, tag, err, || Ok(Operation::WaitReady))
 }
 
 /// Starts `gossip_pool_leave`.
@@ -91,7 +92,7 @@ pub extern "C-unwind" fn gossip_pool_leave_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || start(pool, timeout_ms, queue, tag, || Ok(Operation::Leave)))
+    start(pool, timeout_ms, queue, tag, err, || Ok(Operation::Leave))
 }
 
 /// Starts `gossip_pool_update_node`.
@@ -109,12 +110,10 @@ pub unsafe extern "C-unwind" fn gossip_pool_update_node_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        start(pool, timeout_ms, queue, tag, || {
-            // SAFETY: the header's rule for bytes.
-            let meta = unsafe { bytes_up_to(GOSSIP_META_MAX as usize, meta, len, "meta") }?;
-            Ok(Operation::UpdateNode(Bytes::copy_from_slice(meta)))
-        })
+    start(pool, timeout_ms, queue, tag, err, || {
+        // SAFETY: the header's rule for bytes.
+        let meta = unsafe { bytes_up_to(GOSSIP_META_MAX as usize, meta, len, "meta") }?;
+        Ok(Operation::UpdateNode(Bytes::copy_from_slice(meta)))
     })
 }
 
@@ -134,12 +133,10 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_reliable_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        start(pool, timeout_ms, queue, tag, || {
-            // SAFETY: the header's rule for texts and bytes.
-            let (to, data) = unsafe { (text(to, "to")?, bytes(data, len, "data")?) };
-            Ok(Operation::SendReliable(to.into(), buffers::copy(data)))
-        })
+    start(pool, timeout_ms, queue, tag, err, || {
+        // SAFETY: the header's rule for texts and bytes.
+        let (to, data) = unsafe { (text(to, "to")?, bytes(data, len, "data")?) };
+        Ok(Operation::SendReliable(to.into(), buffers::copy(data)))
     })
 }
 
@@ -159,12 +156,10 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_best_effort_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        start(pool, timeout_ms, queue, tag, || {
-            // SAFETY: the header's rule for texts and bytes.
-            let (to, data) = unsafe { (text(to, "to")?, datagram(data, len)?) };
-            Ok(Operation::SendBestEffort(to.into(), Bytes::copy_from_slice(data)))
-        })
+    start(pool, timeout_ms, queue, tag, err, || {
+        // SAFETY: the header's rule for texts and bytes.
+        let (to, data) = unsafe { (text(to, "to")?, datagram(data, len)?) };
+        Ok(Operation::SendBestEffort(to.into(), Bytes::copy_from_slice(data)))
     })
 }
 
@@ -182,11 +177,9 @@ pub unsafe extern "C-unwind" fn gossip_pool_ping_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        start(pool, timeout_ms, queue, tag, || {
-            // SAFETY: the header's rule for texts.
-            Ok(Operation::Ping(unsafe { text(to, "to") }?.into()))
-        })
+    start(pool, timeout_ms, queue, tag, err, || {
+        // SAFETY: the header's rule for texts.
+        Ok(Operation::Ping(unsafe { text(to, "to") }?.into()))
     })
 }
 
@@ -205,11 +198,9 @@ pub unsafe extern "C-unwind" fn gossip_pool_dial_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        start(pool, timeout_ms, queue, tag, || {
-            // SAFETY: the header's rule for texts.
-            Ok(Operation::Dial(unsafe { text(to, "to") }?.into(), dial_id(id)?))
-        })
+    start(pool, timeout_ms, queue, tag, err, || {
+        // SAFETY: the header's rule for texts.
+        Ok(Operation::Dial(unsafe { text(to, "to") }?.into(), dial_id(id)?))
     })
 }
 
@@ -227,11 +218,9 @@ pub unsafe extern "C-unwind" fn gossip_pool_doctor_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        start(pool, timeout_ms, queue, tag, || {
-            // SAFETY: the header's rule for texts.
-            Ok(Operation::Doctor(unsafe { text(target, "target") }?.into()))
-        })
+    start(pool, timeout_ms, queue, tag, err, || {
+        // SAFETY: the header's rule for texts.
+        Ok(Operation::Doctor(unsafe { text(target, "target") }?.into()))
     })
 }
 
@@ -254,12 +243,10 @@ pub unsafe extern "C-unwind" fn gossip_pool_migrate_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        start(pool, timeout_ms, queue, tag, || {
-            // SAFETY: the header's rule for bytes.
-            let (to, options) = migration_of(kind, unsafe { bytes(to, len, "to") }?, until, flags)?;
-            Ok(Operation::Migrate(to, options, None))
-        })
+    start(pool, timeout_ms, queue, tag, err, || {
+        // SAFETY: the header's rule for bytes.
+        let (to, options) = migration_of(kind, unsafe { bytes(to, len, "to") }?, until, flags)?;
+        Ok(Operation::Migrate(to, options, None))
     })
 }
 
