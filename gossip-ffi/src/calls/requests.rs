@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use bytes::Bytes;
 use gossip_core::runtime::buffers;
-use gossip_core::{MAX_REQUEST_LEN, Target};
+use gossip_core::{Error, MAX_REQUEST_LEN, Member, Pool, RequestEnd};
 
 use crate::boundary::entry::cancellable;
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -29,20 +29,54 @@ pub enum gossip_request_limit_t {
     GOSSIP_SERVE_LIMIT = 1024,
 }
 
-/// Reads the member, the topic and the data of a request.
+/// Reads the topic and the data of a request.
 ///
 /// # Safety
 /// As for `text` and `bytes`.
-unsafe fn arguments<'a>(
-    to: *const c_char,
+pub(crate) unsafe fn topic_and_data<'a>(
     topic: *const c_char,
     data: *const c_void,
     len: usize,
-) -> Result<(&'a str, &'a str, Bytes), Failure> {
+) -> Result<(&'a str, Bytes), Failure> {
     // SAFETY: this function's contract is the same.
-    let (to, topic, data) =
-        unsafe { (text(to, "to")?, text(topic, "topic")?, bytes_up_to(MAX_REQUEST_LEN, data, len, "data")?) };
-    Ok((to, topic, buffers::copy(data)))
+    let (topic, data) = unsafe { (text(topic, "topic")?, bytes_up_to(MAX_REQUEST_LEN, data, len, "data")?) };
+    Ok((topic, buffers::copy(data)))
+}
+
+/// Reads the members, the topic and the data of a request to a list.
+///
+/// # Safety
+/// As for `list`, `text` and `bytes`. Each member is NULL or valid.
+pub(crate) unsafe fn list_arguments<'a>(
+    members: *const *const gossip_member_t,
+    count: usize,
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+) -> Result<(Vec<&'a Member>, &'a str, Bytes), Failure> {
+    // SAFETY: this function's contract is the same.
+    let (handles, (topic, data)) =
+        unsafe { (list(members, count, "members")?, topic_and_data(topic, data, len)?) };
+    let mut members = Vec::with_capacity(count);
+    for handle in handles {
+        // SAFETY: it is NULL or valid.
+        members.push(required(unsafe { handle.as_ref() }, "members")?.member());
+    }
+    Ok((members, topic, data))
+}
+
+/// Returns the failure of a blocking request, or writes its reply to an optional out-parameter.
+pub(crate) fn write_reply(
+    reply: Option<&mut MaybeUninit<*mut gossip_event_t>>,
+    pool: &Pool,
+    end: RequestEnd<Error>,
+) -> Result<(), Failure> {
+    let data = end.result.map_err(|error| Failure::from(error).about(end.subject.as_deref()))?;
+    if let Some(reply) = reply {
+        let member = end.chosen.map(|chosen| chosen.member);
+        reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), member, data).boxed()));
+    }
+    Ok(())
 }
 
 /// Sends a request to a member, which may be this node, and waits for the reply of its handler for
@@ -76,13 +110,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_request(
     cancellable(err, || {
         let pool = pool_of(pool)?;
         // SAFETY: the header's rules for texts and bytes.
-        let (to, topic, data) = unsafe { arguments(to, topic, data, len) }?;
-        let end = pool.request_detailed(to, topic, data, Timeout(timeout_ms).duration())?;
-        let data = end.result.map_err(|error| Failure::from(error).about(end.subject.as_deref()))?;
-        if let Some(reply) = reply {
-            reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), None, data).boxed()));
-        }
-        Ok(())
+        let (to, (topic, data)) = unsafe { (text(to, "to")?, topic_and_data(topic, data, len)?) };
+        write_reply(reply, &pool, pool.request_detailed(to, topic, data, Timeout(timeout_ms).duration())?)
     })
 }
 
@@ -107,36 +136,9 @@ pub unsafe extern "C-unwind" fn gossip_pool_request_async(
     cancellable(err, || {
         let (pool, events) = (pool_of(pool)?, events_of(queue)?);
         // SAFETY: the header's rules for texts and bytes.
-        let (to, topic, data) = unsafe { arguments(to, topic, data, len) }?;
+        let (to, (topic, data)) = unsafe { (text(to, "to")?, topic_and_data(topic, data, len)?) };
         Ok(events.request(&pool, to, topic, data, Timeout(timeout_ms).duration(), tag)?)
     })
-}
-
-/// Reads the members, the topic and the data of a request to a list.
-///
-/// # Safety
-/// As for `list`, `text` and `bytes`. Each member is NULL or valid.
-unsafe fn list_arguments<'a>(
-    members: *const *const gossip_member_t,
-    count: usize,
-    topic: *const c_char,
-    data: *const c_void,
-    len: usize,
-) -> Result<(Vec<Target>, &'a str, Bytes), Failure> {
-    // SAFETY: this function's contract is the same.
-    let (members, topic, data) = unsafe {
-        (
-            list(members, count, "members")?,
-            text(topic, "topic")?,
-            bytes_up_to(MAX_REQUEST_LEN, data, len, "data")?,
-        )
-    };
-    let mut targets = Vec::with_capacity(count);
-    for member in members {
-        // SAFETY: it is NULL or valid.
-        targets.push(required(unsafe { member.as_ref() }, "members")?.member().into());
-    }
-    Ok((targets, topic, buffers::copy(data)))
 }
 
 /// Like `gossip_pool_request`, for the first of `count` members that takes the request, such as the
@@ -174,12 +176,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_request_first(
         if let (Some(index), Some(chosen)) = (chosen, &end.chosen) {
             index.write(chosen.index);
         }
-        let data = end.result.map_err(|error| Failure::from(error).about(end.subject.as_deref()))?;
-        let member = end.chosen.map(|chosen| chosen.member);
-        if let Some(reply) = reply {
-            reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), member, data).boxed()));
-        }
-        Ok(())
+        write_reply(reply, &pool, end)
     })
 }
 

@@ -3,13 +3,11 @@
 use std::ffi::{c_char, c_void};
 use std::mem::{self, MaybeUninit};
 
-use bytes::Bytes;
-use gossip_core::runtime::buffers;
-use gossip_core::{Event, MAX_REQUEST_LEN, Member, Target};
+use gossip_core::{Event, Member};
 
 use crate::boundary::entry::{cancellable, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
-use crate::boundary::pointers::{bytes, bytes_up_to, list, required, text, write_handle};
+use crate::boundary::pointers::{bytes, required, text, write_handle};
 use crate::boundary::signals::SignalsBlocked;
 use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
 use crate::boundary::status::gossip_status_t;
@@ -18,6 +16,7 @@ use crate::boundary::user_data::UserData;
 use crate::calls::callbacks::run_callback;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::calls::queue::{events_of, gossip_queue_t};
+use crate::calls::requests::{list_arguments, topic_and_data, write_reply};
 use crate::values::event::gossip_event_t;
 use crate::values::members::{gossip_member_t, gossip_members_t};
 
@@ -105,20 +104,6 @@ pub unsafe extern "C-unwind" fn gossip_pool_servers(
     })
 }
 
-/// Reads the topic and the data of a request.
-///
-/// # Safety
-/// As for `text` and `bytes`.
-unsafe fn topic_and_data<'a>(
-    topic: *const c_char,
-    data: *const c_void,
-    len: usize,
-) -> Result<(&'a str, Bytes), Failure> {
-    // SAFETY: this function's contract is the same.
-    let (topic, data) = unsafe { (text(topic, "topic")?, bytes_up_to(MAX_REQUEST_LEN, data, len, "data")?) };
-    Ok((topic, buffers::copy(data)))
-}
-
 /// Reads the key of a call. `(NULL, 0)` means that it has none.
 ///
 /// # Safety
@@ -157,13 +142,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_call(
         let pool = pool_of(pool)?;
         // SAFETY: the header's rules for texts and bytes.
         let ((topic, data), key) = unsafe { (topic_and_data(topic, data, len)?, key_of(key, key_len)?) };
-        let end = pool.call_service(topic, key, data, Timeout(timeout_ms).duration())?;
-        let data = end.result.map_err(|error| Failure::from(error).about(end.subject.as_deref()))?;
-        let member = end.chosen.map(|chosen| chosen.member);
-        if let Some(reply) = reply {
-            reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), member, data).boxed()));
-        }
-        Ok(())
+        write_reply(reply, &pool, pool.call_service(topic, key, data, Timeout(timeout_ms).duration())?)
     })
 }
 
@@ -222,18 +201,13 @@ pub unsafe extern "C-unwind" fn gossip_pool_request_all(
     cancellable(err, || {
         let (pool, results) = (pool_of(pool)?, required(results, "results")?);
         // SAFETY: the header's rules for arrays, texts and bytes.
-        let (listed, (topic, data)) =
-            unsafe { (list(members, count, "members")?, topic_and_data(topic, data, len)?) };
-        let mut given: Vec<Member> = Vec::with_capacity(count);
-        for member in listed {
-            // SAFETY: it is NULL or valid.
-            given.push(required(unsafe { member.as_ref() }, "members")?.member().clone());
-        }
+        let (listed, topic, data) = unsafe { list_arguments(members, count, topic, data, len) }?;
+        let given: Vec<Member> = listed.into_iter().cloned().collect();
         let timeout = Timeout(timeout_ms).duration();
         let ends = if members.is_null() {
             pool.request_all(topic, data, timeout)?
         } else {
-            pool.request_all_of(given.iter().map(Target::from), topic, data, timeout)?
+            pool.request_all_of(&given, topic, data, timeout)?
         };
         results.write(Box::into_raw(gossip_event_t::results_of_all(pool.id(), ends, given).boxed()));
         Ok(())
