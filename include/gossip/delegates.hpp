@@ -376,166 +376,94 @@ template <class Cell> struct trampolines {
         });
     }
 
-    static void notify_join(void *user_data, const gossip_member_t *who) noexcept
-    {
-        run(user_data, "notify_join", [&](auto &to) { to.notify_join(member(who)); });
-    }
-
-    static void notify_leave(void *user_data, const gossip_member_t *who) noexcept
-    {
-        run(user_data, "notify_leave", [&](auto &to) { to.notify_leave(member(who)); });
-    }
-
-    static void notify_update(void *user_data, const gossip_member_t *who) noexcept
-    {
-        run(user_data, "notify_update", [&](auto &to) { to.notify_update(member(who)); });
-    }
-
-    static void notify_restart(void *user_data, const gossip_member_t *who) noexcept
-    {
-        run(user_data, "notify_restart", [&](auto &to) { to.notify_restart(member(who)); });
-    }
-
-    static void notify_suspect(void *user_data, const gossip_member_t *who) noexcept
-    {
-        run(user_data, "notify_suspect", [&](auto &to) { to.notify_suspect(member(who)); });
-    }
-
-    static void notify_declared_dead(void *user_data) noexcept
-    {
-        run(user_data, "notify_declared_dead", [&](auto &to) { to.notify_declared_dead(); });
-    }
-
-    static void notify_servers(void *user_data) noexcept
-    {
-        run(user_data, "notify_servers", [&](auto &to) { to.notify_servers(); });
-    }
-
-    static void notify_broadcast_room(void *user_data) noexcept
-    {
-        run(user_data, "notify_broadcast_room", [&](auto &to) { to.notify_broadcast_room(); });
-    }
-
-    static void notify_broadcasts_lost(void *user_data) noexcept
-    {
-        run(user_data, "notify_broadcasts_lost", [&](auto &to) { to.notify_broadcasts_lost(); });
-    }
-
-    static void notify_entry(void *user_data, const gossip_entry_t *changed) noexcept
-    {
-        run(user_data, "notify_entry", [&](auto &to) { to.notify_entry(map_entry(changed)); });
-    }
-
-    static void notify_conflict(void *user_data, const gossip_member_t *existing, const gossip_member_t *other) noexcept
-    {
-        run(user_data, "notify_conflict", [&](auto &to) { to.notify_conflict(member(existing), member(other)); });
-    }
-
-    static void notify_isolated(void *user_data) noexcept
-    {
-        run(user_data, "notify_isolated", [&](auto &to) { to.notify_isolated(); });
-    }
-
-    static void notify_healed(void *user_data, std::size_t returned, std::size_t missing) noexcept
-    {
-        run(user_data, "notify_healed", [&](auto &to) { to.notify_healed(returned, missing); });
-    }
-
-    static void notify_migrated(void *user_data, std::int32_t kind, std::int32_t taken, const char *by) noexcept
-    {
-        run(user_data, "notify_migrated", [&](auto &to) {
-            to.notify_migrated(static_cast<migration_kind>(kind), static_cast<step>(taken), by);
-        });
-    }
-
-    static void notify_msg(void *user_data, const std::uint8_t *data, std::size_t len, const gossip_message_t *about) noexcept
-    {
-        run(user_data, "notify_msg", [&](auto &to) { to.notify_msg(bytes(data, len), message(about)); });
-    }
-
-    static void merge_remote_state(void *user_data, const std::uint8_t *data, std::size_t len, std::int32_t join) noexcept
-    {
-        run(user_data, "merge_remote_state", [&](auto &to) { to.merge_remote_state(bytes(data, len), join != 0); });
-    }
-
-    static void merge_remote_state_from(void *user_data, const std::uint8_t *data, std::size_t len, std::int32_t join,
-                                        const char *name, std::size_t name_len, const gossip_addr_t *addr) noexcept
-    {
-        run(user_data, "merge_remote_state", [&](auto &to) {
-            to.merge_remote_state_from(bytes(data, len), join != 0, state_sender{{name, name_len}, address(*addr)});
-        });
-    }
-
-    static void notify_ping_complete(void *user_data, const gossip_member_t *who, std::int64_t rtt_ns,
-                                     const std::uint8_t *payload, std::size_t len) noexcept
-    {
-        run(user_data, "notify_ping_complete", [&](auto &to) {
-            to.notify_ping_complete(member(who), std::chrono::nanoseconds(rtt_ns), bytes(payload, len));
-        });
-    }
-
-    static void notify_overflow(void *user_data, std::uint64_t dropped) noexcept
-    {
-        run(user_data, "notify_overflow", [&](auto &to) { to.notify_overflow(dropped); });
-    }
-
-    static void notify_shutdown(void *user_data) noexcept
-    {
-        run(user_data, "notify_shutdown", [&](auto &to) { to.notify_shutdown(); });
-    }
-
-    static std::int32_t local_state(void *user_data, std::int32_t join, gossip_buffer_t *out) noexcept
-    {
-        return run(user_data, "local_state", [&](auto &to) -> bool { return to.local_state(join != 0, buffer(out)); });
-    }
-
-    static std::int32_t notify_merge(void *user_data, const gossip_members_t *with, gossip_buffer_t *reason) noexcept
-    {
-        return run(user_data, "notify_merge",
-                   [&](auto &to) -> verdict { return to.notify_merge(member_list(with), buffer(reason)); });
-    }
-
-    static std::int32_t notify_alive(void *user_data, const gossip_member_t *who, gossip_buffer_t *reason) noexcept
-    {
-        return run(user_data, "notify_alive",
-                   [&](auto &to) -> verdict { return to.notify_alive(member(who), buffer(reason)); });
-    }
-
-    static std::int32_t allow_tcp_ping(void *user_data, const char *name, std::size_t len) noexcept
-    {
-        return run(user_data, "allow_tcp_ping",
-                   [&](auto &to) -> verdict { return to.allow_tcp_ping(std::string_view(name, len)); });
-    }
-
     static gossip_delegate_t table() noexcept
     {
         gossip_delegate_t table = {};
         table.struct_size = sizeof table;
         table.destroy = destroy;
-        table.notify_join = notify_join;
-        table.notify_leave = notify_leave;
-        table.notify_update = notify_update;
-        table.notify_conflict = notify_conflict;
-        table.notify_msg = notify_msg;
-        table.merge_remote_state = merge_remote_state;
-        table.notify_ping_complete = notify_ping_complete;
-        table.notify_overflow = notify_overflow;
-        table.notify_shutdown = notify_shutdown;
-        table.local_state = local_state;
-        table.notify_merge = notify_merge;
-        table.notify_alive = notify_alive;
-        table.allow_tcp_ping = allow_tcp_ping;
-        table.notify_isolated = notify_isolated;
-        table.notify_healed = notify_healed;
-        table.notify_migrated = notify_migrated;
-        table.notify_restart = notify_restart;
-        table.notify_suspect = notify_suspect;
-        table.notify_broadcast_room = notify_broadcast_room;
-        table.notify_broadcasts_lost = notify_broadcasts_lost;
-        table.merge_remote_state_from = merge_remote_state_from;
-        table.notify_entry = notify_entry;
-        table.notify_declared_dead = notify_declared_dead;
-        table.notify_servers = notify_servers;
+        table.notify_join = [](void *user_data, const gossip_member_t *who) noexcept {
+            run(user_data, "notify_join", [&](auto &to) { to.notify_join(member(who)); });
+        };
+        table.notify_leave = [](void *user_data, const gossip_member_t *who) noexcept {
+            run(user_data, "notify_leave", [&](auto &to) { to.notify_leave(member(who)); });
+        };
+        table.notify_update = [](void *user_data, const gossip_member_t *who) noexcept {
+            run(user_data, "notify_update", [&](auto &to) { to.notify_update(member(who)); });
+        };
+        table.notify_restart = [](void *user_data, const gossip_member_t *who) noexcept {
+            run(user_data, "notify_restart", [&](auto &to) { to.notify_restart(member(who)); });
+        };
+        table.notify_suspect = [](void *user_data, const gossip_member_t *who) noexcept {
+            run(user_data, "notify_suspect", [&](auto &to) { to.notify_suspect(member(who)); });
+        };
+        table.notify_declared_dead = [](void *user_data) noexcept {
+            run(user_data, "notify_declared_dead", [&](auto &to) { to.notify_declared_dead(); });
+        };
+        table.notify_servers = [](void *user_data) noexcept {
+            run(user_data, "notify_servers", [&](auto &to) { to.notify_servers(); });
+        };
+        table.notify_broadcast_room = [](void *user_data) noexcept {
+            run(user_data, "notify_broadcast_room", [&](auto &to) { to.notify_broadcast_room(); });
+        };
+        table.notify_broadcasts_lost = [](void *user_data) noexcept {
+            run(user_data, "notify_broadcasts_lost", [&](auto &to) { to.notify_broadcasts_lost(); });
+        };
+        table.notify_entry = [](void *user_data, const gossip_entry_t *changed) noexcept {
+            run(user_data, "notify_entry", [&](auto &to) { to.notify_entry(map_entry(changed)); });
+        };
+        table.notify_conflict = [](void *user_data, const gossip_member_t *existing, const gossip_member_t *other) noexcept {
+            run(user_data, "notify_conflict", [&](auto &to) { to.notify_conflict(member(existing), member(other)); });
+        };
+        table.notify_isolated = [](void *user_data) noexcept {
+            run(user_data, "notify_isolated", [&](auto &to) { to.notify_isolated(); });
+        };
+        table.notify_healed = [](void *user_data, std::size_t returned, std::size_t missing) noexcept {
+            run(user_data, "notify_healed", [&](auto &to) { to.notify_healed(returned, missing); });
+        };
+        table.notify_migrated = [](void *user_data, std::int32_t kind, std::int32_t taken, const char *by) noexcept {
+            run(user_data, "notify_migrated", [&](auto &to) {
+                to.notify_migrated(static_cast<migration_kind>(kind), static_cast<step>(taken), by);
+            });
+        };
+        table.notify_msg = [](void *user_data, const std::uint8_t *data, std::size_t len, const gossip_message_t *about) noexcept {
+            run(user_data, "notify_msg", [&](auto &to) { to.notify_msg(bytes(data, len), message(about)); });
+        };
+        table.merge_remote_state = [](void *user_data, const std::uint8_t *data, std::size_t len, std::int32_t join) noexcept {
+            run(user_data, "merge_remote_state", [&](auto &to) { to.merge_remote_state(bytes(data, len), join != 0); });
+        };
+        table.merge_remote_state_from = [](void *user_data, const std::uint8_t *data, std::size_t len, std::int32_t join,
+                                           const char *name, std::size_t name_len, const gossip_addr_t *addr) noexcept {
+            run(user_data, "merge_remote_state", [&](auto &to) {
+                to.merge_remote_state_from(bytes(data, len), join != 0, state_sender{{name, name_len}, address(*addr)});
+            });
+        };
+        table.notify_ping_complete = [](void *user_data, const gossip_member_t *who, std::int64_t rtt_ns,
+                                        const std::uint8_t *payload, std::size_t len) noexcept {
+            run(user_data, "notify_ping_complete", [&](auto &to) {
+                to.notify_ping_complete(member(who), std::chrono::nanoseconds(rtt_ns), bytes(payload, len));
+            });
+        };
+        table.notify_overflow = [](void *user_data, std::uint64_t dropped) noexcept {
+            run(user_data, "notify_overflow", [&](auto &to) { to.notify_overflow(dropped); });
+        };
+        table.notify_shutdown = [](void *user_data) noexcept {
+            run(user_data, "notify_shutdown", [&](auto &to) { to.notify_shutdown(); });
+        };
+        table.local_state = [](void *user_data, std::int32_t join, gossip_buffer_t *out) noexcept {
+            return run(user_data, "local_state", [&](auto &to) -> bool { return to.local_state(join != 0, buffer(out)); });
+        };
+        table.notify_merge = [](void *user_data, const gossip_members_t *with, gossip_buffer_t *reason) noexcept {
+            return run(user_data, "notify_merge",
+                       [&](auto &to) -> verdict { return to.notify_merge(member_list(with), buffer(reason)); });
+        };
+        table.notify_alive = [](void *user_data, const gossip_member_t *who, gossip_buffer_t *reason) noexcept {
+            return run(user_data, "notify_alive",
+                       [&](auto &to) -> verdict { return to.notify_alive(member(who), buffer(reason)); });
+        };
+        table.allow_tcp_ping = [](void *user_data, const char *name, std::size_t len) noexcept {
+            return run(user_data, "allow_tcp_ping",
+                       [&](auto &to) -> verdict { return to.allow_tcp_ping(std::string_view(name, len)); });
+        };
         return table;
     }
 };
