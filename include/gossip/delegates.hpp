@@ -61,12 +61,7 @@ public:
 
     /// The source address: the sender's gossip port for a datagram, an ephemeral port for a reliable
     /// message.
-    address from() const noexcept
-    {
-        gossip_addr_t addr = {};
-        (void)gossip_message_from(message_, &addr);
-        return address(addr);
-    }
+    address from() const noexcept { return detail::address_of(gossip_message_from, message_); }
 
     /// True for a reliable message, and false for datagrams and broadcasts.
     bool is_reliable() const noexcept { return gossip_message_is_reliable(message_) != 0; }
@@ -75,28 +70,13 @@ public:
     bool is_encrypted() const noexcept { return gossip_message_is_encrypted(message_) != 0; }
 
     /// The member that sent or forwarded it. Empty if the sender is unknown or isn't a member.
-    std::string_view sender_name() const noexcept
-    {
-        std::size_t size = 0;
-        const char *text = gossip_message_sender_name(message_, &size);
-        return {text, size};
-    }
+    std::string_view sender_name() const noexcept { return detail::text_of(gossip_message_sender_name, message_); }
 
     /// The member that started a relayed broadcast. Empty for other messages.
-    std::string_view origin_name() const noexcept
-    {
-        std::size_t size = 0;
-        const char *text = gossip_message_origin_name(message_, &size);
-        return {text, size};
-    }
+    std::string_view origin_name() const noexcept { return detail::text_of(gossip_message_origin_name, message_); }
 
     /// The name that a relayed broadcast was given by `pool::broadcast_named`, or an empty string.
-    std::string_view broadcast_name() const noexcept
-    {
-        std::size_t size = 0;
-        const char *text = gossip_message_broadcast_name(message_, &size);
-        return {text, size};
-    }
+    std::string_view broadcast_name() const noexcept { return detail::text_of(gossip_message_broadcast_name, message_); }
 
     /// The identity of a relayed broadcast, if it is one.
     std::optional<gossip::origin> origin() const noexcept

@@ -236,24 +236,14 @@ public:
     }
 
     /// The bytes of a message, a request, a reply, a state, an ack payload or a name.
-    bytes data() const & noexcept
-    {
-        std::size_t len = 0;
-        const std::uint8_t *data = gossip_event_data(c_handle(), &len);
-        return {data, len};
-    }
+    bytes data() const & noexcept { return detail::bytes_of(gossip_event_data, c_handle(), nullptr); }
 
     /// The topic of a request. Empty for other events.
     std::string_view topic() const & noexcept { return gossip_event_topic(c_handle()); }
     std::string_view topic() const && = delete;
 
     /// The source address of a message or request. Empty for other events.
-    address from() const noexcept
-    {
-        gossip_addr_t addr = {};
-        (void)gossip_event_from(c_handle(), &addr);
-        return address(addr);
-    }
+    address from() const noexcept { return detail::address_of(gossip_event_from, c_handle()); }
 
     /// Whether it is a reliable message.
     bool is_reliable() const noexcept { return gossip_event_is_reliable(c_handle()) != 0; }

@@ -1077,9 +1077,7 @@ private:
     /// The member and the data of `result`, which `owner` keeps alive.
     static first_reply reply_in(const gossip_event_t *result, const std::shared_ptr<gossip_event_t> &owner)
     {
-        std::size_t len = 0;
-        const std::uint8_t *data = gossip_event_data(result, &len);
-        return {member(gossip_event_member(result), owner), bytes(data, len, owner)};
+        return {member(gossip_event_member(result), owner), detail::bytes_of(gossip_event_data, result, owner)};
     }
 
     first_reply call_server(std::string_view topic, const void *key, std::size_t key_len, const bytes &data,

@@ -510,6 +510,34 @@ private:
     gossip_addr_t addr_ = {};
 };
 
+namespace detail {
+
+/// Calls a C getter that returns a string and writes its length.
+template <class Getter, class T> std::string_view text_of(Getter getter, const T *object) noexcept
+{
+    std::size_t len = 0;
+    const char *text = getter(object, &len);
+    return {text, len};
+}
+
+/// Calls a C getter that returns bytes and writes their length.
+template <class Getter, class T> bytes bytes_of(Getter getter, const T *object, std::shared_ptr<const void> owner) noexcept
+{
+    std::size_t len = 0;
+    const void *data = getter(object, &len);
+    return {data, len, std::move(owner)};
+}
+
+/// Calls a C getter that writes an address. The result is empty if it fails.
+template <class Getter, class T> address address_of(Getter getter, const T *object) noexcept
+{
+    gossip_addr_t addr = {};
+    (void)getter(object, &addr);
+    return address(addr);
+}
+
+} // namespace detail
+
 // ---------------------------------------------------------------------------------------------
 // Members
 // ---------------------------------------------------------------------------------------------
@@ -530,28 +558,13 @@ public:
     }
 
     /// The name may contain any bytes.
-    std::string_view name() const noexcept
-    {
-        std::size_t len = 0;
-        const char *text = gossip_member_name(member_, &len);
-        return {text, len};
-    }
+    std::string_view name() const noexcept { return detail::text_of(gossip_member_name, member_); }
 
     /// The metadata that the member has announced.
-    bytes meta() const noexcept
-    {
-        std::size_t len = 0;
-        const std::uint8_t *data = gossip_member_meta(member_, &len);
-        return {data, len, owner_};
-    }
+    bytes meta() const noexcept { return detail::bytes_of(gossip_member_meta, member_, owner_); }
 
     /// The address of the member's pools and listeners.
-    address addr() const noexcept
-    {
-        gossip_addr_t addr = {};
-        (void)gossip_member_addr(member_, &addr);
-        return address(addr);
-    }
+    address addr() const noexcept { return detail::address_of(gossip_member_addr, member_); }
 
     /// The address as a string, for `dial`.
     const char *addr_text() const noexcept { return gossip_member_addr_text(member_); }
@@ -744,12 +757,7 @@ public:
     std::string_view key() const noexcept { return gossip_entry_key(entry_); }
 
     /// Empty if the entry was removed.
-    bytes value() const noexcept
-    {
-        std::size_t len = 0;
-        const void *data = gossip_entry_value(entry_, &len);
-        return {data, len, owner_};
-    }
+    bytes value() const noexcept { return detail::bytes_of(gossip_entry_value, entry_, owner_); }
 
     /// Whether an event reports that the entry was deleted, has expired, or has disappeared with its member.
     bool is_removed() const noexcept { return entry_ != nullptr && gossip_entry_value(entry_, nullptr) == nullptr; }
@@ -758,12 +766,7 @@ public:
     bool is_own() const noexcept { return gossip_entry_is_own(entry_) != 0; }
 
     /// The name of the member that wrote it.
-    std::string_view writer() const noexcept
-    {
-        std::size_t len = 0;
-        const char *name = gossip_entry_writer(entry_, &len);
-        return {name, len};
-    }
+    std::string_view writer() const noexcept { return detail::text_of(gossip_entry_writer, entry_); }
 
     /// The time of the write, by the writer's clock.
     std::chrono::system_clock::time_point written_at() const noexcept { return detail::unix_time(gossip_entry_written_ns(entry_)); }
