@@ -154,9 +154,7 @@ public:
     /// Errors: invalid_arg for an invalid id.
     explicit pool_config(std::int32_t id, preset like GOSSIP_HPP_OR(preset::lan), on_error fail GOSSIP_HPP_OR_THROW)
     {
-        gossip_pool_config_t *made = nullptr;
-        fail.ok(gossip_pool_config_new(id, static_cast<std::int32_t>(like), &made, fail.c_handle()));
-        reset(made);
+        reset(detail::output<gossip_pool_config_t *>(fail, gossip_pool_config_new, id, static_cast<std::int32_t>(like)));
     }
 
     /// Adds an AES key of 16, 24 or 32 bytes. The first one encrypts, all decrypt.

@@ -22,6 +22,14 @@ struct queue_stats {
 
 namespace detail {
 
+/// The file descriptor of a queue, a listener or a packet receiver, or -1.
+template <class Function, class T> gossip_fd_t fd_of(on_error &fail, Function function, const T *source)
+{
+    gossip_fd_t fd = -1;
+    fail.ok(function(source, &fd));
+    return fd;
+}
+
 /// Duplicates one of the library's file descriptors.
 inline unique_fd duplicate(gossip_fd_t fd, on_error &fail)
 {
@@ -401,9 +409,7 @@ public:
     /// Errors: invalid_arg if a limit is 0.
     queue(std::size_t max_events, std::size_t max_bytes, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        gossip_queue_t *made = nullptr;
-        fail.ok(gossip_queue_new(max_events, max_bytes, &made));
-        reset(made);
+        reset(detail::output<gossip_queue_t *>(fail, gossip_queue_new, max_events, max_bytes));
     }
 
     /// Returns the oldest event. It is empty after a timeout, and when the queue is closed and drained.
@@ -497,12 +503,15 @@ public:
     /// A file descriptor that is readable while `poll` wouldn't block. Don't read or close it.
     ///
     /// Memory: the queue owns it. Errors: resource_limit, io.
-    gossip_fd_t fd(on_error fail GOSSIP_HPP_OR_THROW) const { return fd_of(fail); }
+    gossip_fd_t fd(on_error fail GOSSIP_HPP_OR_THROW) const { return detail::fd_of(fail, gossip_queue_fd, c_handle()); }
 
     /// A duplicate of `fd`, for event loops that close the file descriptors that they watch.
     ///
     /// Errors: resource_limit, io.
-    unique_fd watch_fd(on_error fail GOSSIP_HPP_OR_THROW) const { return detail::duplicate(fd_of(fail), fail); }
+    unique_fd watch_fd(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::duplicate(detail::fd_of(fail, gossip_queue_fd, c_handle()), fail);
+    }
 
     /// Writes a byte to `wake_fd`, a pipe or socket with O_NONBLOCK, when an event arrives. -1 removes it.
     ///
@@ -526,14 +535,6 @@ public:
     /// Closes the queue, cancels its calls, and stops serving its topics. Polls return the remaining events
     /// and then `closed`.
     void close() const noexcept { (void)gossip_queue_close(c_handle()); }
-
-private:
-    gossip_fd_t fd_of(on_error &fail) const
-    {
-        gossip_fd_t fd = -1;
-        fail.ok(gossip_queue_fd(c_handle(), &fd));
-        return fd;
-    }
 };
 
 inline pool_config &pool_config::set_queue(const queue &into, std::uint64_t tag, ask asks, on_error fail)

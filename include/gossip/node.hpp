@@ -81,42 +81,32 @@ public:
     /// The node's name, which is the host name by default.
     std::string name(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return detail::read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) {
-            return gossip_node_name(c_handle(), buf, cap, len);
-        });
+        return detail::read_text(fail, gossip_node_name, c_handle());
     }
 
     /// The first bound address, with the actual port number.
     address local_addr(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_addr_t addr = {};
-        fail.ok(gossip_local_addr(c_handle(), &addr));
-        return address(addr);
+        return address(detail::output<gossip_addr_t>(fail, gossip_local_addr, c_handle()));
     }
 
     /// All bound addresses, with the actual port number.
     std::vector<address> local_addrs(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const auto all = detail::read_list<gossip_addr_t>(fail, [&](gossip_addr_t *addrs, std::size_t cap, std::size_t *count) {
-            return gossip_local_addrs(c_handle(), addrs, cap, count);
-        });
+        const auto all = detail::read_list<gossip_addr_t>(fail, gossip_local_addrs, c_handle());
         return {all.begin(), all.end()};
     }
 
     /// The address that the node advertises to other members.
     address advertise_addr(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_addr_t addr = {};
-        fail.ok(gossip_advertise_addr(c_handle(), &addr));
-        return address(addr);
+        return address(detail::output<gossip_addr_t>(fail, gossip_advertise_addr, c_handle()));
     }
 
     /// The receive buffer that the system granted the UDP sockets, in bytes.
     std::size_t udp_recv_buffer(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::size_t size = 0;
-        fail.ok(gossip_udp_recv_buffer(c_handle(), &size));
-        return size;
+        return detail::output<std::size_t>(fail, gossip_udp_recv_buffer, c_handle());
     }
 
     /// Adds a pool without callbacks. On a running node it starts immediately.
@@ -167,17 +157,13 @@ public:
     /// Errors: not_found, invalid_arg.
     pool get_pool(std::int32_t id, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_pool_t *made = nullptr;
-        fail.ok(gossip_get_pool(c_handle(), id, &made));
-        return pool(made);
+        return pool(detail::output<gossip_pool_t *>(fail, gossip_get_pool, c_handle(), id));
     }
 
     /// The ids of all pools, ascending.
     std::vector<std::int32_t> list_pools(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return detail::read_list<std::int32_t>(fail, [&](std::int32_t *ids, std::size_t cap, std::size_t *count) {
-            return gossip_list_pools(c_handle(), ids, cap, count);
-        });
+        return detail::read_list<std::int32_t>(fail, gossip_list_pools, c_handle());
     }
 
     /// Listens for connections that `dial` makes with this id: 0 to 0xFFFF, except 0xFE00 to 0xFEFF.
@@ -185,9 +171,7 @@ public:
     /// Errors: reserved, exists, invalid_arg.
     listener listen(std::int32_t id, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_listener_t *made = nullptr;
-        fail.ok(gossip_listen(c_handle(), id, &made, fail.c_handle()));
-        return listener(made);
+        return listener(detail::output<gossip_listener_t *>(fail, gossip_listen, c_handle(), id));
     }
 
     /// Listens for all connections that don't belong to a pool or another listener, such as HTTP. No bytes
@@ -196,9 +180,7 @@ public:
     /// Errors: exists.
     listener listen_tcp(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_listener_t *made = nullptr;
-        fail.ok(gossip_listen_tcp(c_handle(), &made, fail.c_handle()));
-        return listener(made);
+        return listener(detail::output<gossip_listener_t *>(fail, gossip_listen_tcp, c_handle()));
     }
 
     /// Listens for connections that begin with a prefix of 1 to 64 bytes. No bytes are consumed.
@@ -206,9 +188,8 @@ public:
     /// Errors: invalid_arg, reserved; exists if the prefix could also match another listener or a pool.
     listener listen_prefix(bytes prefix, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_listener_t *made = nullptr;
-        fail.ok(gossip_listen_prefix(c_handle(), prefix.data(), prefix.size(), &made, fail.c_handle()));
-        return listener(made);
+        return listener(detail::output<gossip_listener_t *>(fail, gossip_listen_prefix, c_handle(), prefix.data(),
+                                                            prefix.size()));
     }
 
     /// Starts receiving the datagrams that don't belong to a pool. A node has at most one receiver.
@@ -216,34 +197,26 @@ public:
     /// Errors: exists.
     gossip::packets packets(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_packets_t *made = nullptr;
-        fail.ok(gossip_packets(c_handle(), &made, fail.c_handle()));
-        return gossip::packets(made);
+        return gossip::packets(detail::output<gossip_packets_t *>(fail, gossip_packets, c_handle()));
     }
 
     /// The listeners that are open now.
     gossip::listeners listeners(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_listeners_t *made = nullptr;
-        fail.ok(gossip_listeners(c_handle(), &made));
-        return gossip::listeners(made);
+        return gossip::listeners(detail::output<gossip_listeners_t *>(fail, gossip_listeners, c_handle()));
     }
 
     /// The counters of the port, its listeners and its packet receiver.
     gossip::stats stats(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_stats_t *made = nullptr;
-        fail.ok(gossip_stats(c_handle(), &made));
-        return gossip::stats(made);
+        return gossip::stats(detail::output<gossip_stats_t *>(fail, gossip_stats, c_handle()));
     }
 
     /// The metrics of port, listeners and pools as text for Prometheus, to be served as
     /// `text/plain; version=0.0.4; charset=utf-8`.
     std::string metrics_text(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return detail::read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) {
-            return gossip_metrics_text(c_handle(), buf, cap, len);
-        });
+        return detail::read_text(fail, gossip_metrics_text, c_handle());
     }
 
     /// Passes log records up to `level` to `sink`, replacing the previous sink. It runs on its own thread,
@@ -273,9 +246,7 @@ public:
     /// The counters `delivered` and `dropped` of the log sink.
     gossip::stats log_stats(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_stats_t *made = nullptr;
-        fail.ok(gossip_log_stats(c_handle(), &made));
-        return gossip::stats(made);
+        return gossip::stats(detail::output<gossip_stats_t *>(fail, gossip_log_stats, c_handle()));
     }
 
 private:
@@ -294,9 +265,7 @@ private:
 
     pool add(const pool_config &with, const gossip_delegate_t *table, on_error &fail) const
     {
-        gossip_pool_t *made = nullptr;
-        fail.ok(gossip_register_pool(c_handle(), with.c_handle(), table, &made, fail.c_handle()));
-        return pool(made);
+        return pool(detail::output<gossip_pool_t *>(fail, gossip_register_pool, c_handle(), with.c_handle(), table));
     }
 
     template <class Cell> pool add_delegate(const pool_config &with, std::unique_ptr<Cell> cell, on_error &fail) const
@@ -334,9 +303,7 @@ public:
     /// Creates an interrupt that hasn't been raised.
     explicit interrupt(on_error fail GOSSIP_HPP_OR_THROW)
     {
-        gossip_interrupt_t *made = nullptr;
-        fail.ok(gossip_interrupt_new(&made));
-        reset(made);
+        reset(detail::output<gossip_interrupt_t *>(fail, gossip_interrupt_new));
     }
 
     /// Runs `calls` in this thread. `raise` makes them fail with `cancelled`. Afterwards no interrupt is

@@ -280,17 +280,13 @@ public:
     /// A copy of the configuration that the pool was registered with, without its queue.
     pool_config config(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_pool_config_t *made = nullptr;
-        fail.ok(gossip_pool_get_config(c_handle(), &made));
-        return pool_config(made);
+        return pool_config(detail::output<gossip_pool_config_t *>(fail, gossip_pool_get_config, c_handle()));
     }
 
     /// The memberlist protocol version that this node uses in the pool.
     std::int32_t protocol_version(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::int32_t version = 0;
-        fail.ok(gossip_pool_protocol_version(c_handle(), &version));
-        return version;
+        return detail::output<std::int32_t>(fail, gossip_pool_protocol_version, c_handle());
     }
 
     /// Joins by exchanging state with the seeds: `host`, `host:port` or `name/host:port`. It succeeds if
@@ -330,8 +326,7 @@ public:
     /// Blocks: up to `timeout`. Errors: invalid_state before the start or after a leave.
     readiness wait_ready(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::int32_t result = 0;
-        fail.ok(gossip_pool_wait_ready(c_handle(), detail::c_timeout(timeout), &result, fail.c_handle()));
+        const auto result = detail::output<std::int32_t>(fail, gossip_pool_wait_ready, c_handle(), detail::c_timeout(timeout));
         return static_cast<readiness>(result);
     }
 
@@ -348,42 +343,33 @@ public:
     /// before the start and after the shutdown.
     gossip::members members(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_members_t *made = nullptr;
-        fail.ok(gossip_pool_members(c_handle(), &made));
-        return gossip::members(made);
+        return gossip::members(detail::output<gossip_members_t *>(fail, gossip_pool_members, c_handle()));
     }
 
     /// The number of alive and suspect members, including this node.
     std::size_t num_members(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::size_t count = 0;
-        fail.ok(gossip_pool_num_members(c_handle(), &count));
-        return count;
+        return detail::output<std::size_t>(fail, gossip_pool_num_members, c_handle());
     }
 
     /// This node as a member. After the shutdown it returns the last value.
     kept_member local_node(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_members_t *made = nullptr;
-        fail.ok(gossip_pool_local_node(c_handle(), &made));
-        return kept_member(gossip::members(made));
+        return kept_member(gossip::members(detail::output<gossip_members_t *>(fail, gossip_pool_local_node, c_handle())));
     }
 
     /// This node's health score. 0 is healthy, and failed probes raise it.
     std::int32_t health_score(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::int32_t score = 0;
-        fail.ok(gossip_pool_health_score(c_handle(), &score));
-        return score;
+        return detail::output<std::int32_t>(fail, gossip_pool_health_score, c_handle());
     }
 
     /// Converts `message::received` to the time of day, by the system clock as it is set now.
     std::chrono::system_clock::time_point wall_clock(std::chrono::nanoseconds received,
                                                      on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::int64_t unix_ns = 0;
-        fail.ok(gossip_pool_wall_clock(c_handle(), static_cast<std::uint64_t>(received.count()), &unix_ns));
-        return detail::unix_time(unix_ns);
+        const auto received_ns = static_cast<std::uint64_t>(received.count());
+        return detail::unix_time(detail::output<std::int64_t>(fail, gossip_pool_wall_clock, c_handle(), received_ns));
     }
 
     /// Announces new metadata of at most GOSSIP_META_MAX bytes, and waits until it has been gossiped.
@@ -522,9 +508,7 @@ public:
     /// Errors: as `get`.
     bool map_is_complete(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::int32_t is_complete = 0;
-        fail.ok(gossip_pool_map_is_complete(c_handle(), &is_complete, fail.c_handle()));
-        return is_complete != 0;
+        return detail::output<std::int32_t>(fail, gossip_pool_map_is_complete, c_handle()) != 0;
     }
 
     /// Sends a message to all other members.
@@ -548,9 +532,7 @@ public:
     /// The maximum size of a broadcast in bytes.
     std::size_t max_broadcast_size(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::size_t size = 0;
-        fail.ok(gossip_pool_max_broadcast_size(c_handle(), &size));
-        return size;
+        return detail::output<std::size_t>(fail, gossip_pool_max_broadcast_size, c_handle());
     }
 
     /// Sends a message to one member in a datagram, which may be lost.
@@ -591,9 +573,8 @@ public:
     /// null_arg; connect or timeout, after which the message may have arrived.
     delivery send_reliable(const member &to, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::int32_t arrived = 0;
-        fail.ok(gossip_pool_send_reliable(c_handle(), to.c_handle(), data.data(), data.size(),
-                                          detail::c_timeout(timeout), &arrived, fail.c_handle()));
+        const auto arrived = detail::output<std::int32_t>(fail, gossip_pool_send_reliable, c_handle(), to.c_handle(),
+                                                          data.data(), data.size(), detail::c_timeout(timeout));
         return static_cast<delivery>(arrived);
     }
 
@@ -798,9 +779,8 @@ public:
     /// Errors: not_found if no member has that name.
     gossip::explanation explain(std::string_view name, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_explanation_t *made = nullptr;
-        fail.ok(gossip_pool_explain(c_handle(), name.data(), name.size(), &made, fail.c_handle()));
-        return gossip::explanation(made);
+        return gossip::explanation(detail::output<gossip_explanation_t *>(fail, gossip_pool_explain, c_handle(),
+                                                                          name.data(), name.size()));
     }
 
     /// Checks the network path to a member or to `host:port`.
@@ -1188,18 +1168,14 @@ public:
     /// The counters of a running pool.
     gossip::stats stats(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        gossip_stats_t *made = nullptr;
-        fail.ok(gossip_pool_stats(c_handle(), &made));
-        return gossip::stats(made);
+        return gossip::stats(detail::output<gossip_stats_t *>(fail, gossip_pool_stats, c_handle()));
     }
 
     /// The pool's metrics in the Prometheus text format. It also works before the start and after the
     /// shutdown.
     std::string metrics_text(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return detail::read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) {
-            return gossip_pool_metrics_text(c_handle(), buf, cap, len);
-        });
+        return detail::read_text(fail, gossip_pool_metrics_text, c_handle());
     }
 
     /// Stops this pool without leaving, waits for its callbacks, and releases its delegate.

@@ -50,12 +50,15 @@ public:
     /// A file descriptor that is readable while `accept` wouldn't block. Don't read or close it.
     ///
     /// Memory: the listener owns it. Errors: resource_limit.
-    gossip_fd_t fd(on_error fail GOSSIP_HPP_OR_THROW) const { return fd_of(fail); }
+    gossip_fd_t fd(on_error fail GOSSIP_HPP_OR_THROW) const { return detail::fd_of(fail, gossip_listener_fd, c_handle()); }
 
     /// A duplicate of `fd`, for event loops that close the file descriptors that they watch.
     ///
     /// Errors: resource_limit.
-    unique_fd watch_fd(on_error fail GOSSIP_HPP_OR_THROW) const { return detail::duplicate(fd_of(fail), fail); }
+    unique_fd watch_fd(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::duplicate(detail::fd_of(fail, gossip_listener_fd, c_handle()), fail);
+    }
 
     /// `none` for an empty listener.
     listener_kind kind() const noexcept { return static_cast<listener_kind>(gossip_listener_kind(c_handle())); }
@@ -63,17 +66,13 @@ public:
     /// The name in logs and metrics: `native`, `id 0x0102` or `prefix SSH-`.
     std::string name(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return detail::read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) {
-            return gossip_listener_name(c_handle(), buf, cap, len);
-        });
+        return detail::read_text(fail, gossip_listener_name, c_handle());
     }
 
     /// All addresses of its port.
     std::vector<address> local_addrs(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const auto all = detail::read_list<gossip_addr_t>(fail, [&](gossip_addr_t *addrs, std::size_t cap, std::size_t *count) {
-            return gossip_listener_local_addrs(c_handle(), addrs, cap, count);
-        });
+        const auto all = detail::read_list<gossip_addr_t>(fail, gossip_listener_local_addrs, c_handle());
         return {all.begin(), all.end()};
     }
 
@@ -96,14 +95,6 @@ public:
 
     /// Stops listening and wakes blocked calls of `accept`.
     void close() const noexcept { (void)gossip_listener_close(c_handle()); }
-
-private:
-    gossip_fd_t fd_of(on_error &fail) const
-    {
-        gossip_fd_t fd = -1;
-        fail.ok(gossip_listener_fd(c_handle(), &fd));
-        return fd;
-    }
 };
 
 /// Makes `dial` send no id. Use it for the native listener, prefix listeners and ordinary servers.
@@ -196,19 +187,20 @@ public:
     /// A file descriptor that is readable while `recv` wouldn't block. Don't read or close it.
     ///
     /// Memory: the receiver owns it. Errors: resource_limit.
-    gossip_fd_t fd(on_error fail GOSSIP_HPP_OR_THROW) const { return fd_of(fail); }
+    gossip_fd_t fd(on_error fail GOSSIP_HPP_OR_THROW) const { return detail::fd_of(fail, gossip_packets_fd, c_handle()); }
 
     /// A duplicate of `fd`, for event loops that close the file descriptors that they watch.
     ///
     /// Errors: resource_limit.
-    unique_fd watch_fd(on_error fail GOSSIP_HPP_OR_THROW) const { return detail::duplicate(fd_of(fail), fail); }
+    unique_fd watch_fd(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::duplicate(detail::fd_of(fail, gossip_packets_fd, c_handle()), fail);
+    }
 
     /// All addresses from which it sends.
     std::vector<address> local_addrs(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const auto all = detail::read_list<gossip_addr_t>(fail, [&](gossip_addr_t *addrs, std::size_t cap, std::size_t *count) {
-            return gossip_packets_local_addrs(c_handle(), addrs, cap, count);
-        });
+        const auto all = detail::read_list<gossip_addr_t>(fail, gossip_packets_local_addrs, c_handle());
         return {all.begin(), all.end()};
     }
 
@@ -222,14 +214,6 @@ public:
 
     /// Stops receiving and wakes blocked calls of `recv`.
     void close() const noexcept { (void)gossip_packets_close(c_handle()); }
-
-private:
-    gossip_fd_t fd_of(on_error &fail) const
-    {
-        gossip_fd_t fd = -1;
-        fail.ok(gossip_packets_fd(c_handle(), &fd));
-        return fd;
-    }
 };
 
 } // namespace GOSSIP_HPP_NAMESPACE

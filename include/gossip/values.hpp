@@ -331,18 +331,31 @@ inline std::chrono::system_clock::time_point unix_time(std::int64_t ns) noexcept
     return system_clock::time_point(std::chrono::duration_cast<system_clock::duration>(std::chrono::nanoseconds(ns)));
 }
 
-/// Reads a string with `call(buf, cap, len)`, and retries if it has grown.
-template <class Call> std::string read_text(on_error &fail, Call call)
+/// Calls a C function that ends with an out-parameter, or with that and `err`, and returns the parameter. After a
+/// failure it is zero.
+template <class Result, class Function, class... Arguments>
+Result output(on_error &fail, Function function, Arguments... arguments)
+{
+    Result result = {};
+    if constexpr (std::is_invocable_v<Function, Arguments..., Result *>)
+        fail.ok(function(arguments..., &result));
+    else
+        fail.ok(function(arguments..., &result, fail.c_handle()));
+    return result;
+}
+
+/// Reads a string with `call(arguments..., buf, cap, len)`, and retries if it has grown.
+template <class Call, class... Arguments> std::string read_text(on_error &fail, Call call, Arguments... arguments)
 {
     char small[256];
     std::string text;
     std::size_t len = 0;
-    gossip_status_t status = call(small, sizeof small, &len);
+    gossip_status_t status = call(arguments..., small, sizeof small, &len);
     if (status == GOSSIP_OK)
         text.assign(small, len);
     while (status == GOSSIP_ERR_BUFFER_TOO_SMALL) {
         text.resize(len + len / 8 + 1);
-        status = call(text.data(), text.size(), &len);
+        status = call(arguments..., text.data(), text.size(), &len);
         text.resize(std::min(len, text.size()));
     }
     if (!fail.ok(status))
@@ -350,15 +363,16 @@ template <class Call> std::string read_text(on_error &fail, Call call)
     return text;
 }
 
-/// Reads a list with `call(array, cap, count)`, and retries if it has grown.
-template <class Element, class Call> std::vector<Element> read_list(on_error &fail, Call call)
+/// Reads a list with `call(arguments..., array, cap, count)`, and retries if it has grown.
+template <class Element, class Call, class... Arguments>
+std::vector<Element> read_list(on_error &fail, Call call, Arguments... arguments)
 {
     std::vector<Element> list;
     std::size_t count = 0;
-    gossip_status_t status = call(nullptr, 0, &count);
+    gossip_status_t status = call(arguments..., nullptr, 0, &count);
     while (status == GOSSIP_ERR_BUFFER_TOO_SMALL) {
         list.resize(count);
-        status = call(list.data(), list.size(), &count);
+        status = call(arguments..., list.data(), list.size(), &count);
     }
     list.resize(fail.ok(status) ? count : 0);
     return list;
@@ -697,9 +711,7 @@ private:
 
 inline kept_member member::keep(on_error fail) const
 {
-    gossip_members_t *made = nullptr;
-    fail.ok(gossip_member_clone(member_, &made));
-    return kept_member(members(made));
+    return kept_member(members(detail::output<gossip_members_t *>(fail, gossip_member_clone, member_)));
 }
 
 /// Orders members for a key, and returns the first `count`. The first owns the key, and the next ones are its
