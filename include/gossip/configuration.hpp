@@ -85,10 +85,8 @@ public:
 private:
     Self &set_text(on_error &fail, std::string_view key, std::string_view value)
     {
-        const c_text name(key), text(value);
-        if (!name.ok || !text.ok)
-            fail.ok(GOSSIP_ERR_CONFIG, nul_in_text);
-        else
+        const c_text name(key, fail, GOSSIP_ERR_CONFIG), text(value, fail, GOSSIP_ERR_CONFIG);
+        if (name && text)
             fail.ok(Set(this->c_handle(), name.get(), text.get(), fail.c_handle()));
         return static_cast<Self &>(*this);
     }
@@ -180,10 +178,7 @@ public:
     /// Errors: config for another key or more than GOSSIP_LABEL_MAX bytes.
     pool_config &set_label(std::string_view key, bytes label, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        const detail::c_text name(key);
-        if (!name.ok)
-            fail.ok(GOSSIP_ERR_CONFIG, detail::nul_in_text);
-        else
+        if (const detail::c_text name{key, fail, GOSSIP_ERR_CONFIG})
             fail.ok(gossip_pool_config_set_label(c_handle(), name.get(), label.data(), label.size(), fail.c_handle()));
         return *this;
     }

@@ -344,10 +344,7 @@ public:
     /// late (never thrown for a request), invalid_utf8; closed if the pool of a request is shut down.
     void reply(verdict answer, std::string_view reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(reason);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{reason, fail})
             report_reply(gossip_event_reply_verdict(c_handle(), static_cast<std::int32_t>(answer), text.get()), fail);
     }
 
@@ -365,10 +362,7 @@ public:
     /// Errors: those of `reply`.
     void reject(std::string_view reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(reason);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{reason, fail})
             report_reply(gossip_event_reject(c_handle(), text.get()), fail);
     }
 

@@ -558,10 +558,7 @@ public:
     void send_best_effort_to(std::string_view to, bytes data, milliseconds timeout,
                              on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(to);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             fail.ok(gossip_pool_send_best_effort_to(c_handle(), text.get(), data.data(), data.size(),
                                                     detail::c_timeout(timeout), fail.c_handle()));
     }
@@ -585,10 +582,7 @@ public:
                               on_error fail GOSSIP_HPP_OR_THROW) const
     {
         std::int32_t arrived = 0;
-        const detail::c_text text(to);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             fail.ok(gossip_pool_send_reliable_to(c_handle(), text.get(), data.data(), data.size(),
                                                  detail::c_timeout(timeout), &arrived, fail.c_handle()));
         return static_cast<delivery>(arrived);
@@ -603,7 +597,12 @@ public:
     bytes request(std::string_view to, std::string_view topic, bytes data, milliseconds timeout,
                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return request_to(to, topic, data, timeout, fail);
+        const detail::c_text name(to, fail), text(topic, fail);
+        gossip_event_t *reply = nullptr;
+        if (name && text)
+            fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.size(), detail::c_timeout(timeout),
+                                        &reply, fail.c_handle()));
+        return reply == nullptr ? bytes() : event(reply).data();
     }
 
     /// As above, for a member of a snapshot or an event. With an empty member it fails with not_taken.
@@ -630,11 +629,8 @@ public:
     /// handler or a queue for it, has been ready, and hasn't begun to leave.
     gossip::members servers(std::string_view topic, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(topic);
         gossip_members_t *made = nullptr;
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{topic, fail})
             fail.ok(gossip_pool_servers(c_handle(), text.get(), &made));
         return gossip::members(made);
     }
@@ -749,11 +745,8 @@ public:
     /// Blocks: up to `timeout`. Errors: as above, and those of `send_best_effort_to`.
     std::chrono::nanoseconds ping_to(std::string_view to, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(to);
         std::int64_t rtt = 0;
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             fail.ok(gossip_pool_ping_to(c_handle(), text.get(), detail::c_timeout(timeout), &rtt, fail.c_handle()));
         return std::chrono::nanoseconds(rtt);
     }
@@ -764,11 +757,8 @@ public:
     unique_fd dial(std::string_view to, std::int32_t listener_id, milliseconds timeout,
                    fd_mode mode GOSSIP_HPP_OR(blocking), on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(to);
         gossip_fd_t fd = -1;
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             fail.ok(gossip_pool_dial(c_handle(), text.get(), listener_id, detail::c_timeout(timeout),
                                      static_cast<std::uint32_t>(mode), &fd, fail.c_handle()));
         return unique_fd(fd);
@@ -789,11 +779,8 @@ public:
     /// running in this pool, and those of `send_best_effort_to`.
     gossip::diagnosis doctor(std::string_view target, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(target);
         gossip_diagnosis_t *made = nullptr;
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{target, fail, GOSSIP_ERR_ADDR_INVALID})
             fail.ok(gossip_pool_doctor(c_handle(), text.get(), detail::c_timeout(timeout), &made, fail.c_handle()));
         return gossip::diagnosis(made);
     }
@@ -910,10 +897,7 @@ public:
     void send_reliable_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                              on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(to);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             start(gossip_pool_send_reliable_async, timeout, results, tag, fail, text.get(), data.data(), data.size());
     }
 
@@ -921,10 +905,8 @@ public:
     void request_async(std::string_view to, std::string_view topic, bytes data, milliseconds timeout, const queue &results,
                        std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text name(to), text(topic);
-        if (!name.ok || !text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        const detail::c_text name(to, fail), text(topic, fail);
+        if (name && text)
             start(gossip_pool_request_async, timeout, results, tag, fail, name.get(), text.get(), data.data(), data.size());
     }
 
@@ -932,11 +914,8 @@ public:
     void request_first_async(const std::vector<member> &candidates, std::string_view topic, bytes data, milliseconds timeout,
                              const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(topic);
         const auto handles = handles_of(candidates);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{topic, fail})
             start(gossip_pool_request_first_async, timeout, results, tag, fail, handles.data(), handles.size(), text.get(),
                   data.data(), data.size());
     }
@@ -959,10 +938,7 @@ public:
     void send_best_effort_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                                 on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(to);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             start(gossip_pool_send_best_effort_async, timeout, results, tag, fail, text.get(), data.data(), data.size());
     }
 
@@ -970,10 +946,7 @@ public:
     void ping_async(std::string_view to, milliseconds timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(to);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             start(gossip_pool_ping_async, timeout, results, tag, fail, text.get());
     }
 
@@ -981,10 +954,7 @@ public:
     void dial_async(std::string_view to, std::int32_t listener_id, milliseconds timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(to);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             start(gossip_pool_dial_async, timeout, results, tag, fail, text.get(), listener_id);
     }
 
@@ -992,10 +962,7 @@ public:
     void doctor_async(std::string_view target, milliseconds timeout, const queue &results, std::uint64_t tag,
                       on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(target);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text text{target, fail, GOSSIP_ERR_ADDR_INVALID})
             start(gossip_pool_doctor_async, timeout, results, tag, fail, text.get());
     }
 
@@ -1017,28 +984,13 @@ public:
     }
 
 private:
-    bytes request_to(std::string_view to, std::string_view topic, const bytes &data, milliseconds timeout, on_error &fail) const
-    {
-        const detail::c_text name(to), text(topic);
-        gossip_event_t *reply = nullptr;
-        if (!name.ok || !text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
-            fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.size(), detail::c_timeout(timeout),
-                                        &reply, fail.c_handle()));
-        return reply == nullptr ? bytes() : event(reply).data();
-    }
-
     first_reply request_to_first(const std::vector<member> &candidates, std::string_view topic, const bytes &data,
                                  milliseconds timeout, on_error &fail) const
     {
-        const detail::c_text text(topic);
         const auto handles = handles_of(candidates);
         std::size_t chosen = handles.size();
         gossip_event_t *reply = nullptr;
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{topic, fail})
             fail.ok(gossip_pool_request_first(c_handle(), handles.data(), handles.size(), text.get(), data.data(), data.size(),
                                               detail::c_timeout(timeout), &chosen, &reply, fail.c_handle()));
         first_reply result{member(), reply == nullptr ? bytes() : event(reply).data()};
@@ -1063,11 +1015,8 @@ private:
     first_reply call_server(std::string_view topic, const void *key, std::size_t key_len, const bytes &data,
                             milliseconds timeout, on_error &fail) const
     {
-        const detail::c_text text(topic);
         gossip_event_t *reply = nullptr;
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{topic, fail})
             fail.ok(gossip_pool_call(c_handle(), text.get(), key, key_len, data.data(), data.size(), detail::c_timeout(timeout),
                                      &reply, fail.c_handle()));
         return reply == nullptr ? first_reply() : reply_in(reply, std::shared_ptr<gossip_event_t>(reply, gossip_event_free));
@@ -1076,21 +1025,15 @@ private:
     void start_call(std::string_view topic, const void *key, std::size_t key_len, const bytes &data, milliseconds timeout,
                     const queue &results, std::uint64_t tag, on_error &fail) const
     {
-        const detail::c_text text(topic);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{topic, fail})
             start(gossip_pool_call_async, timeout, results, tag, fail, text.get(), key, key_len, data.data(), data.size());
     }
 
     std::vector<member_reply> request_to_all(const gossip_member_t *const *to, std::size_t count, std::string_view topic,
                                              const bytes &data, milliseconds timeout, on_error &fail) const
     {
-        const detail::c_text text(topic);
         gossip_event_t *made = nullptr;
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{topic, fail})
             fail.ok(gossip_pool_request_all(c_handle(), to, count, text.get(), data.data(), data.size(),
                                             detail::c_timeout(timeout), &made, fail.c_handle()));
         const std::shared_ptr<gossip_event_t> results(made, gossip_event_free);
@@ -1117,18 +1060,13 @@ private:
 
     bool set_server(std::string_view topic, std::size_t limit, const gossip_queue_t *into, std::uint64_t tag, on_error &fail) const
     {
-        const detail::c_text text(topic);
-        if (!text.ok)
-            return fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        return fail.ok(gossip_pool_serve(c_handle(), text.get(), limit, into, tag, fail.c_handle()));
+        const detail::c_text text(topic, fail);
+        return text && fail.ok(gossip_pool_serve(c_handle(), text.get(), limit, into, tag, fail.c_handle()));
     }
 
     void write_entry(std::string_view key, const bytes &value, entry_kind kind, std::int64_t ttl_ms, on_error &fail) const
     {
-        const detail::c_text text(key);
-        if (!text.ok)
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        else
+        if (const detail::c_text text{key, fail})
             fail.ok(gossip_pool_put(c_handle(), text.get(), value.data(), value.size(), static_cast<std::int32_t>(kind), ttl_ms,
                                     fail.c_handle()));
     }

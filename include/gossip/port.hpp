@@ -107,11 +107,8 @@ inline constexpr std::int32_t native = GOSSIP_DIAL_NATIVE;
 inline unique_fd dial(std::string_view addr, std::int32_t id, milliseconds timeout, fd_mode mode GOSSIP_HPP_OR(blocking),
                       on_error fail GOSSIP_HPP_OR_THROW)
 {
-    const detail::c_text text(addr);
     gossip_fd_t fd = -1;
-    if (!text.ok)
-        fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-    else
+    if (const detail::c_text text{addr, fail, GOSSIP_ERR_ADDR_INVALID})
         fail.ok(gossip_dial(text.get(), id, detail::c_timeout(timeout), static_cast<std::uint32_t>(mode), &fd,
                             fail.c_handle()));
     return unique_fd(fd);

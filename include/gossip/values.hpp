@@ -307,6 +307,15 @@ public:
         }
     }
 
+    /// Reports a NUL to `fail`, as `status`.
+    c_text(std::string_view text, on_error &fail, gossip_status_t status = GOSSIP_ERR_INVALID_ARG) : c_text(text)
+    {
+        if (!ok)
+            fail.ok(status, nul_in_text);
+    }
+
+    explicit operator bool() const noexcept { return ok; }
+
     const char *get() const noexcept { return large_.empty() ? small_ : large_.c_str(); }
 
     /// False if the string contains a NUL.
@@ -465,11 +474,8 @@ public:
     /// Errors: addr_invalid, invalid_utf8, invalid_arg.
     static address parse(std::string_view text, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        const detail::c_text copy(text);
         address made;
-        if (!copy.ok)
-            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
-        else
+        if (const detail::c_text copy{text, fail, GOSSIP_ERR_ADDR_INVALID})
             fail.ok(gossip_addr_parse(copy.get(), &made.addr_, fail.c_handle()));
         return made;
     }
