@@ -195,7 +195,7 @@ version:
 	$(MAKE) header
 
 # Checks that programs and nodes of a release work with the current library. RELEASE is its tag or commit.
-RELEASE ?= b3f0abe9
+RELEASE ?= 998e98fb
 test-compat former: built
 	sh tests/abi/former.sh $(RELEASE)
 	sh tests/interop/former/run.sh $(RELEASE)
