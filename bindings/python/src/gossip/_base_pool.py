@@ -211,7 +211,7 @@ class BasePool:
 
     def stats(self) -> PoolStats:
         """Returns the pool's counters. Raises `NotStartedError` before the start, and `ClosedError` after shutdown."""
-        return PoolStats(**self._core.stats(), callback_errors=self._caller.errors)
+        return PoolStats(**self._core.stats(), callback_errors=self._caller.errors.total())
 
     def _by_name(self) -> dict[str, Member]:
         """Returns the members by name, and converts only those that have changed.

@@ -4,6 +4,7 @@ from typing import Any
 
 from ._delegate import Delegate
 from ._events import KINDS, RawEvent, event, fields
+from ._tally import Tally
 from ._types import Member
 from .errors import Rejected
 
@@ -21,7 +22,7 @@ class HookCaller:
     def __init__(self, pool_id: int, delegate: object, hooks: list[str]) -> None:
         self.pool_id: int = pool_id
         self.hooks: list[str] = hooks
-        self.errors: int = 0
+        self.errors: Tally = Tally()
         self._delegate = delegate
 
     def call(self, call: RawEvent) -> None:
@@ -77,7 +78,7 @@ class HookCaller:
             # The reason may quote a member's name, which need not be valid UTF-8.
             answer.refuse(str(error).encode(errors="backslashreplace").decode())
             return
-        self.errors += 1
+        self.errors.add()
         try:
             self.report(call, error)
         finally:

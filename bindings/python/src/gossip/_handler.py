@@ -79,7 +79,7 @@ class TopicHandler:
             return responder.reject(_text_of(error))
         from ._logging import delegates, log_safely
 
-        self._pool._caller.errors += 1
+        self._pool._caller.errors.add()
         try:
             text = "pool %d: the handler of topic %r raised an exception; the request has failed"
             log_safely(lambda: delegates.error(text, self.pool_id, self.topic, exc_info=error))

@@ -76,7 +76,7 @@ class Listener(QueueSocket[tuple[int, Any]]):
     @property
     def invalid_proxy_headers(self) -> int:
         """The number of connections from trusted proxies that were closed because they had no valid header."""
-        return 0 if self._proxies is None else self._proxies.refused
+        return 0 if self._proxies is None else self._proxies.refused.total()
 
     def trust_proxies(self, *networks: str) -> None:
         """Expects the PROXY protocol, version 1 or 2, from load balancers in these networks, such as `10.0.1.0/24`.

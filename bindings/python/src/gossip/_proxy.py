@@ -9,6 +9,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Any, Self
 
 from ._logging import log_safely, nodes
+from ._tally import Tally
 from ._types import HostPort
 
 __all__ = ["ProxiedSocket", "Proxies"]
@@ -53,7 +54,7 @@ class Proxies:
 
     def __init__(self, networks: Iterable[str]) -> None:
         self._networks = [ip_network(network.strip(), strict=False) for network in networks]
-        self.refused = 0
+        self.refused = Tally()
 
     def admit(self, connection: socket.socket, peer: Any) -> tuple[socket.socket, Any] | None:
         """Reads a load balancer's header, and returns the connection and its client. If that fails, it closes it."""
@@ -64,9 +65,9 @@ class Proxies:
             client = _read_header(connection)
         except (OSError, EOFError, ValueError) as error:
             connection.close()
-            self.refused += 1
+            self.refused.add()
             # Many health checks send nothing. Powers of two keep the log short.
-            if isinstance(error, ValueError) and self.refused.bit_count() == 1:
+            if isinstance(error, ValueError) and self.refused.total().bit_count() == 1:
                 text = "closed a connection from %s without a valid PROXY header (%s); check the load balancer"
                 log_safely(nodes.warning, text, host, error)
             return None
