@@ -1,5 +1,6 @@
 """The node that owns the port."""
 
+import threading
 import warnings
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
@@ -81,6 +82,8 @@ class Gossip(BaseNode, EventSource):
 
             self._core = adopt(self._config, list(sockets))
         self._pools: dict[int, Pool] = {}
+        # Held to add or forget a pool. Reentrant, because a signal handler may do that too.
+        self._pools_lock = threading.RLock()
         self._sockets: SafeWeakSet[Listener | Packets] = SafeWeakSet()
         # The dispatchers of pools that have been shut down, whose hooks may still be running.
         self._ending: SafeWeakSet[AnyDispatcher] = SafeWeakSet()
@@ -134,10 +137,10 @@ class Gossip(BaseNode, EventSource):
         made: list[_core.Pool] = []
         try:
             events, questions = with_signals_blocked(self._core.register_pool, config._spec(), hooks, made)
+            pool = Pool(self, config, made[0], HookCaller(config.id, delegate, hooks), self._forget)
             # Registered before the dispatcher starts, because hooks may look up their pool.
-            pool = self._pools[config.id] = Pool(
-                self, config, made[0], HookCaller(config.id, delegate, hooks), self._forget
-            )
+            with self._pools_lock:
+                self._pools[config.id] = pool
             pool._dispatcher = serve(pool, events, questions)
         except BaseException:
             # Ctrl-C may come at any point, and there may be no thread for the hooks.
@@ -308,8 +311,10 @@ class Gossip(BaseNode, EventSource):
         """Removes a pool that has been shut down on its own."""
         if pool._dispatcher:
             self._ending.add(pool._dispatcher)
-        if self._pools.get(pool.id) is pool:
-            del self._pools[pool.id]
+        id = pool.id
+        with self._pools_lock:
+            if self._pools.get(id) is pool:
+                self._pools.pop(id, None)
 
     def _close_in_child(self) -> None:
         """Marks the parent's node as closed in a forked child."""
