@@ -10,6 +10,7 @@ import os
 import socket
 import sys
 import threading
+from collections.abc import Callable
 from typing import Generic, NoReturn, Protocol, TypeVar
 
 from . import _core
@@ -62,17 +63,26 @@ class ClosedSource:
 class Watcher(Protocol):
     """The tasks of `gossip.aio` that wait for a socket."""
 
-    def release(self, descriptor: object) -> None: ...
+    def release(self, done: Callable[[], None]) -> None: ...
 
 
 class _Descriptor:
-    """A file descriptor that is closed when the last reference to this object is dropped."""
+    """A file descriptor that is closed when each of its watchers has called `done`, or has dropped this object.
 
-    def __init__(self, number: int) -> None:
-        self._number = number
+    Dropping isn't enough without the GIL, where an object may live on until the thread that created it runs again.
+    """
+
+    def __init__(self, number: int, watchers: int) -> None:
+        # The last `pop` gets the number.
+        self._shares = [number, *[-1] * (watchers - 1)]
+
+    def done(self) -> None:
+        if (number := self._shares.pop()) >= 0:
+            os.close(number)
 
     def __del__(self) -> None:
-        os.close(self._number)
+        while self._shares:
+            self.done()
 
 
 class WatchedSocket(socket.socket):
@@ -81,14 +91,21 @@ class WatchedSocket(socket.socket):
     def __init__(self, fileno: int) -> None:
         super().__init__(fileno=fileno)
         self._watchers: SafeWeakSet[Watcher] = SafeWeakSet()
+        # Held while the file descriptor is read or closed. Reentrant, because a signal handler may call `close`.
+        self._lock = threading.RLock()
 
     def close(self) -> None:
         """Closes the socket, and wakes all waiting tasks."""
-        if (watchers := list(self._watchers)) and (number := self.detach()) >= 0:
-            descriptor = _Descriptor(number)
-            for watcher in watchers:
-                watcher.release(descriptor)
-        super().close()
+        # In a child that was forked during a `close`, the lock is never released.
+        if self.fileno() < 0:
+            return
+        # Without the GIL, two threads could both close the number, which may be another file's by then.
+        with self._lock:
+            if (watchers := list(self._watchers)) and (number := self.detach()) >= 0:
+                descriptor = _Descriptor(number, len(watchers))
+                for watcher in watchers:
+                    watcher.release(descriptor.done)
+            super().close()
 
 
 class QueueSocket(WatchedSocket, Generic[T]):
@@ -102,8 +119,6 @@ class QueueSocket(WatchedSocket, Generic[T]):
         self._kind = kind
         # Whether another library's server has made it non-blocking, and so watches it and will close it.
         self._is_served = False
-        # Held while the file descriptor is read or closed. Reentrant, because a signal handler may call `close`.
-        self._lock = threading.RLock()
 
     @property
     def address(self) -> HostPort:
@@ -144,8 +159,7 @@ class QueueSocket(WatchedSocket, Generic[T]):
             except ForkedError:
                 # The parent still uses the queue, so the child only closes its file descriptor.
                 pass
-        with self._lock:
-            super().close()
+        super().close()
 
     def _end(self) -> None:
         """Ends the queue when the node is shut down. The file descriptor stays open for servers that watch it."""

@@ -68,19 +68,27 @@ class Watch:
             if not waiter.done():
                 waiter.set_result(None)
 
-    def release(self, descriptor: object) -> None:
+    def release(self, done: Callable[[], None]) -> None:
         """Stops watching, and wakes every task. Any thread or signal handler may call it.
 
-        `descriptor` keeps the file descriptor open until the loop has removed it. A closed one can't be removed, and
-        makes the loop spin if another process has a copy.
+        The file descriptor stays open until `done` is called, once the loop has removed it. A closed one can't be
+        removed, and makes the loop spin if another process has a copy.
         """
         if (loop := self._loop) is None or self._process != os.getpid():
-            return
+            return done()
         if loop is asyncio._get_running_loop() or not loop.is_running():
             self._unwatch()
-            descriptor = None
-        with suppress(RuntimeError):  # the loop is closed
-            loop.call_soon_threadsafe(lambda _: self.wake(), descriptor)
+            done()
+            with suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(self.wake)
+            return
+
+        def on_loop() -> None:
+            self.wake()
+            done()
+
+        with suppress(RuntimeError):
+            loop.call_soon_threadsafe(on_loop)
 
     def _on_readable(self) -> None:
         # Wakes one task. If that task doesn't read the item, the loop calls this again.
