@@ -30,7 +30,9 @@ def waiting_for(runners: Iterable[T]) -> Iterator[list[T]]:
     hook = current_hook_runner.get()
     _waiting.append(hook)
     try:
-        yield [runner for runner in runners if hook is None or runner not in _waiting]
+        # Without the GIL, a search of the list itself could skip an item while another thread removes one.
+        waiting = _waiting.copy()
+        yield [runner for runner in runners if hook is None or runner not in waiting]
     finally:
         _waiting.remove(hook)
 

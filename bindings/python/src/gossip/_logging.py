@@ -10,6 +10,7 @@ import os
 import threading
 import traceback
 from collections.abc import Callable
+from contextvars import Context
 from typing import Any
 
 from . import _core
@@ -44,7 +45,8 @@ class _Bridge:
         self.level = 0
         self.nodes: SafeWeakSet[BaseNode] = SafeWeakSet()
         self.thread = threading.Thread(target=self._run, name="gossip-log", daemon=True)
-        self.thread.start()
+        # In a free-threaded build, it would inherit the context variables of the first node's creator, and keep them.
+        Context().run(self.thread.start)
 
     def add(self, node: BaseNode) -> None:
         self.nodes.add(node)
@@ -56,8 +58,10 @@ class _Bridge:
     def _run(self) -> None:
         while True:
             self.pull(1.0)
-            if (level := _configured_level()) != self.level:
-                self._set_level(level)
+            # Locked, or `add` could give a new node the previous level afterwards.
+            with _lock:
+                if (level := _configured_level()) != self.level:
+                    self._set_level(level)
 
     def _set_level(self, level: int) -> None:
         self.level = level
