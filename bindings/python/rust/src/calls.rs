@@ -143,10 +143,13 @@ impl Calls {
         }
         let ended = Arc::clone(&inner.ended);
         let done = move |result| ended.put(number, Update::End(result));
-        let call = wait::attached(|| pool.start(operation, convert::limit(timeout), done))?;
-        open.calls.insert(number, call.map_err(errors::to_python)?);
-        open.last = number;
-        Ok(number)
+        // The closure owns the lock, because creating an exception may run Python code.
+        let started = wait::attached(move || {
+            open.calls.insert(number, pool.start(operation, convert::limit(timeout), done)?);
+            open.last = number;
+            Ok(number)
+        });
+        started?.map_err(errors::to_python)
     }
 
     /// Returns the new results and progress reports, without waiting.
