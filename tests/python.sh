@@ -1,5 +1,5 @@
 #!/bin/sh
-# The jobs for Python: python.sh quick-tools | tools | quick | slow | newest | types | reference | package
+# The jobs for Python: python.sh quick-tools | tools | quick | slow | newest | free-threaded | types | reference | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -10,6 +10,7 @@ target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 venv=$target/venv
 tools=$PWD/tests/python-tools.txt
 newest=3.15
+free_threaded=3.14
 # The tests start Python hundreds of times. Without bytecode, each start would compile its modules again.
 unset PYTHONDONTWRITEBYTECODE
 
@@ -25,6 +26,30 @@ have() {
 
 make_venv() {
     [ -x "$venv/bin/pip" ] || "$python" -m venv "$venv"
+}
+
+# Sets home to an environment with this version of Python, or skips the job. The second argument is its conda package.
+other_python() {
+    home=$target/python-$1
+    if [ -x "$home/bin/python" ]; then
+        return
+    elif command -v "python$1" >/dev/null; then
+        "python$1" -m venv "$home"
+    elif command -v micromamba >/dev/null; then
+        micromamba create --quiet --yes --no-pyc --prefix "$home" --override-channels --channel conda-forge "$2" pip
+    else
+        skip "neither python$1 nor micromamba is installed"
+        exit 0
+    fi
+}
+
+# Installs a package with pip, and builds it in a folder of its own, unoptimised: pip_install_dev PYTHON FOLDER PACKAGE
+pip_install_dev() {
+    flags=--profile=dev
+    for crate in gossip-core gossip-python; do
+        flags="$flags --config=profile.dev.package.$crate.opt-level=0 --config=profile.dev.package.$crate.debug=0"
+    done
+    CARGO_TARGET_DIR=$2 "$1" -m pip install --quiet --root-user-action ignore --config-settings=build-args="$flags" "$3"
 }
 
 run_pytest() {
@@ -56,17 +81,7 @@ slow)
     ;;
 newest)
     # The tests that depend most on the interpreter, with the newest Python. The compiled part is the same file.
-    home=$target/python-$newest
-    if [ ! -x "$home/bin/python" ]; then
-        if command -v "python$newest" >/dev/null; then
-            "python$newest" -m venv "$home"
-        elif command -v micromamba >/dev/null; then
-            micromamba create --quiet --yes --no-pyc --prefix "$home" --override-channels --channel conda-forge "python=$newest" pip
-        else
-            skip "neither python$newest nor micromamba is installed"
-            exit 0
-        fi
-    fi
+    other_python "$newest" "python=$newest"
     "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
         pytest aiohttp anyio fastapi freezegun gunicorn hypercorn starlette uvicorn uvloop waitress
     cd bindings/python/tests
@@ -75,6 +90,24 @@ newest)
         process/test_frozen_time.py rpc/test_coroutines.py rpc/test_process.py rpc/test_threads.py \
         servers/test_listeners.py servers/test_relay.py servers/test_shutdown.py servers/test_tls.py \
         servers/test_workers.py simulation/test_coroutines.py simulation/test_hooks.py
+    ;;
+free-threaded)
+    # The quick tests and the stress test without the GIL. The stable ABI doesn't cover this build, so pip compiles the module.
+    other_python "${free_threaded}t" "python-freethreading=$free_threaded"
+    "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
+        pytest pytest-xdist rich
+    pip_install_dev "$home/bin/python" "$home-target" ./bindings/python
+    # With -W error, an import that turns the GIL on fails.
+    unset PYTHON_GIL
+    "$home/bin/python" -W error bindings/python/tests/installed.py
+    # The tests import the package from src. This interpreter prefers the copy to _core.abi3.so, and others ignore it.
+    built=$("$home/bin/python" -c 'import gossip; print(gossip._core.__file__)')
+    copy=$PWD/bindings/python/src/gossip/${built##*/}
+    trap 'rm -f "$copy"' EXIT
+    cp "$built" "$copy"
+    cd bindings/python
+    "$home/bin/python" -m pytest -q tests/process/test_many_threads.py
+    "$home/bin/python" -m pytest -q -n "${WORKERS:-4}" --dist worksteal tests --quick="$home-tests.txt"
     ;;
 types)
     cd bindings/python
@@ -123,11 +156,7 @@ package)
             cp -Rp "$target/debug/.fingerprint" "$target/debug/build" "$dist/target/debug" 2>/dev/null || true
             cp -p "$target"/debug/deps/lib*-* "$dist/target/debug/deps" 2>/dev/null || true
         fi
-        flags=--profile=dev
-        for crate in gossip-core gossip-python; do
-            flags="$flags --config=profile.dev.package.$crate.opt-level=0 --config=profile.dev.package.$crate.debug=0"
-        done
-        CARGO_TARGET_DIR=$dist/target "$dist/venv/bin/pip" install --quiet --config-settings=build-args="$flags" "$dist/source[cli]"
+        pip_install_dev "$dist/venv/bin/python" "$dist/target" "$dist/source[cli]"
         "$dist/venv/bin/python" -W error bindings/python/tests/installed.py
     else
         skip "maturin can't be downloaded; the package is not built as pip does"

@@ -4,6 +4,7 @@ import importlib.metadata
 import re
 import subprocess
 import sys
+import sysconfig
 from pathlib import Path
 
 import gossip
@@ -31,11 +32,14 @@ with gossip.Gossip(config("ada")) as ada:
 found = importlib.metadata.distribution("gossip-memberlist")
 assert found.version == gossip.__version__, found.version
 assert not [need for need in found.requires or [] if "extra ==" not in need], found.requires
+# The stable ABI doesn't cover free-threaded builds.
+abi = f"cp{sys.version_info.major}{sys.version_info.minor}t" if sysconfig.get_config_var("Py_GIL_DISABLED") else "abi3"
+suffix = ".abi3.so" if abi == "abi3" else sysconfig.get_config_var("EXT_SUFFIX")
 files = [str(file) for file in found.files or []]
 for part in (
     "gossip/py.typed",
     "gossip/_core.pyi",
-    "gossip/_core.abi3.so",
+    f"gossip/_core{suffix}",
     "gossip_agent/dashboard/static/index.html",
     "gossip/manual/python.md",
 ):
@@ -45,7 +49,7 @@ for page in (here.parent / "manual").glob("*.md"):
     for link in re.findall(r"\]\(([\w./-]+)[#)]", text):
         assert (page.parent / link).exists(), f"{page.name} links to {link}, which is not installed"
 tags = [line for line in (found.read_text("WHEEL") or "").splitlines() if line.startswith("Tag: ")]
-assert tags and all("-abi3-" in tag for tag in tags), tags
+assert tags and all(f"-{abi}-" in tag for tag in tags), tags
 
 command = [str(Path(sys.executable).with_name("gossip")), "demo", "--once", "--nodes", "2", "--json"]
 subprocess.run(command, check=True, timeout=60, stdout=subprocess.DEVNULL)
