@@ -48,9 +48,9 @@ class _Bridge:
         # In a free-threaded build, it would inherit the context variables of the first node's creator, and keep them.
         Context().run(self.thread.start)
 
-    def add(self, node: BaseNode) -> None:
+    def add(self, node: BaseNode, level: int) -> None:
         self.nodes.add(node)
-        if (level := _configured_level()) != self.level:
+        if level != self.level:
             self._set_level(level)
         else:
             _set(node, level, self.log)
@@ -58,9 +58,10 @@ class _Bridge:
     def _run(self) -> None:
         while True:
             self.pull(1.0)
+            level = _configured_level()
             # Locked, or `add` could give a new node the previous level afterwards.
             with _lock:
-                if (level := _configured_level()) != self.level:
+                if level != self.level:
                     self._set_level(level)
 
     def _set_level(self, level: int) -> None:
@@ -93,10 +94,11 @@ def log_safely(log: Callable[..., object], *args: Any) -> None:
 def follow(node: BaseNode) -> None:
     """Starts forwarding the records of a node."""
     global _bridge
+    level = _configured_level()
     with _lock:
         if _bridge is None:
             _bridge = _Bridge()
-        _bridge.add(node)
+        _bridge.add(node, level)
 
 
 def flush() -> None:
@@ -128,7 +130,10 @@ def _set(node: BaseNode, level: int, log: _core.Log) -> None:
 
 
 def _configured_level() -> int:
-    """Returns the most verbose level of the package's loggers, as a level of the core."""
+    """Returns the most verbose level of the package's loggers, as a level of the core.
+
+    Don't call it with `_lock`. It takes the lock of `logging`, which `dictConfig` holds while a handler creates a node.
+    """
     manager = logging.root.manager
     names = [name for name in list(manager.loggerDict) if name == "gossip" or name.startswith("gossip.")]
     effective = min(logging.getLogger(name).getEffectiveLevel() for name in ["gossip", *names])

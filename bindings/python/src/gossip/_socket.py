@@ -93,12 +93,13 @@ class WatchedSocket(socket.socket):
         self._watchers: SafeWeakSet[Watcher] = SafeWeakSet()
         # Held while the file descriptor is read or closed. Reentrant, because a signal handler may call `close`.
         self._lock = threading.RLock()
+        self._lock_pid = os.getpid()
 
     def close(self) -> None:
         """Closes the socket, and wakes all waiting tasks."""
         # In a child that was forked during a `close`, the lock is never released.
-        if self.fileno() < 0:
-            return
+        if self._lock_pid != os.getpid():
+            self._lock, self._lock_pid = threading.RLock(), os.getpid()
         # Without the GIL, two threads could both close the number, which may be another file's by then.
         with self._lock:
             if (watchers := list(self._watchers)) and (number := self.detach()) >= 0:

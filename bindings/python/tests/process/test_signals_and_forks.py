@@ -510,3 +510,48 @@ def test_hooks_that_shut_down_together_do_not_wait_for_each_other(monkeypatch: p
     node.start()
 
     assert all(ended.acquire(timeout=DEADLINE / 4) for _ in range(2))
+
+
+def test_a_handler_of_dict_config_can_create_a_node() -> None:
+    result = run("""
+        import logging.config, sys, threading, traceback
+        import gossip
+        from support import config, eventually
+
+        first = gossip.Gossip(config("a"))
+        (log_thread,) = (thread for thread in threading.enumerate() if thread.name == "gossip-log")
+
+        def waits_for_logging():
+            stack = traceback.extract_stack(sys._current_frames()[log_thread.ident])
+            return any(frame.name == "getLogger" for frame in stack)
+
+        def handler():
+            # `dictConfig` holds the lock of `logging` meanwhile.
+            eventually(waits_for_logging)
+            gossip.Gossip(config("b")).shutdown()
+            return logging.NullHandler()
+
+        logging.config.dictConfig({"version": 1, "handlers": {"cluster": {"()": handler}}})
+    """)
+
+    assert result.returncode == 0, result.stderr
+
+
+def test_a_child_closes_a_socket_that_another_thread_was_closing_at_the_fork() -> None:
+    result = run("""
+        import os, signal, socket, sys, threading
+        from gossip._socket import WatchedSocket
+        from support import DEADLINE
+
+        watched = WatchedSocket(socket.socket().detach())
+        closing = threading.Thread(target=watched._lock.acquire)
+        closing.start()
+        closing.join()
+        if (child := os.fork()) == 0:
+            signal.alarm(int(DEADLINE))
+            watched.close()
+            os._exit(watched.fileno() + 1)
+        sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+    """)
+
+    assert result.returncode == 0, result.stderr

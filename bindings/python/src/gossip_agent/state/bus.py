@@ -73,6 +73,7 @@ class EventBus:
         self.listeners: list[Callable[[Event], None]] = []
         self.lost_subscribers = 0
         self.dropped = 0
+        self._dropped_lock = threading.Lock()
         self._loop = asyncio.get_running_loop()
         self._recent = Recent()
         self._subscribers: set[Subscriber] = set()
@@ -118,7 +119,8 @@ class EventBus:
         if not self._closed and self._in_transit.acquire(blocking=False):
             self._post(self.publish, event, **fields)
         else:
-            self.dropped += 1
+            with self._dropped_lock:
+                self.dropped += 1
 
     def call_from_thread(self, function: Callable[..., None], *args: Any) -> None:
         """Passes a call from a pool's thread to the loop. Waits while too many are in transit."""
