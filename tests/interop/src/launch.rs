@@ -72,6 +72,11 @@ impl Launch {
         self.with("remember", &format!("{}ms", time.as_millis()))
     }
 
+    /// Starts no probes and no push/pulls.
+    pub fn passive(self) -> Self {
+        self.with("passive", "true")
+    }
+
     /// The protocol version to speak, 1 to 5; 2 by default.
     pub fn protocol(self, version: u8) -> Self {
         self.with("protocol", &version.to_string())

@@ -27,6 +27,7 @@ type Settings struct {
 
 	Retransmit int
 	Remember   time.Duration
+	Passive    bool
 }
 
 // SettingsFromFlags defines the flags; the values are there after flag.Parse.
@@ -45,6 +46,7 @@ func SettingsFromFlags() *Settings {
 	flag.BoolVar(&s.VerifyOutgoing, "verify-outgoing", true, "with keys: encrypt")
 	flag.IntVar(&s.Retransmit, "retransmit", 0, "multiplier of how often a broadcast is sent, if not as in the preset")
 	flag.DurationVar(&s.Remember, "remember", 0, "how long the dead are remembered, if not as in the preset")
+	flag.BoolVar(&s.Passive, "passive", false, "start no probes and no push/pulls")
 	return s
 }
 
@@ -74,6 +76,10 @@ func (s *Settings) Config() (*memberlist.Config, error) {
 	}
 	if s.Remember > 0 {
 		config.GossipToTheDeadTime = s.Remember
+	}
+	if s.Passive {
+		config.ProbeInterval = 0
+		config.PushPullInterval = 0
 	}
 	if len(s.keys) > 0 {
 		keyring, err := memberlist.NewKeyring(s.keys, s.keys[0])

@@ -1,6 +1,7 @@
 //! A Rust node among unmodified memberlist nodes, the same with each release.
 
 use std::net::{Ipv6Addr, SocketAddr};
+use std::time::Duration;
 
 use gossip_core::{Notice, PoolConfig, State};
 use gossip_interop::{
@@ -36,6 +37,7 @@ with_each_release! {
     go_joins_us_and_we_talk
     we_join_go_and_talk
     states_and_metadata_come_with_the_join
+    a_go_member_accepts_the_notice_of_new_metadata
     answers_to_probes_carry_payloads
     a_go_node_that_leaves_is_seen_to_leave
     our_leave_is_seen_and_we_may_come_back
@@ -79,6 +81,25 @@ fn states_and_metadata_come_with_the_join(go: &Program, _: Release) {
     );
     assert_eq!(go.wait_member("ours").vsn, [1, 5, 2, 0, 0, 0]);
     assert_eq!(rust.member("go").node.versions.to_bytes(), [1, 5, 2, 0, 0, 0]);
+}
+
+fn a_go_member_accepts_the_notice_of_new_metadata(go: &Program, _: Release) {
+    // Without gossip, probes and push/pulls, only the notice can carry the change.
+    let config = PoolConfig {
+        gossip_nodes: 0,
+        probe_interval: Duration::from_secs(3600),
+        push_pull_interval: Duration::ZERO,
+        ..bare()
+    };
+    let rust = RustNode::start("ours", config);
+    let go = go.peer("go").passive().start();
+    meet(&go, &rust);
+
+    for meta in ["first", "second"] {
+        // The call waits until the change has been gossiped, which never happens here.
+        rust.pool().update_node(meta.as_bytes(), Duration::from_millis(100)).unwrap_err();
+        go.wait_meta("ours", meta);
+    }
 }
 
 fn answers_to_probes_carry_payloads(go: &Program, _: Release) {
