@@ -152,9 +152,8 @@ def test_a_node_that_can_not_log_says_so(caplog: pytest.LogCaptureFixture) -> No
 def test_a_new_node_does_not_hide_a_new_level_from_the_others(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_logging._Bridge, "_run", lambda self: None)
     bridge, old, new = _logging._Bridge(), mock.Mock(), mock.Mock()
-    for node, level in ((old, 2), (new, 4)):
-        monkeypatch.setattr(_logging, "_configured_level", lambda level=level: level)
-        bridge.add(node)
+    bridge.add(old, 2)
+    bridge.add(new, 4)
 
     old._core.set_log.assert_called_with(4, bridge.log)
 
