@@ -106,12 +106,18 @@ impl Run {
     /// Whether an expired entry has left a tombstone that the writer of `newer` didn't know, with a later stamp. It leaves
     /// one if it has replaced another entry, and otherwise only for a second.
     fn may_outrank(&self, older: &Write, newer: &Write) -> bool {
-        // limits.md#the-map: an earlier write from a fast clock can win, even after it has expired
+        // limits.md#the-map: An entry that has expired can remove the later one in this way too
         let is_close =
             older.expires.zip(newer.expires).is_some_and(|(old, new)| new.since(old) < millis(1100));
         (self.writes.by_slot[&newer.slot].len() > 2 || is_close)
-            && older.clock > newer.clock
+            && self.latest_clock(older) > newer.clock
             && older.holders.get(&newer.writer).is_none_or(|&received| received > newer.at)
+    }
+
+    /// A write is stamped later than the one that it replaces, so it inherits the time of a fast clock.
+    fn latest_clock(&self, write: &Write) -> SystemTime {
+        std::iter::successors(Some(write), |write| write.replaced.map(|id| &self.writes.all[id]))
+            .fold(write.clock, |latest, write| latest.max(write.clock))
     }
 
     /// Whether a process shows a write, or the effect of another one that may have won over it.
