@@ -92,7 +92,7 @@ fn a_program_of_the_last_release_runs_with_this_library() {
     if std::env::var_os("UPDATE_ABI").is_some() {
         let mut abidw = Command::new("abidw");
         abidw.args(["--no-corpus-path", "--no-comp-dir-path", "--no-show-locs", "--no-architecture"]);
-        run(abidw.args(["--no-parameter-names", "--out-file"]).arg(baseline()).arg(&library));
+        run(abidw.args(["--short-locs", "--no-parameter-names", "--out-file"]).arg(baseline()).arg(&library));
     }
     let known = fs::read_to_string(baseline()).expect("the baseline is there; make it: make abi");
     assert!(
