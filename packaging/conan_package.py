@@ -42,9 +42,9 @@ def main() -> None:
             output(conan, "create", "packaging", *options)
             build = Path(work, kind)
             wanted = f"--requires=gossip/{contents.version()}"
-            # Without the empty setting, Conan writes CMakeUserPresets.json into the checkout.
-            generators = ["-g", "CMakeDeps", "-g", "CMakeToolchain", "-c", "tools.cmake.cmaketoolchain:user_presets="]
-            output(conan, "install", wanted, *generators, "-of", build, *options)
+            generators = ["-g", "CMakeDeps", "-g", "CMakeToolchain"]
+            # Conan writes CMakeUserPresets.json into its working directory, so that must not be the checkout.
+            output(conan, "install", wanted, *generators, "-of", build, *options, folder=consumer)
             # Conan names these files after the build type, which must be the consumer's too.
             build_type = next(build.glob("gossip-Target-*.cmake")).stem.rpartition("-")[2]
             flags = [f"-DCMAKE_TOOLCHAIN_FILE={build}/conan_toolchain.cmake", f"-DCMAKE_BUILD_TYPE={build_type}"]
