@@ -48,7 +48,7 @@ pub struct Record {
     /// When it last acknowledged a probe itself; [`Time::ZERO`] is never.
     pub(super) acked: Time,
     pub(super) rtt: Rtt,
-    /// Set if it was ever silent or suspected.
+    /// Set if it was ever silent, suspected or restarted.
     pub(super) history: Option<Box<SuspicionHistory>>,
 }
 

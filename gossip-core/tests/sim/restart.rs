@@ -265,6 +265,134 @@ fn a_node_that_left_is_listed_at_once_although_its_seed_does_not_remember_that()
     });
 }
 
+/// An announcement of `subject` that outranks its current one, from a process with this boot id.
+fn outranking(world: &World, subject: HostId, boot_id: u64) -> Alive<'static> {
+    let member = world.belief(subject, subject).unwrap();
+    let alive = Alive {
+        incarnation: member.incarnation + 5,
+        node: member.name().as_bytes().into(),
+        addr: Some(member.node.addr.ip.as_bytes().into()),
+        port: member.addr().port(),
+        meta: Some(b"outdated".as_slice().into()),
+        boot_id,
+        ..Alive::default()
+    };
+    alive.into_owned()
+}
+
+fn boot_id(world: &World, observer: HostId, subject: HostId) -> u64 {
+    world.machine(observer).boot_id(world.name(subject).as_bytes()).unwrap()
+}
+
+#[test]
+fn late_announcements_of_the_former_process_do_not_undo_a_restart() {
+    for_each_seed(50, |world| {
+        let nodes = cluster(world, 4, &PoolConfig::lan(1));
+        let (&subject, others) = nodes.split_first().unwrap();
+        let former = boot_id(world, subject, subject);
+        world.restart(subject);
+        world.join(subject, others[0]);
+        world.run_for(3 * SECOND);
+
+        let mut late = outranking(world, subject, former);
+        for _ in 0..3 {
+            late.incarnation += 1;
+            pass_on(world, others[1], &late);
+        }
+        world.run_for(3 * SECOND);
+
+        for &other in others {
+            assert_eq!(restarts(world, other, subject), 1);
+            assert_eq!(world.app(other).news_of(&world.name(subject)), [News::Joined]);
+            assert!(world.belief(other, subject).unwrap().incarnation > late.incarnation);
+        }
+    });
+}
+
+#[test]
+fn a_running_process_that_was_mistaken_for_the_former_one_is_listed_again_although_it_keeps_changing() {
+    for_each_seed(50, |world| {
+        let nodes = cluster(world, 4, &PoolConfig::lan(1));
+        let (&subject, others) = nodes.split_first().unwrap();
+        // No member learns of the second process before it has ended.
+        let unnoticed = world.isolate(subject);
+        world.restart(subject);
+        let second = boot_id(world, subject, subject);
+        let late = outranking(world, subject, second);
+        for _ in 0..5 {
+            world.update(subject, "outdated");
+        }
+        world.restart(subject);
+        drop(unnoticed);
+        world.join(subject, others[0]);
+        world.run_for(3 * SECOND);
+        let running = boot_id(world, subject, subject);
+
+        pass_on(world, others[0], &late);
+        assert_eq!(boot_id(world, others[0], subject), second);
+        for round in 0..15 {
+            world.run_for(SECOND / 10);
+            world.update(subject, format!("round {round}"));
+        }
+        world.run_for(SECOND / 4);
+
+        for &other in others {
+            assert_eq!(boot_id(world, other, subject), running);
+            assert_eq!(world.belief(other, subject).unwrap().meta(), b"round 14");
+        }
+    });
+}
+
+#[test]
+fn a_join_brings_the_members_that_have_left_and_restarted() {
+    for_each_seed(50, |world| {
+        let nodes = cluster(world, 3, &PoolConfig::lan(1));
+        let (joiner, seed, other) = (nodes[0], nodes[1], nodes[2]);
+        for node in [seed, other] {
+            world.leave(node);
+            world.run_for(SECOND);
+            world.crash(node);
+        }
+        // Only the joiner remembers the former processes, and it doesn't look for nodes that have left.
+        world.run_for(5 * SECOND);
+        world.restart(seed);
+        world.restart(other);
+        world.join(other, seed);
+        world.run_for(SECOND);
+
+        let began = world.now();
+        let join = world.join(joiner, seed);
+        while world.outcome(joiner, join).is_none() {
+            world.run_for(SECOND / 10_000);
+        }
+
+        assert_eq!([seed, other].map(|node| world.state(joiner, node)), [Some(State::Alive); 2]);
+        assert!(world.now().since(began) < SECOND / 10);
+    });
+}
+
+#[test]
+fn a_join_waits_little_for_a_restarted_member_that_has_failed_since() {
+    for_each_seed(20, |world| {
+        let nodes = cluster(world, 2, &PoolConfig::lan(1));
+        let (joiner, other) = (nodes[0], nodes[1]);
+        world.leave(other);
+        world.run_for(SECOND);
+        world.crash(other);
+        world.run_for(5 * SECOND);
+        world.restart(other);
+        let seed = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.join(other, seed);
+        world.run_for(SECOND);
+        world.power_off(other);
+
+        let join = world.join(joiner, seed);
+
+        world.run_until(SECOND * 6 / 10, |world| world.outcome(joiner, join).is_some());
+        assert_eq!(world.state(joiner, other), Some(State::Left));
+    });
+}
+
 #[test]
 fn a_member_that_only_others_reach_is_not_reported_as_restarted() {
     for_each_seed(5, |world| {

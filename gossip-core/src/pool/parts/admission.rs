@@ -41,6 +41,8 @@ struct Arrival {
     until: Time,
     /// The join waits no longer for members that this node lists as dead at another address.
     moves_until: Time,
+    /// The join waits no longer for new processes of members that this node lists as dead or left.
+    successors_until: Time,
 }
 
 impl Admission {
@@ -61,6 +63,7 @@ impl Admission {
             reported: context.swim.pending_reported(),
             until,
             moves_until,
+            successors_until: context.now() + context.config.probe_timeout,
         });
     }
 
@@ -80,7 +83,8 @@ impl Admission {
         let is_over = |one: &mut Arrival| {
             let is_complete = context.swim.are_pending_pinged(one.reported)
                 && (is_answered || now >= one.until)
-                && (now >= one.moves_until || !context.swim.checks_former_member());
+                && (now >= one.moves_until || !context.swim.checks_former_member())
+                && (now >= one.successors_until || !context.swim.awaits_successor());
             ending == Some(one.task) || is_complete
         };
         let over = self.arrivals.extract_if(.., is_over).map(|one| (one.task, one.addr)).collect();
@@ -92,7 +96,9 @@ impl Admission {
 
     pub(crate) fn on_record(&mut self, context: &mut Context, record: &NodeRecord<'_>) {
         if State::from_wire(record.state) == Some(State::Alive) {
-            self.on_alive(context, alive_from(record));
+            let alive = alive_from(record);
+            context.swim.ask_if_successor(context.now(), &alive);
+            self.on_alive(context, alive);
         } else {
             let is_leave = State::from_wire(record.state) == Some(State::Left);
             self.on_gone(context, &record.name, record.incarnation, is_leave);

@@ -3,6 +3,7 @@
 pub(super) mod address_check;
 mod claims;
 mod pending;
+mod successors;
 pub(super) mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -18,6 +19,8 @@ use crate::wire::message::Alive;
 pub(super) struct Arrivals {
     claims: Claims,
     pending: PendingMembers,
+    /// The former members whose new process was asked to announce itself within the last `probe_timeout`.
+    successors: BTreeSet<NodeName>,
 }
 
 type Claimed = Box<Alive<'static>>;

@@ -1,7 +1,7 @@
 //! Evidence for and against a member, for operators who ask why it is suspected or dead
-//! ([`explanation`](super::explanation)). The rules use only the running suspicion.
+//! ([`explanation`](super::explanation)). The rules use only the running suspicion and the boot ids.
 //!
-//! The record of each member has a few bytes of it. A member that was ever silent or suspected also has
+//! The record of each member has a few bytes of it. A member that was ever silent, suspected or restarted also has
 //! a [`SuspicionHistory`].
 
 use std::net::SocketAddr;
@@ -34,7 +34,7 @@ impl From<Rtt> for Duration {
     }
 }
 
-/// Evidence about a member that was ever silent or suspected.
+/// Evidence about a member that was ever silent, suspected or restarted.
 #[derive(Debug, Default)]
 pub struct SuspicionHistory {
     /// While the member is suspected.
@@ -57,6 +57,8 @@ pub struct SuspicionHistory {
     pub(in crate::swim) former_boot_id: u64,
     /// Probes that it has acknowledged since then.
     pub(in crate::swim) acks_without_boot_id: u8,
+    /// The boot id of the process that it replaced at its last restart.
+    pub(in crate::swim) replaced_boot_id: u64,
 }
 
 impl SuspicionHistory {

@@ -43,6 +43,9 @@ impl Record {
     pub(in crate::swim) fn set_boot_id(&mut self, boot_id: u64) -> bool {
         let former = self.history.as_mut().map_or(0, |history| std::mem::take(&mut history.former_boot_id));
         let known = std::mem::replace(&mut self.boot_id, boot_id).max(former);
+        if known != 0 && ![0, known].contains(&boot_id) {
+            self.history_mut().replaced_boot_id = known;
+        }
         if known == 0 || !self.state.is_live() {
             return false;
         }

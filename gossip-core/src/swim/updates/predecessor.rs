@@ -1,0 +1,66 @@
+//! Keeps late announcements of a member's former process from undoing its restart.
+//!
+//! A new process begins with a low incarnation, so an announcement of its predecessor can outrank it. Such an
+//! announcement may have waited in the socket of a suspended node. If that node accepted and gossiped it, all members
+//! would report two more restarts, and would remove the entries that the running process owns.
+//!
+//! So the node holds the announcement back, and sends it to the member. A later process responds with a higher
+//! incarnation. Boot ids have no order, so the announcement may also be that of the running process. The node therefore
+//! accepts it after `probe_timeout`, unless the member has outranked it by then.
+
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::swim::effect::{Body, OutgoingPacket};
+use crate::swim::roster::Record;
+use crate::swim::swim::{Swim, SwimTimer};
+use crate::wire::message::Alive;
+
+impl Record {
+    /// Whether the announcement is of the process that this live member has replaced.
+    pub(super) fn has_replaced(&self, alive: &Alive<'_>) -> bool {
+        self.state.is_live()
+            && alive.boot_id != 0
+            && self.history.as_ref().is_some_and(|history| history.replaced_boot_id == alive.boot_id)
+    }
+}
+
+impl Swim {
+    /// The announcement of a member's former process that is being held back.
+    pub(crate) fn held_announcement(&self, name: &NodeName) -> Option<&Alive<'static>> {
+        self.predecessors.held.get(name)
+    }
+
+    /// Holds back an announcement that outranks the member's record, and lets the member refute it.
+    pub(super) fn hold_announcement(&mut self, now: Time, alive: Alive<'_>) {
+        let Some(node) = self.roster.get(&alive.node).map(|record| record.node.clone()) else { return };
+        match self.predecessors.held.get(&node.name) {
+            Some(held) if held.incarnation >= alive.incarnation => return,
+            // The timer keeps running. Otherwise a process that announces changes all the time would never be accepted.
+            Some(_) => {}
+            None => {
+                let timer = SwimTimer::HoldEnds(node.name.clone());
+                self.timers.set(now + self.tuning.probe_timeout, timer);
+            }
+        }
+        self.predecessors.held.insert(node.name.clone(), alive.into_owned());
+        let is_for_it =
+            |packet: &OutgoingPacket| matches!(&packet.body, Body::Held(name) if *name == node.name);
+        if !self.is_posted(is_for_it) {
+            self.post_to(&node, Body::Held(node.name.clone()));
+            self.request_announcement(&node);
+        }
+    }
+
+    /// The member has had the time to refute the announcement.
+    pub(in crate::swim) fn end_hold(&mut self, now: Time, name: &NodeName) {
+        let Some(alive) = self.predecessors.held.remove(name) else { return };
+        let Some(record) = self.roster.get(name.as_bytes()) else { return };
+        let addr = record.node.addr;
+        if record.has_replaced(&alive)
+            && record.incarnation < alive.incarnation
+            && self.addr_of(&alive) == Some(addr.socket_addr())
+        {
+            self.accept(now, &alive, addr, None);
+        }
+    }
+}
