@@ -309,37 +309,55 @@ fn late_announcements_of_the_former_process_do_not_undo_a_restart() {
     });
 }
 
+/// Restarts `subject` twice, and returns an announcement of the process in between, which no member has noticed.
+fn restart_twice(world: &mut World, subject: HostId, seed: HostId) -> Alive<'static> {
+    let unnoticed = world.isolate(subject);
+    world.restart(subject);
+    let late = outranking(world, subject, boot_id(world, subject, subject));
+    for _ in 0..5 {
+        world.update(subject, "outdated");
+    }
+    world.restart(subject);
+    drop(unnoticed);
+    world.join(subject, seed);
+    world.run_for(3 * SECOND);
+    late
+}
+
 #[test]
-fn a_running_process_that_was_mistaken_for_the_former_one_is_listed_again_although_it_keeps_changing() {
+fn a_running_process_that_was_mistaken_for_the_former_one_is_listed_again_as_soon_as_it_says_so() {
     for_each_seed(50, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
-        let (&subject, others) = nodes.split_first().unwrap();
-        // No member learns of the second process before it has ended.
-        let unnoticed = world.isolate(subject);
-        world.restart(subject);
-        let second = boot_id(world, subject, subject);
-        let late = outranking(world, subject, second);
-        for _ in 0..5 {
-            world.update(subject, "outdated");
-        }
-        world.restart(subject);
-        drop(unnoticed);
-        world.join(subject, others[0]);
-        world.run_for(3 * SECOND);
-        let running = boot_id(world, subject, subject);
+        let (subject, observer) = (nodes[0], nodes[1]);
+        let late = restart_twice(world, subject, observer);
 
-        pass_on(world, others[0], &late);
-        assert_eq!(boot_id(world, others[0], subject), second);
-        for round in 0..15 {
+        pass_on(world, observer, &late);
+        assert_eq!(boot_id(world, observer, subject), late.boot_id);
+        world.run_until(SECOND, |world| {
+            world.belief(subject, subject).unwrap().incarnation > late.incarnation
+        });
+        world.run_for(SECOND / 4);
+
+        assert_eq!(boot_id(world, observer, subject), boot_id(world, subject, subject));
+    });
+}
+
+#[test]
+fn a_running_process_that_only_others_reach_is_listed_again_although_it_keeps_changing() {
+    for_each_seed(50, |world| {
+        let nodes = cluster(world, 4, &PoolConfig::lan(1));
+        let (subject, observer) = (nodes[0], nodes[1]);
+        let late = restart_twice(world, subject, observer);
+        let _cut = world.cut(observer, subject);
+        let _cut_back = world.cut(subject, observer);
+
+        pass_on(world, observer, &late);
+        for round in 0..20 {
             world.run_for(SECOND / 10);
             world.update(subject, format!("round {round}"));
         }
-        world.run_for(SECOND / 4);
 
-        for &other in others {
-            assert_eq!(boot_id(world, other, subject), running);
-            assert_eq!(world.belief(other, subject).unwrap().meta(), b"round 14");
-        }
+        assert_eq!(boot_id(world, observer, subject), boot_id(world, subject, subject));
     });
 }
 

@@ -129,6 +129,7 @@ impl Admission {
         }
         if context.swim.speaks_for_itself(from, &alive) {
             context.swim.check_announced_boot_id(&alive);
+            context.swim.note_running_process(context.now(), &alive);
             self.consider(context, alive);
         } else {
             self.on_alive(context, alive);

@@ -6,7 +6,7 @@
 //!
 //! So the node holds the announcement back, and sends it to the member. A later process responds with a higher
 //! incarnation. Boot ids have no order, so the announcement may also be that of the running process. The node therefore
-//! accepts it after `probe_timeout`, unless the member has outranked it by then.
+//! accepts it as soon as the member confirms it, or after `probe_timeout` unless the member has outranked it by then.
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -48,6 +48,16 @@ impl Swim {
         if !self.is_posted(is_for_it) {
             self.post_to(&node, Body::Held(node.name.clone()));
             self.request_announcement(&node);
+        }
+    }
+
+    /// The member has sent this announcement itself. Unless the datagram may be old, that process is running.
+    pub(crate) fn note_running_process(&mut self, now: Time, alive: &Alive<'_>) {
+        if !self.may_read_old_datagrams(now)
+            && let Some(record) = self.roster.get_mut(&alive.node)
+            && record.has_replaced(alive)
+        {
+            record.history_mut().replaced_boot_id = 0;
         }
     }
 
