@@ -9,7 +9,7 @@ use crate::judging::Deadline;
 use crate::manual::secs;
 use crate::mix::Joining;
 use crate::process::Pid;
-use crate::run::{Returned, Run};
+use crate::run::{Returned, Run, TIMEOUT};
 use crate::table::Promise;
 
 /// The pool at the moment when a join began.
@@ -39,11 +39,8 @@ pub fn begin(run: &mut Run, joiner: Pid, addresses: &[SocketAddr]) -> Join {
             }
         }
     }
-    let process = &run.processes[joiner];
     let mut checkers = run.staying();
-    checkers.retain(|&member| {
-        run.processes[member].last_addresses.get(&process.host).is_some_and(|&addr| addr != process.addr)
-    });
+    checkers.retain(|&member| has_old_address(run, member, joiner));
     loading::on_join_begun(run, joiner, &seeds);
     Join { joiner, begun, addresses: addresses.to_vec(), seeds, members, checkers }
 }
@@ -173,8 +170,12 @@ fn check_members(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     for &(seed, member) in &join.members {
         let concerned = [join.joiner, member, seed];
         let is_listed = run.processes[join.joiner].listed.contains_key(&run.processes[member].host);
+        // limits.md#joining: If the timeout expires first, `join` can succeed before that member is listed
+        let is_cut_short =
+            run.now().since(join.begun) >= TIMEOUT && has_old_address(run, join.joiner, member);
         // A member whose ping was lost has been checked too, and is listed a little later.
         if reached_seeds.contains(&seed)
+            && !is_cut_short
             && run.have_stayed(&concerned, join.begun)
             && run.is_perfect(&concerned, join.begun)
         {
@@ -183,6 +184,12 @@ fn check_members(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
             });
         }
     }
+}
+
+/// Whether `pid` last listed the name of `member` at another address.
+fn has_old_address(run: &Run, pid: Pid, member: Pid) -> bool {
+    let member = &run.processes[member];
+    run.processes[pid].last_addresses.get(&member.host).is_some_and(|&addr| addr != member.addr)
 }
 
 /// Whether a process has started at a new address since `since`.
@@ -210,9 +217,7 @@ fn expect_mutual_listing(run: &mut Run, join: &Join) {
         let is_second_move =
             run.predecessor(joiner).is_some_and(|old| has_moved_since(run, old, begun - check - secs(5)));
         // A node that returns may have the member at a former address too.
-        let other = &run.processes[member];
-        let has_to_check =
-            run.processes[joiner].last_addresses.get(&other.host).is_some_and(|&addr| addr != other.addr);
+        let has_to_check = has_old_address(run, joiner, member);
         if join.checkers.contains(&member) || is_second_move || has_to_check {
             promise = Promise::MoveIsNoticed;
             limit += check;
