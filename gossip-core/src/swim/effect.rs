@@ -72,7 +72,7 @@ pub enum Body {
     /// The receiver's own announcement, as this node has stored it. If it describes a former process, the receiver
     /// replaces it.
     Listed(NodeName),
-    /// An announcement of the receiver's former process, which this node holds back. The receiver refutes it.
+    /// An announcement that this node holds back. If it describes a former process of the receiver, the receiver refutes it.
     Held(NodeName),
     /// A suspicion for one node alone. If that is its subject, it responds with an announcement.
     Suspect {

@@ -287,14 +287,9 @@ fn boot_id(world: &World, observer: HostId, subject: HostId) -> u64 {
 #[test]
 fn late_announcements_of_the_former_process_do_not_undo_a_restart() {
     for_each_seed(50, |world| {
-        let nodes = cluster(world, 4, &PoolConfig::lan(1));
+        let (nodes, mut late) = after_a_restart(world);
         let (&subject, others) = nodes.split_first().unwrap();
-        let former = boot_id(world, subject, subject);
-        world.restart(subject);
-        world.join(subject, others[0]);
-        world.run_for(3 * SECOND);
 
-        let mut late = outranking(world, subject, former);
         for _ in 0..3 {
             late.incarnation += 1;
             pass_on(world, others[1], &late);
@@ -306,6 +301,50 @@ fn late_announcements_of_the_former_process_do_not_undo_a_restart() {
             assert_eq!(world.app(other).news_of(&world.name(subject)), [News::Joined]);
             assert!(world.belief(other, subject).unwrap().incarnation > late.incarnation);
         }
+    });
+}
+
+/// A pool of four, whose first member has restarted, and a late announcement of its former process.
+fn after_a_restart(world: &mut World) -> (Vec<HostId>, Alive<'static>) {
+    let nodes = cluster(world, 4, &PoolConfig::lan(1));
+    let former = boot_id(world, nodes[0], nodes[0]);
+    let unnoticed = world.isolate(nodes[0]);
+    let late = outranking(world, nodes[0], former);
+    for _ in 0..20 {
+        world.update(nodes[0], "outdated");
+    }
+    world.restart(nodes[0]);
+    drop(unnoticed);
+    world.join(nodes[0], nodes[1]);
+    world.run_for(3 * SECOND);
+    (nodes, late)
+}
+
+#[test]
+fn a_late_announcement_does_not_complete_its_copy_that_came_through_memberlist() {
+    for_each_seed(20, |world| {
+        let (nodes, late) = after_a_restart(world);
+
+        pass_on(world, nodes[1], &Alive { boot_id: 0, ..late.clone() });
+        pass_on(world, nodes[1], &late);
+        world.run_for(3 * SECOND);
+
+        assert!(nodes[1..].iter().all(|&other| restarts(world, other, nodes[0]) == 1));
+        assert_eq!(world.belief(nodes[1], nodes[0]).unwrap().meta(), b"");
+    });
+}
+
+#[test]
+fn a_member_gets_the_full_time_to_refute_a_second_late_announcement() {
+    for_each_seed(20, |world| {
+        let (nodes, late) = after_a_restart(world);
+
+        pass_on(world, nodes[1], &late);
+        world.run_for(PoolConfig::lan(1).probe_timeout - Duration::from_micros(1));
+        pass_on(world, nodes[1], &Alive { incarnation: late.incarnation + 5, ..late });
+        world.run_for(3 * SECOND);
+
+        assert!(nodes[1..].iter().all(|&other| restarts(world, other, nodes[0]) == 1));
     });
 }
 
@@ -386,6 +425,33 @@ fn a_join_brings_the_members_that_have_left_and_restarted() {
 
         assert_eq!([seed, other].map(|node| world.state(joiner, node)), [Some(State::Alive); 2]);
         assert!(world.now().since(began) < SECOND / 10);
+    });
+}
+
+#[test]
+fn questions_to_many_restarted_members_displace_no_other_datagrams() {
+    for_each_seed(1, |world| {
+        let nodes = world.spawn(160, &PoolConfig::lan(1));
+        world.acquaint(&nodes);
+        let (&joiner, others) = nodes.split_first().unwrap();
+        for &node in others {
+            world.leave(node);
+        }
+        world.run_until(20 * SECOND, |world| {
+            others.iter().all(|&it| world.state(joiner, it) == Some(State::Left))
+        });
+        others.iter().for_each(|&node| world.crash(node));
+        let away = world.isolate(joiner);
+        others.iter().for_each(|&node| world.restart(node));
+        world.acquaint(others);
+        drop(away);
+        let before = world.machine(joiner).stats().swim.datagrams_overflowed;
+
+        let join = world.join(joiner, others[0]);
+        world.run_until(SECOND, |world| world.outcome(joiner, join).is_some());
+
+        assert_eq!(world.machine(joiner).stats().swim.datagrams_overflowed, before);
+        assert_eq!(world.state(joiner, others[0]), Some(State::Alive));
     });
 }
 

@@ -9,6 +9,10 @@ use crate::base::time::Time;
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::Alive;
 
+/// The limit on successors that are asked within `probe_timeout`. Each question takes two datagrams, which must fit in the
+/// outbox beside the pings of pending members. The other successors learn of their records from gossip.
+const ASKED_MAX: usize = 24;
+
 impl Swim {
     /// Another node's state has this announcement. If it is that of an outranked successor, asks for a new one.
     pub(crate) fn ask_if_successor(&mut self, now: Time, alive: &Alive<'_>) {
@@ -16,7 +20,8 @@ impl Swim {
             return;
         };
         let (name, addr) = (record.node.name.clone(), record.node.addr.socket_addr());
-        if !self.arrivals.successors.contains(&name) && self.show_former_record(addr, alive) {
+        let asked = &self.arrivals.successors;
+        if asked.len() < ASKED_MAX && !asked.contains(&name) && self.show_former_record(addr, alive) {
             self.timers.set(now + self.tuning.probe_timeout, SwimTimer::SuccessorLate(name.clone()));
             self.arrivals.successors.insert(name);
         }

@@ -22,27 +22,37 @@ impl Record {
             && alive.boot_id != 0
             && self.history.as_ref().is_some_and(|history| history.replaced_boot_id == alive.boot_id)
     }
+
+    /// Whether the announcement outranks or completes this record.
+    pub(super) fn is_updated_by(&self, alive: &Alive<'_>) -> bool {
+        alive.incarnation > self.incarnation
+            || alive.incarnation == self.incarnation && self.is_completed_by(alive)
+    }
 }
 
 impl Swim {
     /// The announcement of a member's former process that is being held back.
     pub(crate) fn held_announcement(&self, name: &NodeName) -> Option<&Alive<'static>> {
-        self.predecessors.held.get(name)
+        self.predecessors.held.get(name).map(|(alive, _)| alive)
     }
 
-    /// Holds back an announcement that outranks the member's record, and lets the member refute it.
+    /// Holds back an announcement that would update the member's record, and lets the member refute it.
     pub(super) fn hold_announcement(&mut self, now: Time, alive: Alive<'_>) {
-        let Some(node) = self.roster.get(&alive.node).map(|record| record.node.clone()) else { return };
-        match self.predecessors.held.get(&node.name) {
-            Some(held) if held.incarnation >= alive.incarnation => return,
+        let Some(record) = self.roster.get(&alive.node) else { return };
+        let node = record.node.clone();
+        let earlier = self.predecessors.held.get(&node.name);
+        let timer = match earlier {
+            Some((held, _)) if held.incarnation >= alive.incarnation => return,
             // The timer keeps running. Otherwise a process that announces changes all the time would never be accepted.
-            Some(_) => {}
-            None => {
-                let timer = SwimTimer::HoldEnds(node.name.clone());
-                self.timers.set(now + self.tuning.probe_timeout, timer);
+            Some((held, timer)) if record.is_updated_by(held) => *timer,
+            _ => {
+                if let Some((_, timer)) = earlier {
+                    self.timers.cancel(*timer);
+                }
+                self.timers.set(now + self.tuning.probe_timeout, SwimTimer::HoldEnds(node.name.clone()))
             }
-        }
-        self.predecessors.held.insert(node.name.clone(), alive.into_owned());
+        };
+        self.predecessors.held.insert(node.name.clone(), (alive.into_owned(), timer));
         let is_for_it =
             |packet: &OutgoingPacket| matches!(&packet.body, Body::Held(name) if *name == node.name);
         if !self.is_posted(is_for_it) {
@@ -63,14 +73,13 @@ impl Swim {
 
     /// The member has had the time to refute the announcement.
     pub(in crate::swim) fn end_hold(&mut self, now: Time, name: &NodeName) {
-        let Some(alive) = self.predecessors.held.remove(name) else { return };
-        let Some(record) = self.roster.get(name.as_bytes()) else { return };
-        let addr = record.node.addr;
-        if record.has_replaced(&alive)
-            && record.incarnation < alive.incarnation
-            && self.addr_of(&alive) == Some(addr.socket_addr())
+        let Some((alive, _)) = self.predecessors.held.remove(name) else { return };
+        if let Some(record) = self.roster.get_mut(name.as_bytes())
+            && record.has_replaced(&alive)
+            && record.is_updated_by(&alive)
         {
-            self.accept(now, &alive, addr, None);
+            record.history_mut().replaced_boot_id = 0;
+            self.handle_alive(now, alive);
         }
     }
 }
