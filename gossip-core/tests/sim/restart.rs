@@ -10,8 +10,8 @@ use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
-use gossip_core::wire::encode::encode_alive;
-use gossip_core::wire::message::Alive;
+use gossip_core::wire::encode::{encode, encode_alive};
+use gossip_core::wire::message::{Alive, Dead, Message};
 
 use crate::cluster;
 
@@ -452,6 +452,35 @@ fn questions_to_many_restarted_members_displace_no_other_datagrams() {
 
         assert_eq!(world.machine(joiner).stats().swim.datagrams_overflowed, before);
         assert_eq!(world.state(joiner, others[0]), Some(State::Alive));
+    });
+}
+
+#[test]
+fn a_join_brings_a_member_that_has_moved_although_its_former_process_is_declared_dead_meanwhile() {
+    for_each_seed(20, |world| {
+        let nodes = cluster(world, 2, &PoolConfig::lan(1));
+        let (joiner, mover) = (nodes[0], nodes[1]);
+        let former = world.belief(joiner, mover).unwrap();
+        let others = world.spawn(2, &PoolConfig::lan(1));
+        let away = world.isolate(joiner);
+        world.restart_elsewhere(mover);
+        world.acquaint(&[mover, others[0], others[1]]);
+        // The join waits for the first ping of this member.
+        world.power_off(others[1]);
+        drop(away);
+
+        let join = world.join(joiner, others[0]);
+        world.run_for(SECOND / 10);
+        let (node, from) = (former.name().as_bytes().into(), b"witness".as_slice().into());
+        let mut bytes = Vec::new();
+        encode(&Message::Dead(Dead { incarnation: former.incarnation, node, from }), &mut bytes);
+        world.command(joiner, |machine, now| {
+            machine.handle_packet(now, Received { from: former.addr(), at: now, bytes: &mut bytes });
+        });
+        world.run_until(3 * SECOND, |world| world.outcome(joiner, join).is_some());
+
+        let listed = world.belief(joiner, mover).unwrap();
+        assert_eq!((listed.state, listed.addr()), (State::Alive, world.addr(mover)));
     });
 }
 

@@ -39,7 +39,7 @@ struct Arrival {
     /// The join stops waiting for the application at this time. If it was called in a callback, no answer can come
     /// before it returns.
     until: Time,
-    /// The join waits no longer for members that this node lists as dead at another address.
+    /// The join waits no longer for members that this node lists at another address.
     moves_until: Time,
     /// The join waits no longer for new processes of members that this node lists as dead or left.
     successors_until: Time,
@@ -55,7 +55,7 @@ impl Admission {
         let until = context.now() + context.config.query_timeout;
         // The old address gets four pings, and the new one responds to the first. A check that begins later isn't about a
         // member of this state.
-        let pings = if context.swim.checks_former_member() { 5 } else { 0 };
+        let pings = if context.swim.checks_move() { 5 } else { 0 };
         let moves_until = context.now() + context.config.probe_timeout * pings;
         self.arrivals.push(Arrival {
             task,
@@ -83,7 +83,7 @@ impl Admission {
         let is_over = |one: &mut Arrival| {
             let is_complete = context.swim.are_pending_pinged(one.reported)
                 && (is_answered || now >= one.until)
-                && (now >= one.moves_until || !context.swim.checks_former_member())
+                && (now >= one.moves_until || !context.swim.checks_move())
                 && (now >= one.successors_until || !context.swim.awaits_successor());
             ending == Some(one.task) || is_complete
         };

@@ -140,12 +140,10 @@ impl Swim {
         true
     }
 
-    /// Whether a node that isn't a member waits for the check of its former address.
-    pub(crate) fn checks_former_member(&self) -> bool {
-        let is_gone =
-            |name: &NodeName| self.roster.get(name.as_bytes()).is_some_and(|it| !it.state.is_live());
+    /// Whether another node that may have moved waits for the check of its addresses.
+    pub(crate) fn checks_move(&self) -> bool {
         let mut contested = self.arrivals.claims.contested.iter();
-        contested.any(|((name, _), contest)| matches!(contest, Contest::Asked(_)) && is_gone(name))
+        contested.any(|((name, _), contest)| matches!(contest, Contest::Asked(_)) && *name != self.name)
     }
 
     /// The names that this node knows at another address, with the addresses that claim them.
