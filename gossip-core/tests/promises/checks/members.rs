@@ -223,8 +223,9 @@ fn is_unrefutable(run: &Run, pid: Pid, subject: Pid, member: &Member) -> bool {
     let pause = run.limits.address_check / 16;
     if member.state == State::Left {
         // limits.md#leaving: without UDP, a restarted node can be listed as left
+        let mut earlier = std::iter::successors(run.predecessor(subject), |&it| run.predecessor(it));
         run.network.lacks_datagrams(&hosts, now - pause)
-            && run.predecessor(subject).is_some_and(|old| run.processes[old].left.is_some())
+            && earlier.any(|old| run.processes[old].left.is_some())
     } else {
         // limits.md#failure-detection: a short outage at the moment of a report
         run.processes[subject].deaths.contains(&member.incarnation)
