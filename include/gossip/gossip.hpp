@@ -128,16 +128,16 @@
 #include <unistd.h>
 
 // A program may mix files that are compiled with and without exceptions, or with an older version of this
-// header. Each variant has its own inline namespace. Raise its number when the layout of a class changes
-// after a release.
+// header. Each variant has its own inline namespace. Raise its number when the layout of a class changes;
+// tests/compat/cpp_header.py checks that.
 #if defined(__cpp_exceptions) || defined(_CPPUNWIND)
 #define GOSSIP_HPP_EXCEPTIONS 1
-#define GOSSIP_HPP_NAMESPACE with_exceptions_2
+#define GOSSIP_HPP_NAMESPACE with_exceptions_3
 #define GOSSIP_HPP_OR(value) = value
 #define GOSSIP_HPP_OR_THROW = {}
 #else
 #define GOSSIP_HPP_EXCEPTIONS 0
-#define GOSSIP_HPP_NAMESPACE without_exceptions_2
+#define GOSSIP_HPP_NAMESPACE without_exceptions_3
 #define GOSSIP_HPP_OR(value)
 #define GOSSIP_HPP_OR_THROW
 #endif
