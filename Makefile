@@ -194,10 +194,13 @@ version:
 	$(CARGO) update --quiet --workspace --manifest-path gossip-core/fuzz/Cargo.toml
 	$(MAKE) header
 
-# Checks that programs and nodes of a release work with the current library. RELEASE is its tag or commit.
-RELEASE ?= 998e98fb
+# The tag or commit of the last release. tests/compat reads this line too.
+RELEASE ?= 9dabd25e
+
+# Checks that programs and nodes of a release work with the current library.
 test-compat former: built
 	sh tests/abi/former.sh $(RELEASE)
+	$(PYTHON) tests/compat/former.py c --all --release $(RELEASE)
 	sh tests/interop/former/run.sh $(RELEASE)
 
 # Checks the manual's guarantees in simulated deployments. It uses the build of the tests, which has the debug assertions.
@@ -234,7 +237,7 @@ MEMBERS ?= 3000
 test-scale crowd:
 	GLIBC_TUNABLES=glibc.malloc.mmap_threshold=65536 GOSSIP_CROWD=$(MEMBERS) $(CARGO) test --release --locked -p gossip-core --test sim -- crowd::thousands crashes::thousands map::scale --include-ignored --nocapture
 
-# Writes the table of a node's resource use in docs/operations.md. The pool of 10,000 takes about 7 GB.
+# Writes the table of a node's resource use in bench/capacity.md. The pool of 10,000 takes about 7 GB.
 capacity:
 	CARGO=$(CARGO) $(PYTHON) bench/capacity.py $(if $(SHORT),--short)
 

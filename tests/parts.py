@@ -87,6 +87,10 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         if program.name in PORTABLE:
             yield replace(rust(program, "-portable", PORTABLE[program.name], GOSSIP_TEST_PORTABLE="1"), seconds=1)
     yield Job("python", "pytest-slow", python("slow"), seconds=400)
+    for language in ("c", "python"):
+        yield Job("compat", f"former-{language}", [PYTHON, "tests/compat/former.py", language], seconds=100)
+    yield Job("compat", "cpp-header", [PYTHON, "tests/compat/cpp_header.py"], seconds=30)
+    yield Job("compat", "compat-checks", [PYTHON, "tests/compat/test_checks.py"])
     yield Job("core", "loom", make("loom"), seconds=30)
     yield Job("bench", "harness", [PYTHON, "bench/test_harness.py"])
     for job in _builds():

@@ -1,16 +1,13 @@
 #!/bin/sh
-# Whether programs of a former release run with the library of today: former.sh RELEASE
+# Compares gossip.h with that of a tag or commit: former.sh RELEASE
 #
-# Compares both headers by abidiff, then compiles the C tests of RELEASE, a tag or commit, with their own header, and runs
-# them with the library in target/debug. `changed.sed` has the results that differ on purpose. Needs git, cc, readelf and abidiff.
+# Needs git, cc and abidiff.
 set -eu
 cd "$(dirname "$0")/../.."
 release=${1:?a tag or commit}
-libraries=$(cd "${CARGO_TARGET_DIR:-target}/debug" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-ln -s "$libraries/libgossip.so" "$work/$(readelf -d "$libraries/libgossip.so" | sed -n 's/.*soname: \[\(.*\)\]/\1/p')"
-git archive "$release" include tests/c | tar -x -C "$work"
+git archive "$release" include | tar -x -C "$work"
 
 # Callbacks that were appended to the delegate after this one break no program.
 last=$(sed -n '1,/^} gossip_delegate_t;/s/^    [a-z].*(\*\([a-z_]*\)).*/\1/p' "$work/include/gossip/gossip.h" | tail -n 1)
@@ -32,22 +29,3 @@ stub() { # stub FOLDER NAME
 stub "$work" former
 stub . today
 abidiff --no-added-syms "$work/former.so" "$work/today.so"
-
-sed -i -f tests/abi/changed.sed "$work"/tests/c/*.c
-# A test compares the library's version with that of the header.
-patch=$(grep '^#define GOSSIP_VERSION_PATCH ' include/gossip/gossip.h)
-sed -i "s/^#define GOSSIP_VERSION_PATCH .*/$patch/" "$work/include/gossip/gossip.h"
-
-failed=0
-for source in "$work"/tests/c/*.c; do
-    name=$(basename "$source" .c)
-    case $name in header | loading | soak) continue ;; esac # they need arguments, or minutes
-    cc -std=c11 -w -I"$work/include" "$source" -o "$work/$name" -L"$libraries" -lgossip -pthread
-    if LD_LIBRARY_PATH=$work "$work/$name" >"$work/output.txt" 2>&1; then
-        echo "ok      $name"
-    else
-        echo "FAILED  $name: $(tail -n 1 "$work/output.txt")"
-        failed=1
-    fi
-done
-exit $failed

@@ -1,0 +1,66 @@
+#!/usr/bin/env python3
+"""Files that were compiled with different versions of gossip.hpp can be parts of one program."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import unittest
+from functools import cache
+from pathlib import Path
+
+from history import RELEASE, ROOT, extract, git, link_flags, require
+from layout import Layout, differences, layout
+
+HEADER = "include/gossip/gossip.hpp"
+# 0.1.1 has the inline namespace of 0.1.2, but other layouts.
+MIXED = ("998e98fb", RELEASE)
+VARIANTS = {"with_exceptions": "-fexceptions", "without_exceptions": "-fno-exceptions"}
+
+
+@cache
+def headers_of(commit: str) -> Path:
+    return extract(commit, f"header-{commit}", "include")
+
+
+@cache
+def layout_of(tree: Path, flag: str) -> Layout:
+    return layout("#include <gossip/gossip.hpp>", f"-I{tree}/include", flag)
+
+
+class Header(unittest.TestCase):
+    def test_a_type_keeps_its_layout_or_gets_a_new_namespace(self) -> None:
+        for variant, flag in VARIANTS.items():
+            (namespace,) = re.findall(rf"#define GOSSIP_HPP_NAMESPACE ({variant}\w*)", (ROOT / HEADER).read_text())
+            today = layout_of(ROOT, flag)
+            self.assertIn("virtual notify_msg", "".join(today[f"gossip::{namespace}::delegate"]))
+            # Programs are also built between releases, so a namespace is fixed from its first commit.
+            first = git("log", "--format=%h", f"-S{namespace}", "--", HEADER).decode().split()[-1:]
+            for commit in (RELEASE, *first):
+                if found := differences(layout_of(headers_of(commit), flag), today):
+                    advice = f"types have changed since {commit}; raise the number of {namespace} in {HEADER}"
+                    self.fail("\n".join([advice, *found]))
+
+    def test_files_of_two_releases_run_in_one_program(self) -> None:
+        def compiled(tree: Path, part: str, folder: Path) -> Path:
+            source, made = Path(__file__).with_name("mixed.cpp"), folder / f"{part}.o"
+            subprocess.check_call(
+                ["g++", "-std=c++17", f"-I{tree}/include", f"-DPART={part}", "-c", source, "-o", made]
+            )
+            return made
+
+        folder = headers_of(RELEASE)
+        today, library = compiled(ROOT, "today", folder), link_flags(folder)
+        for release in MIXED:
+            former = compiled(headers_of(release), "former", folder)
+            # The linker keeps the first copy of each inline function.
+            for objects in ((former, today), (today, former)):
+                with self.subTest(release=release, first=objects[0].stem):
+                    subprocess.check_call(["g++", *objects, *library, "-o", folder / "mixed"])
+                    subprocess.check_call([folder / "mixed"], timeout=120)
+
+
+if __name__ == "__main__":
+    for each in MIXED:
+        require(each)
+    unittest.main()

@@ -1,0 +1,46 @@
+"""Gets the files of a release from the project's history."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
+RELEASE: str = re.findall(r"(?m)^RELEASE \?= (\S+)", (ROOT / "Makefile").read_text())[0]
+
+
+def git(*words: str) -> bytes:
+    return subprocess.check_output(["git", *words], cwd=ROOT)
+
+
+def require(commit: str) -> None:
+    """Ends the program if the history lacks a commit. That is a skip, or a failure in CI."""
+    try:
+        git("rev-parse", "--quiet", "--verify", f"{commit}^{{commit}}")
+    except (OSError, subprocess.CalledProcessError):
+        print(f"SKIPPED: needs a git clone whose history has {commit}; in a shallow one, run: git fetch --unshallow")
+        sys.exit(int(os.environ.get("CI") == "true"))
+
+
+def extract(commit: str, name: str, *paths: str) -> Path:
+    """Returns a new folder in target/former with these paths of a commit, or with all of its files."""
+    folder = TARGET / "former" / name
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=git("archive", commit, *paths), check=True)
+    return folder
+
+
+def link_flags(folder: Path) -> list[str]:
+    """Links a program to today's library. The loader finds it in `folder`, under its soname."""
+    library = TARGET / "debug/libgossip.so"
+    if not library.exists():
+        sys.exit(f"{library} is missing; first run: make built")
+    (soname,) = re.findall(r"SONAME.*\[(.*)\]", subprocess.check_output(["readelf", "-d", library], text=True))
+    (folder / soname).symlink_to(library)
+    return [str(folder / soname), f"-Wl,-rpath,{folder}", "-pthread"]
