@@ -19,9 +19,43 @@ __all__ = ["page", "plain_page", "run"]
 
 FILES = {
     "/run/gossip, $XDG_RUNTIME_DIR/gossip": "control sockets of running agents",
-    "agent.toml": "the configuration, if --config or GOSSIP_CONFIG names it",
+    "agent.toml": "the configuration, if --config or GOSSIP_CONFIG names it. Relative paths of key, token and "
+    "DNS files are tried in the working directory, then next to this file",
 }
 
+EVENTS = {
+    "Format": "With --json, gossip agent prints one object per line. All have time (UTC) and event, and most have pool. "
+    "The events and their further fields are:",
+    "ready": "name, address, pools, dashboard, control. It is always the first line; the node may not have joined yet",
+    "join, update, restart, suspect, refuted": "name, endpoint, state, meta, meta_base64, incarnation, protocol, since, "
+    "rtt_ms, udp_blocked. Suspicions shorter than 0.1 s may be missed",
+    "fail, leave": "the same, without rtt_ms and udp_blocked",
+    "conflict": "name, endpoint, other",
+    "isolated, declared_dead": "no further fields",
+    "healed": "returned, missing",
+    "migrated": "kind, step, by. After a change of the encryption or the label, update the configuration",
+    "message": "sender or null, source, size, reliable, text (the first 256 bytes; empty with --message-text never)",
+    "log": "level, text",
+    "reloaded": "pools. SIGHUP was handled",
+    "leaving": "name. The agent is shutting down",
+}
+
+RESULTS = {
+    "gossip members": "--json and the exit status leave out dead members, unless you give --state.",
+    "gossip request, gossip call": "With --json, result is replied, failed, not_taken or in_doubt, and for a call the "
+    "field to names the server.",
+    "gossip call --all": "--json prints one object for each server. Replies beyond 32 MiB in total are left out. The "
+    "exit status is the first that applies: 6 if no server has taken the request, 7 if a result is in doubt, 5 if a "
+    "handler has failed, 1 if a server has not taken the request or a reply was left out, and otherwise 0.",
+    "gossip topics": "It exits with 0 whatever it finds. --json prints one object for each row, with pool, member, "
+    "topic, state, troubled and reason; unknown values are null. The fields replied, failed, not_taken and late count "
+    "the requests that ended in the period given by seconds, and rate is their sum per second. The fields unfinished, "
+    "mean_ms and longest_ms are the columns queue, mean and longest, and overdue counts the unfinished requests whose "
+    "timeout has expired.",
+    "gossip explain": "With --json, path is unknown (no recent answer), direct, slow (answers come after probe_timeout), "
+    "one_way (datagrams to the member are lost), relayed (only other members reach it), stream_only (only TCP works) "
+    "or cut (nothing reaches it).",
+}
 
 SAVED_MAPS = {
     "Format": "gossip map --dump and --json print one object per line, with the fields below. --dump leaves out own "
@@ -134,7 +168,14 @@ def _lines(parser: argparse.ArgumentParser) -> Iterator[str]:
     for name, (_, command) in subcommands(parser).items():
         yield from _command(f"gossip {name}", command)
     environment = {**ENVIRONMENT, "GOSSIP_AGENT": "the agent that commands talk to"}
-    sections = {"SAVED MAPS": SAVED_MAPS, "HTTP INTERFACE": HTTP, "ENVIRONMENT": environment, "FILES": FILES}
+    sections = {
+        "EVENTS": EVENTS,
+        "RESULTS": RESULTS,
+        "SAVED MAPS": SAVED_MAPS,
+        "HTTP INTERFACE": HTTP,
+        "ENVIRONMENT": environment,
+        "FILES": FILES,
+    }
     for heading, entries in sections.items():
         yield f".SH {heading}"
         for name, about in entries.items():
