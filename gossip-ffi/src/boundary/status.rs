@@ -85,7 +85,7 @@ pub enum gossip_status_code_t {
     GOSSIP_ERR_NOT_MIGRATED = -36,
     /// The write would make the shared map larger than `map_size`. Retriable.
     GOSSIP_ERR_MAP_FULL = -37,
-    /// The handler refused the request, or dropped it without an answer.
+    /// The handler rejected the request, failed, or dropped it without an answer.
     GOSSIP_ERR_REQUEST_FAILED = -38,
 }
 
