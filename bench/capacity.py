@@ -1,4 +1,4 @@
-"""`make capacity`: writes the tables of what a node needs, in docs/operations.md.
+"""`make capacity`: writes the tables of what a node needs, in bench/capacity.md.
 
 Large pools don't fit a small machine, so their traffic and CPU time are simulated, and their memory is that of a real
 node with invented members. The CPU time of a small pool comes from `make bench` alone, so that the manual has one figure.
@@ -96,7 +96,7 @@ def main() -> None:
     for marker, text in tables.items():
         print(text)
         if not short:
-            pages.fill(pages.OPERATIONS, marker, text)
+            pages.fill(pages.CAPACITY, marker, text)
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ fi
 # tar keeps the times of the files, so cargo builds only what has changed.
 rm -rf "$copy/bench/rust" "$copy/bench/go" "$copy/bench/cases" "$copy/bench/results"
 tar -c --exclude=bench/results --exclude=bench/core --exclude=__pycache__ \
-    bench docs/performance.md docs/operations.md Makefile | tar -x -C "$copy"
+    bench docs/performance.md Makefile | tar -x -C "$copy"
 if [ ! -d "$copy/gossip-order" ]; then
     rm "$copy/bench/rust/build.rs"
     sed -i '/^gossip-order /d' "$copy/bench/rust/Cargo.toml"

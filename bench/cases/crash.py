@@ -53,7 +53,7 @@ def crash(table: Table, options: Options) -> None:
     table.headline()
     figure = f"1 of {members} goes silent"
     table.add(f"{figure}: until all know", duration(), samples, "silent", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
-    table.headline()
+    table.headline(readme="Rust")
     figure += ": from the first suspicion until all know"
     table.add(figure, duration(), samples, "silent, suspected", GO, ratio(1.05), settings=GO_TIMEOUTS)
     explain(table)

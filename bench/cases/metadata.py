@@ -35,7 +35,7 @@ def metadata(table: Table, options: Options) -> None:
     table.note(
         f"For each sample, every member changes its metadata once, {PAUSE:g} s after the one before. Go only gossips a change, "
         "so a member that gossip misses gets it with a push/pull. This library also sends it to each member directly, which "
-        "[costs more datagrams](../docs/operations.md#the-cost-of-new-metadata)."
+        "[costs more datagrams](capacity.md#the-cost-of-new-metadata)."
     )
 
 

@@ -60,7 +60,7 @@ def summary(results: Mapping[str, Result]) -> str:
     counts = [result["figures"]["by others"] for result in results.values() if "by others" in result["figures"]]
     ours, theirs = (max((count[side] for count in counts), default=0) for side in (0, 1))
     return (
-        "In the worst run under [packet loss, pauses and network partitions](docs/performance.md#detection-of-failures), "
+        "In the worst run under [packet loss, pauses and network partitions](bench/faults.md), "
         "healthy members\n"
         f"declared each other dead {ours:.0f} times with this library (Rust), and {theirs:.0f} times with {GO}."
     )

@@ -6,7 +6,7 @@ from .programs import ROOT, Broken
 
 README = ROOT / "README.md"
 PERFORMANCE = ROOT / "docs" / "performance.md"
-OPERATIONS = ROOT / "docs" / "operations.md"
+CAPACITY = ROOT / "bench" / "capacity.md"
 RELIABILITY = ROOT / "bench" / "reliability.md"
 FAULTS = ROOT / "bench" / "faults.md"
 END = "<!-- end -->"

@@ -14,7 +14,7 @@ use crate::text::{between, read, root};
 /// Fails if the part `name` of the page `docs/FILE` is not `generated`; with `UPDATE_DOCS`
 /// set, rewrites it.
 #[track_caller]
-pub(crate) fn check(file: &str, name: &str, generated: &str) {
+fn check(file: &str, name: &str, generated: &str) {
     check_part(&format!("docs/{file}"), &format!("<!-- generated: {name} -->\n"), "<!-- end -->", generated);
 }
 
@@ -186,7 +186,7 @@ fn the_refusals_of_each_language_and_the_manual_are_those_of_the_core() {
         rows.push(format!("| `{upper}`{in_rust} | {meaning} |\n"));
     }
     rows.sort();
-    check("messages.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
+    check("statuses.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
     check_part("gossip-ffi/src/values/error.rs", "// generated: refusals\n", "    // end", &c);
     check_part("include/gossip/errors.hpp", "// generated: refusals\n", "    // end", &cpp);
     check_part("bindings/python/src/gossip/errors.py", "# generated: refusals\n", "    # end", &python);

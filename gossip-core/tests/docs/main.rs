@@ -3,6 +3,5 @@
 mod generated;
 mod messages;
 mod names;
-mod operators;
 mod pages;
 mod text;

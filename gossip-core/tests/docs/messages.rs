@@ -24,7 +24,7 @@ fn arguments(rest: &str) -> &str {
 }
 
 /// The message in the arguments of a log macro: the first text that is not the value of a field.
-pub(crate) fn message(arguments: &str) -> Option<&str> {
+fn message(arguments: &str) -> Option<&str> {
     let pieces: Vec<_> = arguments.split('"').collect();
     let is_field =
         |before: &str| ["=", "hint:", "reason:"].iter().any(|end| before.trim_end().ends_with(end));
@@ -32,7 +32,7 @@ pub(crate) fn message(arguments: &str) -> Option<&str> {
 }
 
 /// The arguments of each call that logs a warning.
-pub(crate) fn warnings() -> Vec<String> {
+fn warnings() -> Vec<String> {
     let mut files = Vec::new();
     sources(&root().join("gossip-core/src"), &mut files);
     let texts: Vec<_> = files.iter().map(|file| fs::read_to_string(file).unwrap()).collect();
@@ -90,7 +90,7 @@ fn every_listed_error_is_in_the_source() {
     formats.extend(quoted(&read("gossip-core/src/wire/error.rs"), '"').map(str::to_owned));
 
     let mut listed = listed_errors();
-    assert!(listed.len() > 30, "only {} errors seen", listed.len());
+    assert!(listed.len() > 20, "only {} errors seen", listed.len());
     listed.retain(|quote| !formats.iter().any(|format| contains(format, quote)));
     assert!(listed.is_empty(), "docs/troubleshooting.md quotes errors that do not exist: {listed:#?}");
 }

@@ -10,7 +10,7 @@ use gossip_core::{CheckKind, Config, Finding, Gossip, PathState, PoolConfig};
 use crate::text::{between, prose, quoted, read};
 
 /// The functions that the pages for operators mention.
-const FUNCTIONS: &[&str] = &["notify_alive", "notify_merge"];
+const FUNCTIONS: &[&str] = &["add_seeds", "gossip_set_log", "notify_alive", "set_log"];
 
 #[test]
 fn every_reason_and_every_queue_is_explained() {
@@ -49,7 +49,10 @@ fn the_pages_for_operators_name_metrics_and_settings_that_exist() {
         .chain(FUNCTIONS.iter().copied())
         .collect();
     let limits = read("docs/limits.md").split("\n## Rare cases").next().unwrap().to_owned();
-    let prose = prose(&read("docs/troubleshooting.md")) + &prose(&read("docs/operations.md")) + &limits;
+    let (deployment, configuration) = (prose(&read("docs/deployment.md")), read("docs/configuration.md"));
+    let alerts = between(&deployment, "\n## Alerts", "\n## ").next().unwrap();
+    let (_, tuning) = configuration.split_once("\n## Tuning").unwrap();
+    let prose = prose(&read("docs/troubleshooting.md")) + alerts + tuning + &limits;
     let is_name =
         |name: &&str| name.contains('_') && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
     let names: Vec<_> =

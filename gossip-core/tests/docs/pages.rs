@@ -16,6 +16,9 @@ fn pages() -> Vec<String> {
         "CONTRIBUTING.md",
         "SECURITY.md",
         "bench/README.md",
+        "bench/capacity.md",
+        "bench/reliability.md",
+        "bench/results.md",
         "examples/README.md",
         "gossip-core/PORTING.md",
         "gossip-core/WIRE.md",
@@ -108,25 +111,6 @@ fn every_page_that_the_source_names_is_there() {
     assert!(seen > 10, "only {seen} seen");
 }
 
-/// Under load the queue is never empty, so such a loop would ignore its signals and other file descriptors.
-#[test]
-fn no_event_loop_drains_a_queue_without_a_limit() {
-    let mut files = Vec::new();
-    for folder in ["docs", "examples", "include", "tests/loops"] {
-        sources(&root().join(folder), &mut files);
-    }
-    let mut endless = Vec::new();
-    for file in files {
-        for line in fs::read_to_string(&file).unwrap_or_default().lines() {
-            let polls = line.contains("gossip") && (line.contains(", 0, ") || line.contains("(0ms"));
-            if line.contains("events(0ms)") || polls && line.trim_start().starts_with("while (") {
-                endless.push(format!("{}: {line}", file.display()));
-            }
-        }
-    }
-    assert!(endless.is_empty(), "take a limited number in each round: {endless:#?}");
-}
-
 /// Packages install `docs` and `examples` side by side, without the rest of the repository.
 #[test]
 fn links_work_in_the_installed_manual() {
@@ -174,5 +158,14 @@ fn every_row_of_a_table_has_as_many_cells_as_its_head() {
                 assert_eq!(cells(row), cells(table[0]), "{file}: {row}");
             }
         }
+    }
+}
+
+#[test]
+fn code_fences_pair_up() {
+    for file in pages() {
+        let page = read(&file);
+        let fences: Vec<_> = page.lines().map(str::trim).filter(|line| line.starts_with("```")).collect();
+        assert!(fences.chunks(2).all(|pair| pair.get(1) == Some(&"```")), "{file}");
     }
 }

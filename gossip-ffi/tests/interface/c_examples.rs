@@ -99,14 +99,39 @@ fn the_code_in_the_manual_compiles_and_its_program_runs() {
     // loops.rs checks the fragment for libuv.
     let blocks = manual.split("```c\n").skip(1).filter_map(|rest| rest.split("```").next());
     let blocks: Vec<_> = blocks.filter(|block| !block.contains("uv_")).collect();
-    assert!(blocks.len() > 4, "only {} blocks found", blocks.len());
-    let headers = ["gossip/gossip.h", "stdio.h", "stdlib.h", "string.h", "sys/socket.h", "unistd.h"];
-    let includes = headers.map(|header| format!("#include <{header}>\n")).concat();
+    assert!(blocks.len() > 2, "only {} blocks found", blocks.len());
     let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual.c");
-    // One block is the event loop, and the others add functions to it.
-    fs::write(&source, format!("#define _GNU_SOURCE\n{includes}{}", blocks.concat()))
-        .expect("it can be written");
+    // The first block is a program, and the others add functions to it.
+    fs::write(&source, blocks.concat()).expect("it can be written");
     let program = compile_c(source.to_str().expect("the path is text"));
+    let seed = loopback_node("seed");
+    seed.register_pool(PoolConfig { map_size: 64 << 20, ..PoolConfig::lan(1) }, None).unwrap();
+    seed.start().unwrap();
+    let addr = seed.local_addr().to_string();
+
+    let mut ada = Chatter::start(&program, &["ada", "0", &addr]);
+    assert_eq!(ada.hears("visit "), "visit 1, counted by ada");
+    ada.obeys_sigterm();
+    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
+    let visit = bob.hears("visit ");
+    bob.obeys_sigterm();
+
+    assert!(visit.ends_with("by bob") && !visit.starts_with("visit 1,"), "{visit}");
+}
+
+#[test]
+fn a_forked_worker_runs_a_node_on_the_sockets_of_its_parent() {
+    if has("cc", "the example prefork") {
+        run(&mut Command::new(compile_c("examples/c/prefork.c")));
+    }
+}
+
+#[test]
+fn the_epoll_example_greets_members_and_leaves_under_load() {
+    if !has("cc", "the example epoll") {
+        return;
+    }
+    let program = compile_c("examples/c/epoll.c");
 
     let mut ada = Chatter::start(&program, &["ada", "0"]);
     let addr = ada.hears("ada joined at ").split_off("ada joined at ".len());

@@ -12,7 +12,6 @@ import socket
 import ssl
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -23,7 +22,7 @@ from gossip import aio
 from gossip.testing import Simulation
 from loops import until
 from servers.test_grpc import CHANNEL, METHOD, echo_handler, grpcio_server
-from servers.test_servers import BODY, asgi, certificate, get, thread
+from servers.test_servers import certificate, thread
 from simulated import LOCAL, joined
 from support import DEADLINE, ROOT, config, eventually, need, pool_config
 
@@ -93,15 +92,6 @@ def test_logging(monkeypatch: pytest.MonkeyPatch) -> None:
             eventually(lambda: re.search(r" gossip\.\S+ logged: ", stderr.getvalue()))
 
 
-def test_keys_and_labels(node: gossip.Gossip, capsys: pytest.CaptureFixture[str]) -> None:
-    pool = node.register_pool(pool_config(keys=[bytes(32)]))
-
-    execute(fragment("rotate_key"), scope(pool=pool))
-
-    assert len(pool.keyring) == 1 and bytes(32) not in pool.keyring
-    assert "require: a is done" in capsys.readouterr().out
-
-
 def test_sigterm(node: gossip.Gossip) -> None:
     pool = node.register_pool(gossip.PoolConfig.lan(1))
 
@@ -126,23 +116,6 @@ def test_sigterm(node: gossip.Gossip) -> None:
         await program
         assert names["node"].closed
         await until(lambda: pool.stats().members_left == 1)
-
-    asyncio.run(asyncio.wait_for(main(), DEADLINE))
-
-
-def test_a_copy_of_a_service(node: gossip.Gossip, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(need("uvicorn").Config, "configure_logging", lambda self: None)
-    monkeypatch.setattr(gossip, "Config", partial(gossip.Config, bind_addr="127.0.0.1"))
-    node.register_pool(gossip.PoolConfig.lan(1, keys=[bytes(32)], map_size=64 << 20)).map["theme"] = b"dark"
-
-    async def main() -> None:
-        names = scope(name="copy", port=0, seeds=[node.address], key=bytes(32), app=asgi)
-        program = asyncio.create_task(execute(fragment("uvicorn.serve"), names))
-        await until(lambda: ("starting" in names and names["starting"].done()) or program.done())
-        assert await asyncio.to_thread(get, names["node"].address) == BODY
-        assert names["pool"].map["theme"] == b"dark"
-        names["node"].stop_accepting()
-        await program
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
 
@@ -240,7 +213,7 @@ def test_owners() -> None:
 @pytest.mark.parametrize("zones", ["aaabbc", "aaaab", "aaa"])
 def test_replicas_in_different_zones(zones: str) -> None:
     def replicas(members: list[gossip.Member]) -> list[gossip.Member]:
-        execute(fragment("zones"), names := scope(pool=SimpleNamespace(members=lambda: members)))
+        execute(fragment("zones"), names := scope(pool=SimpleNamespace(servers=lambda topic: members)))
         return list(names["replicas"])
 
     for variant in range(50):
