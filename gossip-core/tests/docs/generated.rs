@@ -32,13 +32,14 @@ fn check_part(file: &str, begin: &str, end: &str, generated: &str) {
 }
 
 /// The settings of a pool by subject, the usual ones first. Each row has the beginnings of their names.
-const GROUPS: [(&str, &[&str]); 6] = [
+const GROUPS: [(&str, &[&str]); 7] = [
     ("Usual settings", &["seeds", "key_file", "meta", "framing", "label", "map_size", "name"]),
+    ("Readiness and calls by topic", &["ready_", "min_members", "sticky_", "prefer_"]),
     ("Failure detection", &["crash_", "probe_", "indirect_", "disable_tcp", "awareness_", "suspicion_"]),
     ("Security", &["gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"]),
     (
         "Gossip and reconnecting",
-        &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "ready_", "dead_", "dns_"],
+        &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "dead_", "dns_"],
     ),
     ("Messages and queues", &["broadcast_", "message_", "handoff_", "udp_", "enable_", "query_", "max_"]),
     ("Versions and metrics", &["protocol_", "delegate_", "metric_", "queue_"]),
