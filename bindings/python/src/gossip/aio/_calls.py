@@ -3,9 +3,8 @@
 import asyncio
 import os
 import socket
-from collections import deque
 from collections.abc import Callable
-from contextvars import Context, copy_context
+from contextvars import copy_context
 from typing import Any
 
 from .. import _core
@@ -15,16 +14,6 @@ __all__ = ["Calls"]
 
 WATCHED_FOR = 0.02
 """Seconds for which the loop keeps watching after the last call. Each change costs a system call."""
-
-
-class _Result(asyncio.Future[Any]):
-    """The future of one call. It remembers how to wake its task, because the loop would need another iteration."""
-
-    wakeup: tuple[Callable[[Any], object], Context] | None = None
-
-    def add_done_callback(self, fn: Callable[[Any], object], /, *, context: Context | None = None) -> None:
-        asyncio.Future.add_done_callback(self, fn, context=context)
-        self.wakeup = None if context is None else (fn, context)
 
 
 class Calls:
@@ -40,8 +29,7 @@ class Calls:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._is_watching = False
         self._idle_check: asyncio.TimerHandle | None = None
-        self._futures: dict[int, _Result] = {}
-        self._woken: deque[tuple[Callable[[Any], object], Context, _Result]] = deque()
+        self._futures: dict[int, asyncio.Future[Any]] = {}
         self._on_progress: dict[int, Callable[[Any], object]] = {}
 
     def bind(self) -> asyncio.AbstractEventLoop:
@@ -67,7 +55,7 @@ class Calls:
         if self._face.fileno() < 0:
             raise ClosedError("node or pool is shut down")
         number = self.core.start(pool, operation, timeout, on_progress is not None)
-        future = _Result(loop=loop)
+        future = loop.create_future()
         if not self._is_watching:
             loop.add_reader(self._face.fileno(), self._drain)
             self._is_watching = True
@@ -110,27 +98,10 @@ class Calls:
                 continue
             if not has_ended:
                 self._report_progress(number, value, future)
-                continue
-            if future.wakeup is not None:
-                wakeup, context = future.wakeup
-                future.remove_done_callback(wakeup)
-                self._woken.append((wakeup, context, future))
-            if error is None:
+            elif error is None:
                 future.set_result(value)
             else:
                 future.set_exception(error)
-        self._wake_tasks()
-
-    def _wake_tasks(self) -> None:
-        """Runs the tasks whose results have arrived. Only the loop may call this, because tasks can't nest."""
-        try:
-            while self._woken:
-                wakeup, context, future = self._woken.popleft()
-                context.run(wakeup, future)
-        finally:
-            # A task has raised KeyboardInterrupt or SystemExit, and the program may run the loop again.
-            if self._woken and self._loop is not None:
-                self._loop.call_soon(self._wake_tasks)
 
     def _report_progress(self, number: int, value: Any, future: asyncio.Future[Any]) -> None:
         try:
