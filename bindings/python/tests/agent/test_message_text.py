@@ -53,7 +53,9 @@ def test_the_log_of_an_agent(tmp_path: Path, make_node: MakeNode, variables: dic
     assert (SECRET in log.read_text()) == is_shown
 
 
-@pytest.mark.parametrize("options", [[], ["--json", "--all", "--message-text", "never"]], ids=["plain", "json"])
+@pytest.mark.parametrize(
+    "options", [["--message-text", "auto"], ["--json", "--all", "--message-text", "never"]], ids=["plain", "json"]
+)
 def test_a_watch_whose_output_is_a_log(agent: StartAgent, tmp_path: Path, options: list[str]) -> None:
     a, log = agent("a"), tmp_path / "log"
     b = agent("b", "--seed", a.address)

@@ -236,7 +236,7 @@ def _add_members(commands: Any) -> None:
     )
     _add_target(watch)
     _add_json(watch, "print events as JSON, one per line")
-    _add_message_text(watch, "auto")
+    _add_message_text(watch, "always")
     watch.add_argument("--all", action="store_true", help="with --json: also print snapshots, pings and statistics")
     metrics = _command(commands, "metrics", handlers.metrics, "print metrics in the Prometheus text format")
     _add_target(metrics, pool=False)
@@ -497,7 +497,7 @@ def _add_message_text(command: Any, default: str | None) -> None:
         type=str.lower,
         choices=MESSAGE_TEXT,
         default=default,
-        help="when to print the start of each message (default: auto, on a terminal and with --json)",
+        help=f"when to print each message's start; auto: on a terminal and with --json (default: {default or 'auto'})",
     )
 
 
