@@ -63,7 +63,7 @@ pub(super) fn write(path: &Path, data: &[u8]) -> io::Result<()> {
         return Err(io::Error::other(format!("its mode is {:04o}", old.mode() & 0o7777)));
     }
     install(&path, data, Some(&old), rename).or_else(|error| match error.kind() {
-        // The folder is read-only, or the file is a mount point.
+        // The folder is read-only, the file is a mount point, or a new file can't get the same access rights.
         ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::ResourceBusy => {
             overwrite(&path, data, &old)
         }
@@ -99,18 +99,26 @@ fn install(
 
 /// Writes a new file. Other users may share the `old` one, so they keep their access.
 fn fill(mut file: File, data: &[u8], old: Option<(&Path, &Metadata)>) -> io::Result<()> {
-    let mut mode = PRIVATE;
-    if let Some((path, old)) = old {
-        let new = file.metadata()?;
-        if (old.uid(), old.gid()) != (new.uid(), new.gid()) {
-            fchown(&file, Some(old.uid()), Some(old.gid()))?;
-        }
-        copy_acl(path, &file)?;
-        mode = old.mode() & 0o777;
+    match old {
+        None => file.set_permissions(Permissions::from_mode(PRIVATE))?,
+        Some((path, old)) => copy_access(path, old, &file).map_err(|error| match error.kind() {
+            // Overwriting could fail halfway.
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => error,
+            // Refusals have many codes, such as EINVAL for an id that the user namespace doesn't map.
+            _ => io::Error::new(ErrorKind::PermissionDenied, error),
+        })?,
     }
-    file.set_permissions(Permissions::from_mode(mode))?;
     file.write_all(data)?;
     file.sync_all()
+}
+
+fn copy_access(from: &Path, old: &Metadata, to: &File) -> io::Result<()> {
+    let new = to.metadata()?;
+    if (old.uid(), old.gid()) != (new.uid(), new.gid()) {
+        fchown(to, Some(old.uid()), Some(old.gid()))?;
+    }
+    copy_acl(from, to)?;
+    to.set_permissions(Permissions::from_mode(old.mode() & 0o777))
 }
 
 fn copy_acl(from: &Path, to: &File) -> io::Result<()> {
