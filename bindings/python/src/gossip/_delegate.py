@@ -117,3 +117,4 @@ class Delegate:
 
 
 HOOKS = tuple(name for name, value in vars(Delegate).items() if callable(value))
+"""The hooks that a method's name enables. Add none: an existing program may use any other name for its own method."""
