@@ -18,7 +18,8 @@ use tracing::debug;
 use crate::net::address::name_server::{NameServer, parse};
 use crate::net::address::resolv_conf::ResolvConf;
 use crate::net::address::stagger::{
-    Attempt, NO_HOST, SAME_ANSWER, absent, first_in_order, first_success, is_absent, is_unknown, unknown,
+    Attempt, BETTER_ANSWER, NO_HOST, SAME_ANSWER, absent, first_in_order, first_success, is_absent,
+    is_unknown, unknown,
 };
 
 /// Programs filter by log target, so it does not follow the module path.
@@ -35,7 +36,7 @@ pub(super) struct Addresses {
 /// The addresses of `host`, from the servers of the file at `path`.
 ///
 /// Unlike in [`search`], a domain that fails never hides the next one, because released programs rely on that. A silent
-/// domain gets the file's `timeout` before the next one is asked.
+/// domain gets 2 s before the next one is asked: the file's `timeout` could use up the time of a join.
 pub(super) async fn lookup(path: &str, host: &str, port: u16) -> io::Result<Addresses> {
     let file = ResolvConf::read(Some(path))?;
     let ask = |server, name| -> Attempt<'static, _> { Box::pin(addresses(server, name, port)) };
@@ -43,7 +44,7 @@ pub(super) async fn lookup(path: &str, host: &str, port: u16) -> io::Result<Addr
     for name in file.names(host).into_iter().flatten() {
         queries.push(Box::pin(ask_servers(&file, name, &ask)));
     }
-    first_success(file.timeout(), queries).await
+    first_success(BETTER_ANSWER, queries).await
 }
 
 /// Calls `ask` with the names for `host` and the servers of a file, by default the system's, until it succeeds.

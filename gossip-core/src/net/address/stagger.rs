@@ -12,7 +12,8 @@ use tokio::time::sleep;
 /// The head start of an attempt whose alternative gives the same answer: another server or transport.
 pub(super) const SAME_ANSWER: Duration = Duration::from_secs(1);
 
-/// The head start of an attempt whose answer is preferred: the pool's own servers, or a whole response.
+/// The head start of an attempt whose answer is preferred: the pool's own servers, a host name's earlier search
+/// domain, or a whole response.
 pub(super) const BETTER_ANSWER: Duration = Duration::from_secs(2);
 
 /// The head start of a name in the search list. It only saves queries, because the order decides which answer counts.

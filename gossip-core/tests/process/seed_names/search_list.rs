@@ -4,6 +4,7 @@
 //! same cluster for a host name as the node chooses for an SRV record.
 
 use std::net::ToSocketAddrs;
+use std::time::Instant;
 
 use simple_dns::rdata::{A, NS, RData, SRV};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, RCODE, ResourceRecord, TYPE};
@@ -147,6 +148,22 @@ fn a_silent_domain_delays_the_full_name_no_longer_than_with_glibc() {
         let joined = pool.join(&["dnssrv+_g._tcp.web.production.test"], Duration::from_secs(10)).unwrap();
 
         assert_eq!(joined.reached[0].ip().to_string(), PRODUCTION);
+    }
+}
+
+#[test]
+fn a_silent_domain_of_a_host_name_does_not_use_up_the_join() {
+    if is_inside() {
+        serve(&[Staging::Silence], "search staging.test production.test\noptions timeout:30\n");
+        let _seed = start(None, 7001, quick(1));
+        let config = PoolConfig { dns_config_path: "/etc/resolv.conf".into(), ..quick(1) };
+        let (_node, pool, _) = start(None, 7000, config);
+        let begun = Instant::now();
+
+        let joined = pool.join(&["web:7001"], Duration::from_secs(10)).unwrap();
+
+        assert_eq!(joined.reached[0].ip().to_string(), PRODUCTION);
+        assert!(begun.elapsed() >= Duration::from_secs(2));
     }
 }
 
