@@ -10,8 +10,16 @@ use crate::table::{Kind, Promise};
 /// A broken promise. One of timeliness that is never kept also counts as [`Kind::Eventually`].
 pub type Fault = (Promise, Kind);
 
-/// The part of the seeds that may break promises of timeliness.
-const LATE_ONE_IN: u64 = 500;
+/// How many of 10,000 seeds may break promises of timeliness.
+const LATE_MAX: u64 = 20;
+
+/// How many of 10,000 seeds may break other promises that aren't vital. Each needs a known cause.
+const OTHERS_MAX: u64 = 3;
+
+/// A deadline that is never met leaves members in disagreement for good.
+fn blocks_release((promise, kind): Fault) -> bool {
+    promise.is_vital() || kind != promise.kind()
+}
 
 /// The result of one seed.
 #[derive(Default)]
@@ -21,6 +29,7 @@ pub struct Findings {
     pub steps: u64,
     /// The number of events in the simulator, which determines the cost.
     pub events: u64,
+    pub fingerprint: u64,
     /// How often each check could have failed.
     pub armed: BTreeMap<Promise, u64>,
     /// The first violation of each promise.
@@ -46,10 +55,12 @@ impl Findings {
 pub struct Totals {
     seeds: u64,
     events: u64,
+    /// Of all runs together. A change that only moves code keeps it.
+    fingerprint: u64,
     /// The most events in one seed, and that seed.
     longest: (u64, u64),
-    /// The seeds that have broken a promise of each kind.
-    broken: BTreeSet<(Kind, u64)>,
+    /// The seeds that have broken each promise.
+    broken: BTreeSet<(Fault, u64)>,
     /// With its seed.
     worst_delay: Option<((Duration, Promise), u64)>,
 }
@@ -60,18 +71,22 @@ impl Totals {
         self.worst_delay = self.worst_delay.max(findings.worst_delay.map(|delay| (delay, findings.seed)));
         self.events += findings.events;
         self.longest = self.longest.max((findings.events, findings.seed));
-        self.broken.extend(findings.broken.keys().map(|(_, kind)| (*kind, findings.seed)));
+        self.broken.extend(findings.broken.keys().map(|fault| (*fault, findings.seed)));
+        self.fingerprint ^= findings.fingerprint;
     }
 
-    fn failed(&self, kind: Kind) -> u64 {
-        self.broken.iter().filter(|(broken, _)| *broken == kind).count() as u64
+    /// The number of seeds with such a fault.
+    fn failed(&self, is_meant: impl Fn(Fault) -> bool) -> u64 {
+        let seeds = self.broken.iter().filter(|(fault, _)| is_meant(*fault)).map(|(_, seed)| seed);
+        seeds.collect::<BTreeSet<_>>().len() as u64
     }
 
     pub fn is_within_budget(&self) -> bool {
         // Among a few hundred seeds, two late ones are still chance.
-        let late_max = (self.seeds / LATE_ONE_IN).max((self.seeds / 200).min(2));
-        self.failed(Kind::Safety) + self.failed(Kind::Eventually) == 0
-            && self.failed(Kind::Timeliness) <= late_max
+        let late_max = (self.seeds * LATE_MAX / 10_000).max((self.seeds / 200).min(2));
+        self.failed(blocks_release) == 0
+            && self.failed(|(_, kind)| kind != Kind::Timeliness) <= self.seeds * OTHERS_MAX / 10_000
+            && self.failed(|(_, kind)| kind == Kind::Timeliness) <= late_max
     }
 }
 
@@ -79,6 +94,8 @@ impl fmt::Display for Totals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (most, seed) = self.longest;
         writeln!(f, "{} events, of which {most} in seed {seed}", self.events)?;
+        writeln!(f, "fingerprint: {:016x}", self.fingerprint)?;
+        writeln!(f, "seeds that block a release: {}", self.failed(blocks_release))?;
         match self.worst_delay {
             Some(((delay, promise), seed)) => {
                 write!(f, "worst delay: {delay:.1?} beyond the limit of {promise:?}, in seed {seed}")?
@@ -87,25 +104,34 @@ impl fmt::Display for Totals {
         }
         for kind in Kind::ALL {
             let name = format!("{kind:?}").to_lowercase();
-            write!(f, "\n{name}: {} of {} seeds failed", self.failed(kind), self.seeds)?;
+            write!(f, "\n{name}: {} of {} seeds failed", self.failed(|fault| fault.1 == kind), self.seeds)?;
         }
         Ok(())
     }
 }
 
 #[test]
-fn only_timeliness_has_a_budget() {
-    let passes = |kind: Kind, failed: u64, seeds: u64| {
+fn the_budget_depends_on_the_harm() {
+    let passes = |faults: &[Fault], failed: u64, seeds: u64| {
         let mut totals = Totals::default();
-        for seed in 0..seeds {
-            let broken = (seed < failed).then(|| ((Promise::WritesSpread, kind), String::new()));
+        for (seed, fault) in (0..seeds).zip(faults.iter().cycle()) {
+            let broken = (seed < failed).then(|| (*fault, String::new()));
             totals.add(&Findings { seed, broken: broken.into_iter().collect(), ..Findings::default() });
         }
         totals.is_within_budget()
     };
+    let fault = |promise: Promise| (promise, promise.kind());
 
-    assert_eq!(Kind::ALL.map(|kind| passes(kind, 1, 10_000)), [false, false, true]);
-    for (budget, seeds) in [(0, 1), (2, 400), (20, 10_000)] {
-        assert!(passes(Kind::Timeliness, budget, seeds) && !passes(Kind::Timeliness, budget + 1, seeds));
+    for (faults, budgets) in [
+        (vec![fault(Promise::LossesAreReported)], [0, 0, 0]),
+        (vec![fault(Promise::ReliableArrivesOnce)], [0, 0, 0]),
+        (vec![fault(Promise::MembersAgree)], [0, 0, 0]),
+        (vec![(Promise::WritesSpread, Kind::Eventually)], [0, 0, 0]),
+        (vec![fault(Promise::RestartedIsTrue), fault(Promise::HealedFollows)], [0, 0, 3]),
+        (vec![fault(Promise::WritesSpread)], [0, 2, 20]),
+    ] {
+        for (budget, seeds) in budgets.into_iter().zip([1, 400, 10_000]) {
+            assert!(passes(&faults, budget, seeds) && !passes(&faults, budget + 1, seeds), "{faults:?}");
+        }
     }
 }

@@ -132,7 +132,7 @@ impl Run {
     pub fn delay(&self, pids: &[Pid], begun: Time) -> Option<Duration> {
         let hosts = self.hosts_of(pids);
         let since = begun - self.limits.recovery;
-        // concepts.md#when-to-use-something-else: Every member must be able to reach every other member over UDP and TCP
+        // MEMBERSHIP.md: the times assume that UDP and TCP work between all members
         if self.network.is_cut(&hosts, since) || self.network.lacks_datagrams(&hosts, since) {
             return None;
         }

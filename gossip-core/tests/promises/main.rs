@@ -4,7 +4,7 @@
 //!
 //! Each seed picks a `mix` of settings, `traffic`, `episodes` and `troubles`, and leaves the others out altogether, so
 //! that rare combinations become common. A `run` plays the mix: its `programs` make the calls, and the `checks` look at
-//! each promise at the moment when it applies. Only promises of timeliness may fail, in one seed of 500.
+//! each promise at the moment when it applies. `findings` decides how many seeds may fail.
 //! `scenarios` are scripted runs under the same checks.
 //!
 //! `campaign` runs the seeds, and lists the variables that select them.

@@ -1,7 +1,7 @@
-//! The limits that the manual gives.
+//! The limits that the membership rules and the manual give.
 //!
-//! Everywhere in the campaign, a limit or an exemption has a comment with the page and the heading that allow it.
-//! The manual gives its times for the preset `lan`; they grow with the settings.
+//! Everywhere in the campaign, a limit or an exemption has a comment with its source: the number of a rule in
+//! `MEMBERSHIP.md`, or a page. Their times are for the preset `lan`, and grow with the settings.
 
 use std::time::Duration;
 
@@ -17,15 +17,15 @@ pub const fn millis(milliseconds: u64) -> Duration {
 
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Limits {
-    /// joining.md#joining-and-leaving-a-cluster: After a few round trips
+    /// Rule 6: after a few round trips
     pub round_trips: Duration,
-    /// map.md#what-you-can-rely-on: about a second
+    /// map.md: about a second
     pub about_a_second: Duration,
-    /// joining.md#restart-a-node-or-change-its-ip-address: four times `probe_timeout`
+    /// Rule 8: four times `probe_timeout`
     pub address_check: Duration,
-    /// joining.md#how-the-parts-find-each-other-again: about `reconnect_interval`
+    /// Rule 15: about `reconnect_interval`
     pub reunion: Duration,
-    /// messages.md#what-is-promised: two push/pull intervals
+    /// messages.md: two push/pull intervals
     pub stored: Duration,
     /// The time to fetch a missing broadcast, even without UDP.
     pub repair: Duration,

@@ -102,7 +102,9 @@ pub fn play(seed: u64, is_replay: bool, script: fn(&mut Run)) -> Findings {
         checks::ending::wait_for_agreement(&mut run);
     });
     run.check(Promise::SimulatorInvariants, result.is_ok(), |_| result.unwrap_err().what);
-    run.findings.events = run.world.report().events;
+    let report = run.world.report();
+    run.findings.events = report.events;
+    run.findings.fingerprint = report.fingerprint;
     run.findings
 }
 

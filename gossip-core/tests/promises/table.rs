@@ -1,4 +1,4 @@
-//! The promises of the manual that the campaign checks.
+//! The promises that the campaign checks. Each cites a rule of `MEMBERSHIP.md`, or a page of the manual.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
@@ -40,36 +40,36 @@ macro_rules! promises {
     };
 }
 
-// name: kind, page, promise, when it is checked
+// name: kind, rule or page, promise, when it is checked
 promises! {
-    AllListANewMember: Timeliness, "joining.md", "after a few round trips, a new node and all members list each other", "after that time";
-    OneSeedIsEnough: Timeliness, "joining.md", "one seed that responds is enough", "when join returns";
+    AllListANewMember: Timeliness, "rule 6", "after a few round trips, a new node and all members list each other", "after that time";
+    OneSeedIsEnough: Timeliness, "rule 6", "one seed that responds is enough", "when join returns";
     AddedSeedsAreReported: Safety, "joining.md", "one event lists the result for each added seed", "after one attempt";
     JoinListsEverySeed: Safety, "joining.md", "join lists each seed as reached or as failed", "when join returns";
-    SilentSeedDelaysLittle: Timeliness, "joining.md", "a silent seed delays a join by two seconds at most", "when join returns";
-    JoinBringsMembers: Safety, "joining.md", "the members that the seeds listed have been checked", "when join returns";
+    SilentSeedDelaysLittle: Timeliness, "rule 6", "a silent seed delays a join by two seconds at most", "when join returns";
+    JoinBringsMembers: Safety, "rule 6", "the members that the seeds listed have been checked", "when join returns";
     JoinBringsState: Safety, "joining.md", "the program has the seeds' state", "when join returns";
     CallsKeepTimeouts: Safety, "joining.md", "join, leave and send_reliable end at their timeout", "when a call returns";
-    OnlyRespondersAreListed: Safety, "joining.md", "a node that doesn't respond is never listed", "at the event joined";
-    LeaveNotifiesAll: Safety, "joining.md", "the others list a node as left, even if many leave together", "when leave returns";
-    LeaveSucceeds: Safety, "joining.md", "leave succeeds if a member that stays responds, or if all leave", "when leave returns";
-    LeaveIsQuick: Timeliness, "joining.md", "leave takes milliseconds, or about a second if a member doesn't respond", "when leave returns";
-    LeaveDeliversBroadcasts: Safety, "joining.md", "leave first delivers what was broadcast", "when leave returns";
+    OnlyRespondersAreListed: Safety, "rule 7", "a node that doesn't respond is never listed", "at the event joined";
+    LeaveNotifiesAll: Safety, "rule 17", "the others list a node as left, even if many leave together", "when leave returns";
+    LeaveSucceeds: Safety, "rule 17", "leave succeeds if a member that stays responds, or if all leave", "when leave returns";
+    LeaveIsQuick: Timeliness, "rule 17", "leave takes milliseconds, or about a second if a member doesn't respond", "when leave returns";
+    LeaveDeliversBroadcasts: Safety, "rule 17", "leave first delivers what was broadcast", "when leave returns";
     CallsFailAfterLeave: Safety, "joining.md", "after leave, broadcasts, updates and writes fail", "when leave returns";
-    RestartIsNoticed: Timeliness, "joining.md", "a restarted node is a member at once, and all get an event", "after a few round trips";
-    MoveIsNoticed: Timeliness, "joining.md", "a node at a new address is listed after a check of 2 s", "after that time";
-    NoFalseConflict: Safety, "joining.md", "a conflict means that two nodes have the same name", "at the event conflict";
-    ForgetEndsAttempts: Eventually, "joining.md", "no member tries the address of a forgotten one", "10 s after forget";
-    KillIsKnownAtOnce: Timeliness, "joining.md", "all declare a killed process dead within 100 ms on a LAN", "after that time";
-    DeclaredDeadIsNotified: Eventually, "joining.md", "a node that was declared dead gets an event when it returns", "2 s after the event joined";
-    MetadataSpreads: Timeliness, "concepts.md", "all members have new metadata within a second, or two after a loss", "after that time";
-    OneFailureIsFound: Timeliness, "concepts.md", "in a pool of ten, all know of one failure within 10 s", "after that time";
-    FailuresAreNoticed: Timeliness, "concepts.md", "any number of failed members are found in 15, 20 or 40 s", "after that time";
-    PartsReunite: Timeliness, "joining.md", "the parts are one again about 30 s after the repair", "after that time";
-    LostMemberIsFound: Timeliness, "joining.md", "a member that was down for t seconds is back after about t + 1", "after that time";
-    MembersAgree: Eventually, "joining.md", "seeds and lost members are tried until the parts are one", "at the end of the run";
-    IsolatedWhenAlone: Eventually, "joining.md", "isolated comes when the last other member is gone", "at the events left and isolated";
-    HealedFollows: Eventually, "joining.md", "healed comes within 10 s of a member's return", "after that time";
+    RestartIsNoticed: Timeliness, "rule 2", "a restarted node is a member at once, and all get an event", "after a few round trips";
+    MoveIsNoticed: Timeliness, "rule 8", "a node at a new address is listed after a check of 2 s", "after that time";
+    NoFalseConflict: Safety, "rule 8", "a conflict means that two nodes have the same name", "at the event conflict";
+    ForgetEndsAttempts: Eventually, "rule 18", "no member tries the address of a forgotten one", "10 s after forget";
+    KillIsKnownAtOnce: Timeliness, "rule 12", "all declare a killed process dead within 100 ms on a LAN", "after that time";
+    DeclaredDeadIsNotified: Eventually, "rule 14", "a node that was declared dead gets an event when it returns", "2 s after the event joined";
+    MetadataSpreads: Timeliness, "rule 16", "all members have new metadata within a second, or two after a loss", "after that time";
+    OneFailureIsFound: Timeliness, "rule 9", "in a pool of ten, all know of one failure within 10 s", "after that time";
+    FailuresAreNoticed: Timeliness, "rule 10", "any number of failed members are found in 15, 20 or 40 s", "after that time";
+    PartsReunite: Timeliness, "rule 15", "the parts are one again about 30 s after the repair", "after that time";
+    LostMemberIsFound: Timeliness, "rule 15", "a member that was down for t seconds is back after about t + 1", "after that time";
+    MembersAgree: Eventually, "rule 15", "seeds and lost members are tried until the parts are one", "at the end of the run";
+    IsolatedWhenAlone: Eventually, "rule 13", "isolated comes when the last other member is gone", "at the events left and isolated";
+    HealedFollows: Eventually, "rule 13", "healed comes within 10 s of a member's return", "after that time";
 
     AcknowledgedHasArrived: Safety, "messages.md", "an acknowledged message has been accepted", "when the call returns";
     RefusedNeverArrives: Safety, "messages.md", "after not taken or no connection, nothing is delivered", "at return and delivery";
@@ -105,8 +105,43 @@ promises! {
     EntriesSurvive: Safety, "map.md", "an entry survives while a member runs; own entries return", "at the end of the run";
     OwnEntriesEndWithTheirProcess: Safety, "map.md", "own entries disappear when their member goes or restarts", "at the end of the run";
 
-    HealthyMembersStay: Safety, "events.md", "left means that a member has failed or left", "at the event left";
-    DeclaredDeadIsTrue: Safety, "events.md", "declared dead means that a member had done so", "at that event";
-    RestartedIsTrue: Safety, "events.md", "restarted means that the member was restarted", "at that event";
+    HealthyMembersStay: Safety, "rule 11", "left means that a member has failed or left", "at the event left";
+    DeclaredDeadIsTrue: Safety, "rule 14", "declared dead means that a member had done so", "at that event";
+    RestartedIsTrue: Safety, "rule 4", "restarted means that the member was restarted", "at that event";
     SimulatorInvariants: Safety, "events.md", "events come in order, and add up to the member list and the map", "by the simulator, always";
+}
+
+impl Promise {
+    /// Whether a single violation blocks a release.
+    pub fn is_vital(self) -> bool {
+        matches!(
+            self,
+            // Data is lost without a report.
+            Self::AcknowledgedHasArrived
+                | Self::LossesAreReported
+                | Self::LeaveDeliversBroadcasts
+                | Self::NewestNamedWins
+                | Self::WriterSeesItsWrite
+                | Self::WritesAreNotUndone
+                | Self::DeletedStaysDeleted
+                | Self::JoinBringsTheMap
+                | Self::FirstEventHasTheMap
+                | Self::CompleteNeedsEvidence
+                | Self::LeaveHandsOverTheMap
+                | Self::OwnEntriesPrecedeTheLeave
+                | Self::EntriesSurvive
+                // A handler runs twice, or after a refusal.
+                | Self::ReliableArrivesOnce
+                | Self::BroadcastArrivesOnce
+                | Self::RefusedNeverArrives
+                | Self::WaitingBroadcastEnds
+                // Members disagree for good.
+                | Self::MembersAgree
+                | Self::MapsAgree
+                | Self::ServersAgree
+                | Self::OwnEntriesEndWithTheirProcess
+                // The run has ended early, so it may hide any of these.
+                | Self::SimulatorInvariants
+        )
+    }
 }

@@ -15,11 +15,11 @@ pub fn on_end(run: &mut Run, pid: Pid, ending: Ending) {
         if run.processes[survivor].lists(&run.processes[pid]) {
             let size = run.processes[survivor].listed.len() + 1;
             if ending != Ending::Kill && size <= 10 {
-                // concepts.md#how-membership-works: In a pool of ten, all members know of a silent host within 5 to 10 seconds
+                // Rule 9: in a pool of ten, all members know of a silent host within 5 to 10 seconds
                 run.after(run.limits.detection(10), move |run| check_single(run, survivor, pid));
             }
-            // concepts.md#when-many-members-fail-at-once: any number of processes are killed | 15 s
-            // concepts.md#when-many-members-fail-at-once: their hosts go silent | 20 s
+            // Rule 10: any number of failures is found within 15 s
+            // Rule 10: or 20 s if the hosts are silent
             let limit = run.limits.detection(if ending == Ending::Silence { 20 } else { 15 });
             run.after(limit, move |run| check_noticed(run, survivor, pid));
         }
@@ -37,20 +37,20 @@ fn expect_known_at_once(run: &mut Run, pid: Pid) {
         let since_both = other.knows_since(process).zip(process.knows_since(other));
         since_both.is_some_and(|(one, other)| one.max(other) <= since)
     });
-    // joining.md#crashes: within 100 ms on a LAN
+    // Rule 12: within 100 ms on a LAN
     run.after(millis(100), move |run| check_known_at_once(run, pid, members, since));
 }
 
 /// Checks those of the `members` that have stayed since `since`.
 fn check_known_at_once(run: &mut Run, pid: Pid, members: Vec<Pid>, since: Time) {
     let killed = run.processes[pid].ended.unwrap();
-    // joining.md#crashes: to four others
+    // Rule 12: four members watch a node
     // Those that have failed keep their watches until they are declared dead.
     let failed = (0..run.processes.len()).filter(|&other| run.lists_ended(pid, other));
     if failed.count() >= 4 || is_replaced(run, pid) {
         return;
     }
-    // joining.md#crashes: or a packet is lost
+    // Rule 12: it takes longer after packet loss
     // The loss may have hit the only watch that is left.
     let delay = run.network.delay_by_losses(&[run.processes[pid].host], killed);
     let due = killed + millis(100) + delay.min(run.network.datagram_delay);
@@ -75,7 +75,7 @@ fn is_replaced(run: &Run, pid: Pid) -> bool {
 fn can_probe(run: &Run, survivor: Pid, pid: Pid) -> bool {
     let ended = run.processes[pid].ended.unwrap();
     let process = &run.processes[survivor];
-    // concepts.md#how-membership-works: A node whose own probes often fail assumes that the problem is on its side
+    // Rule 9: a node whose own probes fail probes less often
     process.has_stayed_since(ended)
         && !is_replaced(run, pid)
         && !run.network.is_troubled(&[process.host], ended - run.limits.aftermath)
@@ -133,7 +133,7 @@ fn end_of_patience(run: &Run, survivor: Pid, pid: Pid) -> Option<Time> {
     if has_company {
         return Some(failed.ended? + run.limits.detection(20));
     }
-    // concepts.md#when-many-members-fail-at-once: to a node | 40 s
+    // Rule 13: if no host responds, it takes up to 40 s
     let listed = run.processes.iter().filter(|other| process.lists(other));
     let last_response = listed.filter_map(|other| other.ended).fold(process.last_response, Time::max);
     // Silence proves nothing while no host responds, so the time begins again when a new member arrives.
@@ -153,7 +153,7 @@ pub fn on_forget(run: &mut Run, caller: Pid, pid: Pid) {
         }
         for member in members {
             let process = &run.processes[member];
-            // limits.md#leaving: a member ignores `forget` from a node that knows only an older incarnation
+            // Rule 18: a member ignores `forget` from a node that knows only an older incarnation
             let incarnations = [process, &run.processes[caller]].map(|it| it.last_incarnations.get(&host));
             let knows_more = matches!(incarnations, [Some(own), Some(callers)] if own > callers);
             if !knows_more && process.has_stayed_since(called) && run.is_perfect(&[member, caller], called) {

@@ -141,9 +141,9 @@ fn check_states(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
 fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     let concerned = [&[join.joiner], reached_seeds].concat();
     let Some(delay) = run.delay(&concerned, join.begun) else { return };
-    // map.md#what-you-can-rely-on: It waits for a seed that is still loading
+    // map.md: It waits for a seed that is still loading
     let may_be_loading = |seed: &Pid| loading::was_loading(run, *seed, join.begun);
-    // joining.md#join-once: eight at a time
+    // Rule 6: eight at a time
     let silent = join.addresses.len() - reached_seeds.len();
     let mut seeds = join.addresses.iter().filter_map(|&addr| run.running_at(addr));
     if seeds.any(|seed| seed != join.joiner && may_be_loading(&seed))
@@ -152,10 +152,10 @@ fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     {
         return;
     }
-    // conditions.md#how-long-join-takes: `join` waits two more seconds for the other seeds
-    // limits.md#joining: `join` waits for the check of the old address
+    // Rule 6: `join` waits two more seconds for the other seeds
+    // Rule 6: `join` waits for the check of the old address
     let mut limit = secs(2).max(run.limits.address_check) + run.limits.round_trips * 2 + delay;
-    // joining.md#join-once: the members that the seeds listed have been checked
+    // Rule 6: the members that the seeds listed have been checked
     let mut listed = reached_seeds.iter().flat_map(|&seed| run.processes[seed].listed.values());
     if listed.any(|listing| run.running_at(listing.addr).is_none()) {
         limit += run.limits.address_check / 4;
@@ -170,7 +170,7 @@ fn check_members(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     for &(seed, member) in &join.members {
         let concerned = [join.joiner, member, seed];
         let is_listed = run.processes[join.joiner].listed.contains_key(&run.processes[member].host);
-        // limits.md#joining: If the timeout expires first, `join` can succeed before that member is listed
+        // Rule 6: if the timeout expires first, `join` can succeed before that member is listed
         let is_cut_short =
             run.now().since(join.begun) >= TIMEOUT && has_old_address(run, join.joiner, member);
         // A member whose ping was lost has been checked too, and is listed a little later.
@@ -221,7 +221,7 @@ fn expect_mutual_listing(run: &mut Run, join: &Join) {
         if join.checkers.contains(&member) || is_second_move || has_to_check {
             promise = Promise::MoveIsNoticed;
             limit += check;
-            // joining.md#restart-a-node-or-change-its-ip-address: second move
+            // Rule 8: a quick second move takes up to 5 s
             if is_second_move {
                 limit += check * 3 / 2;
             }

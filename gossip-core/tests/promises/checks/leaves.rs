@@ -61,16 +61,16 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
             !run.processes[member].has_failed_since(leave.begun)
                 && run.delay(&[leave.leaver, member], leave.begun).is_some()
         });
-    // joining.md#leave-gracefully: If no member confirms the broadcasts or the map in time, `leave` fails with a timeout
+    // Rule 17: if no member confirms the broadcasts or the map in time, `leave` fails with a timeout
     if process.has_published && responding == 0 && !all_leave {
         return;
     }
-    // joining.md#leave-gracefully: takes milliseconds on a healthy network
+    // Rule 17: takes milliseconds on a healthy network
     let mut limit = run.limits.round_trips * 2;
-    // joining.md#leave-gracefully: If a member doesn't respond, `leave` retries for about a second
+    // Rule 17: if a member doesn't respond, `leave` retries for about a second
     if !is_healthy {
         limit += run.limits.about_a_second;
-        // joining.md#leave-gracefully: first delivers the node's broadcasts and hands over the map
+        // Rule 17: first delivers the node's broadcasts and hands over the map
         // A member may stop responding meanwhile, and its second begins only then.
         if process.has_published || run.mix.has_map {
             limit += last_silence(run, leave).since(leave.begun).min(run.limits.about_a_second);
@@ -85,10 +85,10 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
     {
         limit += run.limits.about_a_second;
     }
-    // messages.md#what-is-promised: up to 64 KiB more in each following `gossip_interval`
+    // messages.md: up to 64 KiB more in each following `gossip_interval`
     limit += run.limits.gossip_interval * (leave.queued * 1400).div_ceil(64 << 10) as u32;
     limit += run.network.delay_by_losses(&[process.host], leave.begun - run.limits.about_a_second);
-    // messages.md#send-to-one-member: `leave` waits for the messages that you began before it
+    // messages.md: `leave` waits for the messages that you began before it
     limit += reliable::held_up_until(run, leave.leaver, leave.begun).since(leave.begun);
     if limit >= TIMEOUT {
         return;
@@ -115,7 +115,7 @@ fn check_notified(run: &mut Run, leave: &Leave) {
     for &member in &leave.members {
         let pair = [member, leave.leaver];
         let hosts = run.hosts_of(&pair);
-        // joining.md#leave-gracefully: `leave` retries for about a second
+        // Rule 17: `leave` retries for about a second
         // So neither light loss nor a short cut is an excuse.
         let is_reachable = run.network.is_brief(&hosts, leave.begun - run.limits.recovery, millis(500));
         if run.processes[member].has_stayed_since(leave.begun) && is_reachable {

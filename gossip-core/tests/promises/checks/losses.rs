@@ -12,13 +12,13 @@ use crate::process::{Pid, Process};
 use crate::run::Run;
 use crate::table::Promise;
 
-/// messages.md#what-is-promised: up to 4 MiB
+/// messages.md: up to 4 MiB
 const STORED_BYTES: usize = 4 << 20;
 
 /// Whether a member that asks for a broadcast at `time` is sure to find it in the stores.
 fn is_stored(run: &Run, broadcast: &Broadcast, time: Time) -> bool {
     let asking = run.limits.about_a_second * 2 + run.limits.round_trips;
-    // messages.md#what-is-promised: if other members still store it
+    // messages.md: if other members still store it
     time + asking <= broadcast.at + run.limits.stored
         && run.broadcasts.bytes - broadcast.bytes_before <= STORED_BYTES
 }
@@ -77,7 +77,7 @@ fn check_need(run: &mut Run, pid: Pid) {
             });
         is_owed && !broadcast.holders.contains_key(&pid) && !is_stored(run, broadcast, run.now())
     };
-    // limits.md#messages: after a long absence of a member that was restarted meanwhile
+    // limits.md: after a long absence of a member that was restarted meanwhile
     let cannot_know = process.last_isolated.is_some_and(|isolated| {
         let is_replaced = |&member: &Pid| {
             let old = &run.processes[member];
@@ -86,7 +86,7 @@ fn check_need(run: &mut Run, pid: Pid) {
         run.now().since(isolated) + run.limits.detection(40) >= run.limits.stored
             && process.met.iter().any(is_replaced)
     });
-    // limits.md#messages: the event can repeat when the sender returns
+    // limits.md: the event can repeat when the sender returns
     // Otherwise each lost broadcast justifies one event, and only until news of it must have arrived.
     let calm = run.last_change.max(run.network.end_of_troubles()).max(process.last_listing);
     let is_news = |broadcast: &Broadcast| {
@@ -109,7 +109,7 @@ fn check_need(run: &mut Run, pid: Pid) {
 pub fn on_left(run: &mut Run, leave: &Leave) {
     let now = run.now();
     let mut members = leave.members.clone();
-    // messages.md#what-is-promised: every member that responds
+    // messages.md: every member that responds
     members.retain(|&member| {
         run.processes[member].has_stayed_since(leave.begun)
             && !run.is_cut(&[member, leave.leaver], leave.begun)
@@ -163,19 +163,19 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
     let remains = |&(other, &since): &(&Pid, &Time)| {
         run.processes[*other].has_stayed_since(since) && (*other == pid || receiver.met.contains(other))
     };
-    // messages.md#what-is-promised: and remains one
-    // limits.md#messages: if every process that knew of the broadcast has ended
+    // messages.md: and remains one
+    // limits.md: if every process that knew of the broadcast has ended
     if !receiver.has_stayed_since(at) || !knowers(broadcast).any(|knower| remains(&knower)) {
         return true;
     }
     let reached = |(&other, &since): (&Pid, &Time)| Some((contact(run, pid, other)?.max(since), other));
-    // limits.md#messages: A named broadcast that is still on its way when its sender restarts is reported as lost
+    // limits.md: A named broadcast that is still on its way when its sender restarts is reported as lost
     let is_outdated = !broadcast.name.is_empty() && run.named(&run.processes[author].name) != author;
     let holder = broadcast.holders.iter().filter(remains).filter_map(reached).min();
     let holder = holder.filter(|&(since, holder)| {
         !is_outdated && is_stored(run, broadcast, since + delay(run, [pid, holder], since))
     });
-    // limits.md#messages: the event can repeat when the sender returns
+    // limits.md: the event can repeat when the sender returns
     let is_reported = broadcast.reported.contains(&pid)
         || broadcast.reported_early.contains(&pid) && !run.processes[author].has_stayed_since(at);
     if holder.is_none() && is_reported {
@@ -193,19 +193,27 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
         Some((since.max(at + run.limits.stored), knower))
     };
     let Some((since, other)) = holder.or_else(knower) else { return false };
-    // messages.md#what-is-promised: up to 64 KiB more in each following `gossip_interval`
+    // messages.md: up to 64 KiB more in each following `gossip_interval`
     let backlog = run.limits.gossip_interval * (run.broadcasts.bytes.min(STORED_BYTES) >> 16) as u32;
-    if run.now() < since + run.limits.repair + backlog + delay(run, [pid, other], since) {
+    let patience = run.limits.repair + backlog + delay(run, [pid, other], since);
+    if run.now() < since + patience {
         return false;
     }
-    let promise = if holder.is_some() { Promise::BroadcastReachesAll } else { Promise::LossesAreReported };
-    run.check(promise, false, |run| {
+    let describe = |run: &Run| {
         format!(
             "{} lacks b{number}, although it has reached {} since {since:?}",
             run.processes[pid], run.processes[other]
         )
-    });
-    true
+    };
+    if holder.is_some() {
+        run.check(Promise::BroadcastReachesAll, false, describe);
+    }
+    // A broadcast that should have arrived must at least be reported.
+    let is_over = is_reported || run.now() >= at + run.limits.stored + patience;
+    if is_over {
+        run.check(Promise::LossesAreReported, is_reported, describe);
+    }
+    is_over
 }
 
 /// The time that lost packets, or a connection that a cut has stalled, can add to a repair.

@@ -89,7 +89,7 @@ fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
 /// `pid` lists `subject` again, which it had declared dead at that time.
 fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, (declared, incarnation): (Time, u32)) {
     let returned = run.now();
-    // joining.md#when-this-node-was-declared-dead: It gets the event *isolated*, and those members aren't notified
+    // Rule 14: a node that was isolated notifies no member
     let other = &run.processes[subject];
     if run.processes[pid].is_isolated && !other.is_isolated && !other.was_paused_since(declared) {
         return;
@@ -136,7 +136,7 @@ pub fn on_declared_dead(run: &mut Run, pid: Pid) {
 
 fn expect_healed(run: &mut Run, pid: Pid, subject: Pid) {
     let since = run.now();
-    // joining.md#the-events-isolated-and-healed: or after 10 s at the latest
+    // Rule 13: *healed* comes within 10 s
     run.after(secs(10) + millis(100), move |run| {
         let process = &run.processes[pid];
         let has_member = process.knows_since(&run.processes[subject]).is_some_and(|known| known <= since);
@@ -161,10 +161,10 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     let other = &run.processes[subject];
     let host = other.host;
     let is_about_this_process = run.processes[pid].knows_since(other).is_some();
-    // concepts.md#how-membership-works: A suspect that doesn't refute within a few seconds is *dead*
+    // Rule 9: a suspect that doesn't refute within a few seconds is *dead*
     let hosts = run.hosts_of(&[pid, subject]);
     let could_refute = run.network.length_of_cuts(&hosts, now - run.limits.aftermath, now) < secs(2);
-    // concepts.md#when-to-use-something-else: Every member must be able to reach every other member over UDP and TCP
+    // MEMBERSHIP.md: the times assume that UDP and TCP work between all members
     // Without UDP, one lost packet fails a probe, and the refutation has no way.
     let since = now - run.limits.aftermath;
     let had_a_way = !run.network.lacks_datagrams(&hosts, since)
@@ -196,7 +196,7 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     } else {
         run.processes[pid].last_addresses.remove(&host);
     }
-    // joining.md#when-a-node-is-cut-off: A refused connection counts as a response
+    // Rule 13: a refused connection counts as a response
     let is_silent = run.hosts[host.index()].silence.is_some();
     let responded = run.processes[subject].ended.filter(|_| is_silent).unwrap_or(now);
     run.processes[pid].last_response = run.processes[pid].last_response.max(responded);
@@ -222,12 +222,12 @@ fn is_unrefutable(run: &Run, pid: Pid, subject: Pid, member: &Member) -> bool {
     // The four pings of the check are spread over `probe_timeout`. The first may be on its way when a cut begins.
     let pause = run.limits.address_check / 16;
     if member.state == State::Left {
-        // limits.md#leaving: without UDP, a restarted node can be listed as left
+        // Rule 11: without UDP, a restarted node can be listed as left
         let mut earlier = std::iter::successors(run.predecessor(subject), |&it| run.predecessor(it));
         run.network.lacks_datagrams(&hosts, now - pause)
             && earlier.any(|old| run.processes[old].left.is_some())
     } else {
-        // limits.md#failure-detection: a short outage at the moment of a report
+        // Rule 11: a short outage at the moment of a report
         run.processes[subject].deaths.contains(&member.incarnation)
             && run.network.is_broken_throughout(&hosts, now - pause * 3, now - pause)
     }
@@ -259,7 +259,7 @@ pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
     let restarted = unnoticed_restart(run, pid, subject).unwrap_or(subject);
     let count = run.processes[pid].restarts_notified.entry(restarted).or_default();
     *count += 1;
-    // limits.md#joining: The event *restarted* can occur more than once
+    // limits.md: The event *restarted* can occur more than once
     let is_true = *count <= 2 && run.predecessor(subject).is_some();
     run.check(Promise::RestartedIsTrue, is_true, |run| {
         format!("{} is notified that {} was restarted", run.processes[pid], run.processes[subject])

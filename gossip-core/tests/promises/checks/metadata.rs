@@ -9,7 +9,7 @@ pub fn on_update(run: &mut Run, author: Pid) {
     let begun = run.now();
     let host = run.processes[author].host;
     let Some(updated) = run.world.belief(host, host) else { return };
-    // concepts.md#members: All members have the change within a second
+    // Rule 16: all members have the change within a second
     let limit = run.limits.gossip_interval * 5;
     for member in run.staying() {
         if member == author || !run.processes[author].is_with(&run.processes[member], begun) {

@@ -80,7 +80,7 @@ pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
         }
         _ => {}
     }
-    // messages.md#send-to-one-member: If the receiver has restarted meanwhile, you get the error *reset* or *timeout*
+    // messages.md: If the receiver has restarted meanwhile, you get the error *reset* or *timeout*
     // exemptions.md#messages: keep connections open for 10 seconds
     let process = &run.processes[receiver];
     let may_have_connection = run.reliable[..number].iter().any(|earlier| {
