@@ -282,8 +282,9 @@ def test_it_is_stale_until_the_agent_answers_again(start: Any, watch: Any) -> No
     assert stale.count() == 0
     # What happened before is still there: the new agent knows nothing of it.
     assert page.page.locator("#events .kind", has_text="leaving").count() == 1
-    # The browser says in the console that it could not connect meanwhile.
-    page.wrong = [text for text in page.wrong if "ERR_CONNECTION_REFUSED" not in text and "ERR_INCOMPLETE" not in text]
+    # The browser logs each request that met the agent's exit. The error depends on how far the request had come.
+    cut_off = ("ERR_CONNECTION_REFUSED", "ERR_CONNECTION_RESET", "ERR_EMPTY_RESPONSE", "ERR_INCOMPLETE")
+    page.wrong = [text for text in page.wrong if not any(error in text for error in cut_off)]
 
 
 def test_more_tabs_than_a_browser_has_connections_for_follow_the_agent(served: Served, watch: Any) -> None:
@@ -567,6 +568,8 @@ def test_details_say_why_and_who_has_the_token_runs_the_doctor(
             page.page.keyboard.press("Enter")
         dialog.get_by_text("everything that can be tried from here works").wait_for()
         assert dialog.locator(".checks .ok").count() > 5
+        # The page polls for topics, and would report the request that the end of this block cuts off.
+        page.page.close()
         page.wrong = [text for text in page.wrong if read == "token" or "401" not in text]
 
 
