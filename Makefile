@@ -22,7 +22,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
 .PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
-.PHONY: function-order header abi calls-table lifeguard test-compat test-scale crowd capacity licences docs lint clean
+.PHONY: function-order header abi calls-table lifeguard test-compat test-scale crowd capacity licences docs lint lint-rust clean
 
 demo: $(OUT)/demo_node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node tests/demo/demo_node.py \
@@ -330,13 +330,15 @@ licences:
 docs:
 	UPDATE_DOCS=1 $(CARGO) test --locked -p gossip-core --test docs
 
-lint:
+lint: lint-rust
+	sh tests/lint.sh
+
+lint-rust:
 	$(CARGO) fmt --all --check
 	for crate in fuzz loom; do $(CARGO) fmt --check --manifest-path gossip-core/$$crate/Cargo.toml || exit 1; done
 	$(CARGO) clippy --quiet --locked --workspace --all-targets -- -D warnings
 	@# The programs with `test = false` must be named.
 	$(CARGO) clippy --quiet --locked --workspace --test 'process_*' --test tools --test valgrind --test rust_examples -- -D warnings
-	sh tests/lint.sh
 
 clean:
 	$(CARGO) clean

@@ -19,6 +19,9 @@ ROOT = Path(__file__).resolve().parents[1]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
 LOGS = TARGET / "tests"
 
+# Linux's SCHED_IDLE ranks below every nice value (sched(7)).
+_LOWEST_PRIORITY = ["chrt", "--idle", "0"] if shutil.which("chrt") else ["nice", "-n", "19"]
+
 # The process groups of the running jobs.
 _groups: set[int] = set()
 
@@ -36,6 +39,8 @@ class Job:
     seconds: float = 1
     # A job starts when those of lower stages have ended.
     stage: int = 0
+    # It has no deadlines in real time, so it gets only the CPU time that others leave. Later stages don't wait for it.
+    background: bool = False
     # Jobs of the same lane run one after the other.
     lane: str = ""
     # Without these programs, the job is skipped.
@@ -73,7 +78,7 @@ def run(job: Job, limit: float, logs: Path = LOGS) -> Result:
     with log.open("w") as out:
         try:
             process = subprocess.Popen(
-                job.command,
+                [*_LOWEST_PRIORITY, *job.command] if job.background else job.command,
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=subprocess.STDOUT,

@@ -55,7 +55,9 @@ def rust(program: Program, suffix: str = "", arguments: Sequence[str] = (), **va
     threads = {} if program.name in (*QUICK_SEEDS, "gossip_core", "protocol", "pair") else {"RUST_TEST_THREADS": "4"}
     environment = {"CARGO": CARGO, "GOSSIP_TEST_BUILT": "1", **threads, **variables}
     seconds = LONG.get(program.name, 1)
-    return Job(part, program.name + suffix, [program.path, *arguments], program.folder, environment, seconds)
+    job = Job(part, program.name + suffix, [program.path, *arguments], program.folder, environment, seconds)
+    # Two runs of one program would use the same files.
+    return replace(job, lane=program.name)
 
 
 def ignored(program: Program, tier: str, suffix: str, **variables: str) -> Iterator[Job]:
@@ -68,7 +70,7 @@ def quick(programs: Sequence[Program]) -> Iterator[Job]:
     for program in programs:
         seeds = QUICK_SEEDS.get(program.name)
         yield rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
-    yield Job("python", "pytest", python("quick"), seconds=100)
+    yield Job("python", "pytest", python("quick"), lane="pytest", seconds=100)
     yield Job("demo", "readme", make("--old-file=built", "demo", "readme"), seconds=30)
     yield Job("project", "runner", [PYTHON, "tests/test_runner.py"])
 
@@ -81,22 +83,26 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         yield replace(rust(program), stage=1, lane="calm") if needs_calm else rust(program)
     for program in (*programs, *others):
         seeds = {"GOSSIP_SIM_SEEDS_AT_MOST": "1"} if program.name == "sim" else {}
-        yield from ignored(program, "ci", "-slow", **seeds)
+        for job in ignored(program, "ci", "-slow", **seeds):
+            yield replace(job, background=program.name in QUICK_SEEDS)
         if program.name in QUICK_SEEDS:
-            yield rust(program, "-seeds")
+            yield replace(rust(program, "-seeds"), background=True)
         if program.name in PORTABLE:
             yield replace(rust(program, "-portable", PORTABLE[program.name], GOSSIP_TEST_PORTABLE="1"), seconds=1)
-    yield Job("python", "pytest-slow", python("slow"), seconds=400)
-    for language in ("c", "python"):
-        yield Job("compat", f"former-{language}", [PYTHON, "tests/compat/former.py", language], seconds=100)
+    yield Job("python", "pytest-slow", python("slow"), lane="pytest", seconds=400)
+    yield Job("compat", "former-python", [PYTHON, "tests/compat/former.py", "python"], lane="pytest")
+    yield Job("compat", "former-c", [PYTHON, "tests/compat/former.py", "c"], seconds=30)
     yield Job("compat", "cpp-header", [PYTHON, "tests/compat/cpp_header.py"], seconds=30)
     yield Job("compat", "compat-checks", [PYTHON, "tests/compat/test_checks.py"])
-    yield Job("core", "loom", make("loom"), seconds=30)
     yield Job("bench", "harness", [PYTHON, "bench/test_harness.py"])
+    # It also compiles the Go packages, which would otherwise delay the second stage.
+    yield Job("project", "lint", ["sh", "tests/lint.sh"], seconds=100)
     for job in _builds():
         yield replace(job, lane="cargo", seconds=100)
+    for job in _static_checks():
+        yield replace(job, background=True)
 
-    # These mostly wait. The type checkers use the CPU time that is left.
+    # The jobs of the second stage mostly wait.
     released = (ROOT / (os.environ.get("GOSSIP_RELEASED") or "../shared/released")).resolve()
     if os.environ.get("GOSSIP_RELEASED") or released.exists():
         script = ["sh", "tests/released.sh", str(released)]
@@ -109,8 +115,6 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     short = make("bench", "SHORT=1", "CASE=codec memory idle")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
     yield Job("bench", "faults", make("faults", "SHORT=1"), stage=1, lane="bench")
-    for step in ("types", "reference"):
-        yield Job("python", step, ["nice", *python(step)], stage=1, lane="types")
 
 
 def _builds() -> Iterator[Job]:
@@ -118,12 +122,29 @@ def _builds() -> Iterator[Job]:
     yield Job("install", "installed", ["sh", "tests/install/run.sh"])
     yield Job("python", "package", python("package"))
     yield Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"])
-    yield Job("project", "lint", make("lint"))
+
+
+def _static_checks() -> Iterator[Job]:
+    for step in ("types", "reference"):
+        yield Job("python", step, python(step))
+    yield Job("core", "loom", make("loom"))
+    header = [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"]
+    yield Job("c", "gossip.h", [*header, f"--target-dir={TARGET}/header"])
     documented = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "testing")]
     manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
-    yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"})
-    yield Job("core", "without-sockets", [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"])
-    yield Job("c", "gossip.h", [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"])
+    # In the first stage, these would hold cargo's lock while they get no CPU time.
+    for job in (
+        Job("project", "clippy", make("lint-rust")),
+        Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}),
+        Job("core", "without-sockets", [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]),
+    ):
+        yield replace(job, stage=1, lane="cargo")
+
+
+def together(quick_jobs: Sequence[Job], ci_jobs: Sequence[Job]) -> list[Job]:
+    """The first two tiers as one. A simulation with all of its seeds includes the few of `make test`."""
+    names = {job.name for job in ci_jobs}
+    return [*(job for job in quick_jobs if f"{job.name}-seeds" not in names), *ci_jobs]
 
 
 def release(programs: Sequence[Program]) -> Iterator[Job]:

@@ -81,3 +81,7 @@ def build_all() -> list[Program]:
     ]
     build = ["build", "--locked", *WORKSPACE]
     return cargo(*build, "--lib", "--bins", "--tests") + cargo(*build, *named)
+
+
+if __name__ == "__main__":
+    build_all()

@@ -16,11 +16,12 @@ import os
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 
 import parts
-from counts import SKIPPED, Count, count
+from counts import SKIPPED, Count
 from jobs import LOGS, ROOT, Job, Result, forward_signals, run
 from programs import build_all, build_quick
 
@@ -36,17 +37,26 @@ class Runner:
         self._total = total
         self._at_a_time = at_a_time
         self._running: list[str] = []
+        self._begun = time.monotonic()
         self._lock = threading.Lock()
 
     def run(self, jobs: Sequence[Job], limit: float) -> None:
-        for stage in sorted({job.stage for job in jobs}):
-            with ThreadPoolExecutor(self._at_a_time) as pool:
-                started = [pool.submit(self._run_lane, lane, limit) for lane in lanes(jobs, stage)]
-                while wait(started, timeout=30).not_done:
-                    with self._lock:
-                        print(f"        running: {', '.join(self._running)}", flush=True)
-            for lane in started:
-                lane.result()
+        foreground = [job for job in jobs if not job.background]
+        background = [job for job in jobs if job.background]
+        unfinished: list[Future[None]] = []
+        with ThreadPoolExecutor(self._at_a_time) as pool, ThreadPoolExecutor(self._at_a_time) as idle:
+            for stage in sorted({job.stage for job in jobs}):
+                unfinished += [idle.submit(self._run_lane, lane, limit) for lane in lanes(background, stage)]
+                self._wait([pool.submit(self._run_lane, lane, limit) for lane in lanes(foreground, stage)])
+            self._wait(unfinished)
+
+    def _wait(self, started: Sequence[Future[None]]) -> None:
+        while wait(started, timeout=30).not_done:
+            with self._lock:
+                seconds = time.monotonic() - self._begun
+                print(f"        running after {seconds:.0f} s: {', '.join(self._running)}", flush=True)
+        for lane in started:
+            lane.result()
 
     def _run_lane(self, lane: Sequence[Job], limit: float) -> None:
         for job in lane:
@@ -125,7 +135,6 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--list", action="store_true", help="build, and list the jobs without running them")
     parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1) + 2, help="programs at a time")
     parser.add_argument("--timeout", type=float, help="seconds after which a job is killed")
-    parser.add_argument("--add", action="store_true", help="add the counts of the previous run to the last line")
     return parser.parse_args()
 
 
@@ -136,25 +145,23 @@ def main() -> int:
     os.environ.pop("MAKEFLAGS", None)
     forward_signals()
     LOGS.mkdir(parents=True, exist_ok=True)
-    saved = LOGS / "count.txt"
-    previous = count(saved.read_text(), 0) if options.add and saved.exists() else Count()
-    saved.unlink(missing_ok=True)
 
     selected = select(options.names, options.tier)
     if options.list:
         print("\n".join(f"{tier:<8} {job.part:<8} {job.name}" for tier, jobs in selected.items() for job in jobs))
         return 0
-    runner = Runner(sum(map(len, selected.values())), options.jobs)
-    for tier, jobs in selected.items():
+    rounds = dict(selected)
+    if "quick" in rounds and "ci" in rounds:
+        rounds["ci"] = parts.together(rounds.pop("quick"), rounds["ci"])
+    runner = Runner(sum(map(len, rounds.values())), options.jobs)
+    for tier, jobs in rounds.items():
         runner.run(jobs, options.timeout or TIERS[tier])
 
     failed = [result.job.name for result in runner.results if has_failed(result)]
     if failed:
         tiers = " ".join(f"--tier {tier}" for tier, jobs in selected.items() if jobs)
         print(f"to repeat the jobs that failed: python3 tests/run.py {tiers} {' '.join(failed)}")
-    total = sum((result.count for result in runner.results), previous)
-    saved.write_text(f"{total}\n")
-    print(total)
+    print(sum((result.count for result in runner.results), Count()))
     return int(bool(failed))
 
 

@@ -8,8 +8,9 @@ from unittest.mock import patch
 
 from counts import Count, count
 from jobs import Job, Result, run
+from parts import together
 from programs import tier_of
-from run import has_failed, lanes
+from run import Runner, has_failed, lanes
 
 
 class Counting(unittest.TestCase):
@@ -69,6 +70,21 @@ class Running(unittest.TestCase):
         alone, later = Job("c", "alone", [], seconds=4), Job("c", "later", [], stage=1)
         lane = [Job("c", "first", [], seconds=2, lane="x"), Job("c", "second", [], seconds=3, lane="x")]
         self.assertEqual(lanes([alone, later, *lane], 0), [lane, [alone]])
+
+    def test_the_run_waits_for_a_background_job_but_the_next_stage_does_not(self) -> None:
+        pipe = Path(self.enterContext(tempfile.TemporaryDirectory())) / "pipe"
+        os.mkfifo(pipe)
+        reader = Job("c", "reader", ["cat", pipe], background=True)
+        writer = Job("c", "writer", ["sh", "-c", 'echo >"$0"', pipe], stage=1)
+        runner = Runner(2, 1)
+        # On a busy machine, a process of the lowest priority needs seconds to start.
+        with patch("run.run", self.result), patch("jobs._LOWEST_PRIORITY", []), patch("builtins.print"):
+            runner.run([reader, writer], 60)
+        self.assertEqual([result.status for result in runner.results], [0, 0])
+
+    def test_only_a_run_with_all_seeds_replaces_a_quick_job(self) -> None:
+        sim, port, *later = (Job("core", name, []) for name in ("sim", "port", "sim-seeds", "port-slow"))
+        self.assertEqual(together([sim, port], later), [port, *later])
 
     def test_an_ignored_test_runs_in_ci_unless_it_names_a_target(self) -> None:
         reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: make crowd"]

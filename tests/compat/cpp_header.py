@@ -32,12 +32,15 @@ class Header(unittest.TestCase):
     def test_a_type_keeps_its_layout_or_gets_a_new_namespace(self) -> None:
         for variant, flag in VARIANTS.items():
             (namespace,) = re.findall(rf"#define GOSSIP_HPP_NAMESPACE ({variant}\w*)", (ROOT / HEADER).read_text())
-            today = layout_of(ROOT, flag)
-            self.assertIn("virtual notify_msg", "".join(today[f"gossip::{namespace}::delegate"]))
             # Programs are also built between releases, so a namespace is fixed from its first commit.
             first = git("log", "--format=%h", f"-S{namespace}", "--", HEADER).decode().split()[-1:]
             for commit in (RELEASE, *first):
-                if found := differences(layout_of(headers_of(commit), flag), today):
+                former = headers_of(commit)
+                if namespace not in (former / HEADER).read_text() or not git("diff", commit, "--", "include"):
+                    continue
+                today = layout_of(ROOT, flag)
+                self.assertIn("virtual notify_msg", "".join(today[f"gossip::{namespace}::delegate"]))
+                if found := differences(layout_of(former, flag), today):
                     advice = f"types have changed since {commit}; raise the number of {namespace} in {HEADER}"
                     self.fail("\n".join([advice, *found]))
 
