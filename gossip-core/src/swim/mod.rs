@@ -39,6 +39,7 @@
 mod arrivals;
 #[cfg_attr(doc, doc(hidden))]
 pub mod awareness;
+mod boot_ids;
 #[cfg_attr(doc, doc(hidden))]
 pub mod broadcast;
 #[cfg_attr(doc, doc(hidden))]

@@ -14,6 +14,7 @@ use hashbrown::HashTable;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
+use crate::swim::boot_ids::BootIds;
 use crate::swim::diagnosis::evidence::{Death, ProbeEnd, Rtt, SuspicionHistory};
 use crate::swim::node::{Member, Node, State};
 use crate::swim::suspicions::timeout::Suspicion;
@@ -92,7 +93,11 @@ impl Record {
 
     /// Its boot id, or the last one known while Go nodes pass on its announcement without one.
     pub fn last_boot_id(&self) -> u64 {
-        self.boot_id.max(self.history.as_ref().map_or(0, |history| history.former_boot_id))
+        self.boot_ids().last()
+    }
+
+    pub(super) fn boot_ids(&self) -> BootIds {
+        self.history.as_ref().map(|history| history.boot_ids).unwrap_or_default().followed_by(self.boot_id)
     }
 
     /// Whether it runs this library, but its latest announcement came through a Go node.

@@ -6,6 +6,9 @@ use crate::base::networks::Networks;
 use crate::swim::node::Versions;
 use crate::wire::message::feature;
 
+/// The shortest pause between two rounds of messages, however short the configured intervals are.
+pub(super) const PAUSE_MIN: Duration = Duration::from_millis(10);
+
 /// Protection against wrong suspicions. Pools have both; the simulator turns them off to measure their effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Guards {

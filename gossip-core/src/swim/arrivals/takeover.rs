@@ -22,6 +22,7 @@ use tracing::{debug, info};
 use crate::base::addr::NodeAddr;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::arrivals::address_check::RESULT_VALID_FOR;
 use crate::swim::arrivals::claims::{Claimant, Contest, STALE_FOR};
 use crate::swim::effect::Effect;
 use crate::swim::node::{Node, State, Versions};
@@ -32,10 +33,6 @@ use crate::wire::message::{Alive, Dead};
 
 /// How long an answer is valid. After that, the latest claim is checked again.
 const ANSWER_VALID_FOR: Duration = Duration::from_secs(5);
-
-/// How long a name may move away from an address that did not respond, in addition to the time in which the application
-/// admits the node at its new address.
-const VACANT_FOR: Duration = Duration::from_secs(10);
 
 /// What an address means for a known name.
 pub(crate) enum Claim {
@@ -59,7 +56,7 @@ impl Swim {
         let reclaim = self.tuning.dead_node_reclaim;
         let moved_from = |addr, ago| self.arrivals.claims.is_vacated(now, name.as_bytes(), addr, ago);
         match record.state {
-            _ if moved_from(*known, self.tuning.query_timeout + VACANT_FOR) => Claim::Takeover,
+            _ if moved_from(*known, self.tuning.query_timeout + RESULT_VALID_FOR) => Claim::Takeover,
             // Other members may still hold the node at its former address, even after it has left the pool.
             _ if moved_from(addr, STALE_FOR) => Claim::Contested,
             State::Left => Claim::Takeover,

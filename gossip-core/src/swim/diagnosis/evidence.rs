@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::boot_ids::BootIds;
 use crate::swim::node::Node;
 use crate::swim::suspicions::timeout::Suspicion;
 
@@ -53,12 +54,10 @@ pub struct SuspicionHistory {
     pub(in crate::swim) death: Death,
     /// How often it refuted a suspicion, and when it last did.
     pub(in crate::swim) refuted: (u32, Time),
-    /// Its last known boot id, for as long as its record has none.
-    pub(in crate::swim) former_boot_id: u64,
-    /// Probes that it has acknowledged since then.
+    /// Read them through `Record::boot_ids`. They are here because most members never need more than one.
+    pub(in crate::swim) boot_ids: BootIds,
+    /// The probes that it has acknowledged since its record was stripped.
     pub(in crate::swim) acks_without_boot_id: u8,
-    /// The boot id of the process that it replaced at its last restart.
-    pub(in crate::swim) replaced_boot_id: u64,
 }
 
 impl SuspicionHistory {

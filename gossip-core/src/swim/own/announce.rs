@@ -8,6 +8,7 @@ use tracing::debug;
 use crate::base::addr::WireIp;
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
+use crate::swim::boot_ids::BootIds;
 use crate::swim::effect::{Body, OutgoingPacket};
 use crate::swim::node::Node;
 use crate::swim::own::stage::LeaveStage;
@@ -101,7 +102,7 @@ impl Swim {
         if alive.incarnation < record.incarnation {
             return;
         }
-        if alive.boot_id != 0 && alive.boot_id != self.boot_id {
+        if BootIds::of(self.boot_id).compare(alive.boot_id).differs() {
             // It describes an earlier process, which says nothing about the health of this one.
             self.note_earlier_process(alive.incarnation);
             self.raise_incarnation(alive.incarnation);

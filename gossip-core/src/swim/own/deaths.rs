@@ -5,6 +5,7 @@
 //! knows it. Without that number, a new member can't tell whether it is meant or its predecessor, and ignores the message.
 
 use crate::base::time::Time;
+use crate::swim::boot_ids::Process;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::{Body, Effect};
 use crate::swim::pings::{DeathNotice, PingFor};
@@ -77,11 +78,12 @@ impl Swim {
             return;
         }
         let Some(node) = self.described(alive) else { return };
-        let is_same = if record.last_boot_id() == 0 || alive.boot_id == 0 {
-            // A state without boot ids has brought one of the two.
-            (record.runs_this_library() || record.is_stripped()) && node.addr == record.node.addr
-        } else {
-            record.last_boot_id() == alive.boot_id
+        let is_same = match record.boot_ids().compare(alive.boot_id) {
+            // The receiver can tell whether it is meant, unless it is a Go node.
+            Process::Unknown => {
+                (record.runs_this_library() || record.is_stripped()) && node.addr == record.node.addr
+            }
+            process => process == Process::Same,
         };
         if is_same {
             let notice = DeathNotice {

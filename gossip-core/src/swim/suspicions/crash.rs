@@ -7,6 +7,7 @@ use tracing::debug;
 use crate::base::addr::NodeAddr;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::boot_ids::Process;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
@@ -18,10 +19,9 @@ impl Swim {
     /// matters only if that number is unknown.
     pub(crate) fn reported_process(&self, dead: &Dead<'_>, boot_id: u64) -> Option<&Record> {
         let record = self.roster.get(&dead.node)?;
-        let is_meant = if boot_id == 0 || record.last_boot_id() == 0 {
-            dead.incarnation >= record.incarnation
-        } else {
-            boot_id == record.last_boot_id()
+        let is_meant = match record.boot_ids().compare(boot_id) {
+            Process::Unknown => dead.incarnation >= record.incarnation,
+            process => process == Process::Same,
         };
         (is_meant && record.state.is_live() && record.node.name != self.name).then_some(record)
     }
@@ -55,7 +55,8 @@ impl Swim {
         let Some(record) = self.roster.get(&alive.node) else { return false };
         record.death() == Some(Death::Crash)
             && addr == record.node.addr
-            && alive.boot_id != record.last_boot_id()
+            // The known process has ended, so an unknown id is that of another.
+&& record.boot_ids().compare(alive.boot_id) != Process::Same
             && now.since(record.since) <= self.suspicion_terms().min + self.tuning.probe_interval
     }
 }

@@ -18,6 +18,7 @@ use tracing::debug;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::boot_ids::BootIds;
 use crate::swim::effect::{Body, Effect, OutgoingPacket};
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
@@ -180,10 +181,10 @@ impl Swim {
         if record.state == State::Dead as i64 && *node == *self.name.as_bytes() {
             // Some nodes store the boot id of a new process in its predecessor's record, so only another number
             // proves that the death was that of an earlier process.
-            if [0, self.boot_id].contains(&record.boot_id) {
-                self.handle_own_death(now, incarnation);
-            } else {
+            if BootIds::of(self.boot_id).compare(record.boot_id).differs() {
                 self.note_earlier_process(incarnation);
+            } else {
+                self.handle_own_death(now, incarnation);
             }
         }
         match State::from_wire(record.state) {

@@ -10,6 +10,7 @@
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::boot_ids::Process;
 use crate::swim::effect::{Body, OutgoingPacket};
 use crate::swim::roster::Record;
 use crate::swim::swim::{Swim, SwimTimer};
@@ -18,9 +19,7 @@ use crate::wire::message::Alive;
 impl Record {
     /// Whether the announcement is of the process that this live member has replaced.
     pub(super) fn has_replaced(&self, alive: &Alive<'_>) -> bool {
-        self.state.is_live()
-            && alive.boot_id != 0
-            && self.history.as_ref().is_some_and(|history| history.replaced_boot_id == alive.boot_id)
+        self.state.is_live() && self.boot_ids().compare(alive.boot_id) == Process::Former
     }
 
     /// Whether the announcement outranks or completes this record.
@@ -67,7 +66,7 @@ impl Swim {
             && let Some(record) = self.roster.get_mut(&alive.node)
             && record.has_replaced(alive)
         {
-            record.history_mut().replaced_boot_id = 0;
+            record.forget_former_process();
         }
     }
 
@@ -78,7 +77,7 @@ impl Swim {
             && record.has_replaced(&alive)
             && record.is_updated_by(&alive)
         {
-            record.history_mut().replaced_boot_id = 0;
+            record.forget_former_process();
             self.handle_alive(now, alive);
         }
     }

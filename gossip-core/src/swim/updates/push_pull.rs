@@ -18,10 +18,8 @@ use crate::base::time::Time;
 use crate::swim::effect::Effect;
 use crate::swim::node::State;
 use crate::swim::swim::{Swim, SwimTimer};
+use crate::swim::tuning::PAUSE_MIN;
 use crate::swim::updates::CatchUp;
-
-/// The shortest pause before the first exchange.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
 
 /// Exchanges without updates before the end: a single partner may lack the same members.
 const IDLE_MAX: u32 = 2;

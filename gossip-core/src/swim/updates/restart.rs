@@ -11,6 +11,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use crate::swim::boot_ids::BootIds;
 use crate::swim::effect::{Body, Effect, OutgoingPacket};
 use crate::swim::node::{Node, State};
 use crate::swim::roster::Record;
@@ -39,21 +40,23 @@ impl Record {
         }
     }
 
-    /// Stores an announced boot id. Returns whether it differs from the last one known of a live member.
-    pub(in crate::swim) fn set_boot_id(&mut self, boot_id: u64) -> bool {
-        let former = self.history.as_mut().map_or(0, |history| std::mem::take(&mut history.former_boot_id));
-        let known = std::mem::replace(&mut self.boot_id, boot_id).max(former);
-        if known != 0 && ![0, known].contains(&boot_id) {
-            self.history_mut().replaced_boot_id = known;
+    /// Stores an announced boot id, and returns whether a live member has restarted.
+    pub(super) fn set_boot_id(&mut self, boot_id: u64) -> bool {
+        let known = self.boot_ids();
+        self.boot_id = boot_id;
+        if known.last() != 0 && known.last() != boot_id {
+            // A member that returns without an id may be any process, so its ids aren't kept.
+            let is_kept = boot_id != 0 || self.state.is_live();
+            let history = self.history_mut();
+            history.boot_ids = if is_kept { known.followed_by(boot_id) } else { BootIds::default() };
+            history.acks_without_boot_id = 0;
         }
-        if known == 0 || !self.state.is_live() {
-            return false;
-        }
-        if boot_id == 0 {
-            self.history_mut().former_boot_id = known;
-            self.history_mut().acks_without_boot_id = 0;
-        }
-        boot_id != 0 && boot_id != known
+        self.state.is_live() && known.compare(boot_id).differs()
+    }
+
+    /// The process that was taken for the former one is running.
+    pub(super) fn forget_former_process(&mut self) {
+        self.history_mut().boot_ids = BootIds::of(self.last_boot_id());
     }
 }
 
@@ -177,7 +180,7 @@ impl Swim {
     /// A program without boot ids has replaced the member.
     fn forget_start(&mut self, name: &[u8]) {
         if let Some(record) = self.roster.get_mut(name).filter(|record| record.state.is_live()) {
-            record.history_mut().former_boot_id = 0;
+            record.history_mut().boot_ids = BootIds::default();
             record.topics = None;
             self.version += 1;
             self.emit(Effect::Restarted, name);
@@ -195,7 +198,7 @@ impl Swim {
             } else if lacks_topics {
                 self.request_announcement(node);
             }
-        } else if let Some(history) = record.history.as_mut().filter(|history| history.former_boot_id != 0) {
+        } else if let Some(history) = record.history.as_mut().filter(|history| history.boot_ids.last() != 0) {
             history.acks_without_boot_id = history.acks_without_boot_id.saturating_add(1);
             if history.acks_without_boot_id > REQUESTS_MAX {
                 self.forget_start(node.name.as_bytes());
