@@ -240,3 +240,46 @@ fn senders_of_messages() {
 fn questions_by_a_queue() {
     passes("queue_questions");
 }
+
+#[test]
+fn a_child_that_returns_from_a_callback() {
+    passes("embedding/fork_in_callback");
+}
+
+#[test]
+fn thread_local_destructors_that_hang() {
+    passes("embedding/destructors");
+}
+
+fn is_root(would_show: &str) -> bool {
+    let is_root = run(Command::new("id").arg("-u")).trim() == "0";
+    if !is_root {
+        gossip_testing::skip(&format!("root, for {would_show}"));
+    }
+    is_root
+}
+
+#[test]
+#[ignore = "needs root"]
+fn calls_that_fail_at_the_limit_on_threads() {
+    if is_root("a user with a limit on threads") {
+        passes("embedding/thread_limit");
+    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_static_program_in_an_empty_root() {
+    if !has("cc", "a static program") || !is_root("chroot") {
+        return;
+    }
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("empty_root");
+    let folder = program.with_extension("root");
+    std::fs::create_dir_all(&folder).unwrap();
+    let mut cc = Command::new("cc");
+    cc.args(["-static", "-std=c11", "-Wall", "-Wextra", "-Werror", "-I"]).arg(include_dir());
+    cc.arg(root().join("tests/c/embedding/empty_root.c")).arg(library_dir().join("libgossip.a"));
+    run(cc.args(["-pthread", "-ldl", "-lm", "-Wl,--gc-sections", "-o"]).arg(&program));
+
+    run(Command::new(program).arg(folder));
+}

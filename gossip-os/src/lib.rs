@@ -13,9 +13,10 @@
 //!
 //! [`PerProcess`] holds global state that a child must not inherit.
 //!
-//! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`] and the [stack](stack_size) of threads are here
-//! because they need unsafe code, too, which the core forbids.
+//! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`], [`fill_random`], [`CallbackThread`] and the
+//! [stack](stack_size) of threads are here because they need unsafe code, too, which the core forbids.
 
+mod callback_thread;
 mod children;
 pub mod datagrams;
 mod gate;
@@ -26,9 +27,11 @@ mod parent;
 mod pause;
 mod per_process;
 mod platform;
+mod random;
 mod runtime;
 mod stack;
 mod table;
+mod task;
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
@@ -37,6 +40,7 @@ use std::sync;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
+pub use callback_thread::{CallbackThread, return_only_in_parent};
 pub use children::await_children;
 pub use identity::SocketId;
 pub use option::{defer_accept, prefer_stable_source, round_trip, was_deferred};
@@ -45,8 +49,10 @@ pub use parent::await_parent;
 pub use pause::Pause;
 pub use per_process::PerProcess;
 pub use platform::use_linux;
+pub use random::fill_random;
 pub use runtime::{RuntimeFds, open_runtime};
 pub use stack::{stack_size, thread, with_stack};
+pub use task::TaskId;
 
 /// Raised by each fork, in the child.
 static GENERATION: AtomicU32 = AtomicU32::new(0);

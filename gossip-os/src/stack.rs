@@ -5,6 +5,8 @@ use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread;
 
+use crate::TaskId;
+
 /// For the library and the program's callbacks; the same as Rust's default.
 const ROOM: usize = 2 << 20;
 
@@ -38,7 +40,7 @@ fn look_up_stack_size() -> usize {
             let found = libc::dlsym(libc::RTLD_DEFAULT, c"__pthread_get_minstack".as_ptr());
             std::mem::transmute::<*mut libc::c_void, Option<MinStack>>(found)
         };
-        ROOM.saturating_add(min_stack.map_or(0, reserved))
+        ROOM.saturating_add(min_stack.map_or_else(thread_local_size, reserved))
     }
     #[cfg(not(target_os = "linux"))]
     ROOM
@@ -54,14 +56,37 @@ fn reserved(min_stack: MinStack) -> usize {
     min_stack(&unsafe { std::mem::zeroed() })
 }
 
+/// The size of the program's own thread-local data, for a static glibc, in which `dlsym` finds nothing.
+#[cfg(target_os = "linux")]
+fn thread_local_size() -> usize {
+    #[cfg(target_pointer_width = "32")]
+    use libc::Elf32_Phdr as Header;
+    #[cfg(target_pointer_width = "64")]
+    use libc::Elf64_Phdr as Header;
+
+    if cfg!(any(miri, not(target_env = "gnu"))) {
+        return 0;
+    }
+    // SAFETY: the kernel passes the address and number of the program's headers, which stay mapped (getauxval(3)).
+    let headers = unsafe {
+        std::slice::from_raw_parts(
+            libc::getauxval(libc::AT_PHDR) as *const Header,
+            libc::getauxval(libc::AT_PHNUM) as usize,
+        )
+    };
+    headers.iter().filter(|header| header.p_type == libc::PT_TLS).map(|header| header.p_memsz as usize).sum()
+}
+
 /// Runs `work` in a new thread if the calling thread has too little stack left, as with a small `ulimit -s`.
 pub fn with_stack<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     if left() >= ENOUGH {
         return Ok(here(work));
     }
     thread::scope(|scope| {
-        let done = thread("gossip-stack").spawn_scoped(scope, work)?.join();
-        Ok(done.unwrap_or_else(|panic| resume_unwind(panic)))
+        let ended = thread("gossip-stack").spawn_scoped(scope, || (work(), TaskId::current()))?.join();
+        let (done, task) = ended.unwrap_or_else(|panic| resume_unwind(panic));
+        task.await_removal();
+        Ok(done)
     })
 }
 

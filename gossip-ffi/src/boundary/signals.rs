@@ -215,25 +215,24 @@ impl Drop for CallbackRun {
 ///
 /// Within a [`CallbackRun`], the mask stays for the next callback, which saves two system calls.
 pub(crate) fn with_callback_mask<T>(work: impl FnOnce() -> T) -> T {
+    // A child must not go on to answer a request, or to call `destroy`.
+    let work = || gossip_os::return_only_in_parent(work);
     let run = RUN.get();
     if matches!(run, Run::Masked { until, .. } if now() < until) {
         return work();
     }
     let _single = matches!(run, Run::Outside).then(CallbackRun::begin);
-    let masks = MASKS.get().filter(|masks| now() < masks.until).or_else(Masks::now);
-    MASKS.set(masks);
-    if let Some(masks) = masks {
-        FORKED.set(Some(masks.forked));
-        let replaced = replace_mask(&masks.running);
-        let before = if let Run::Masked { before, .. } = run { before } else { replaced };
-        RUN.set(Run::Masked { before, until: masks.until });
-    }
+    let masks = MASKS.get().filter(|masks| now() < masks.until).unwrap_or_else(Masks::now);
+    MASKS.set(Some(masks));
+    FORKED.set(Some(masks.forked));
+    let replaced = replace_mask(&masks.running);
+    let before = if let Run::Masked { before, .. } = run { before } else { replaced };
+    RUN.set(Run::Masked { before, until: masks.until });
     work()
 }
 
 impl Masks {
-    /// `None` on Linux without `/proc`.
-    fn now() -> Option<Self> {
+    fn now() -> Self {
         static AT_FORK: Once = Once::new();
         AT_FORK.call_once(|| {
             // SAFETY: the handler makes one call, which is allowed after a fork. The library is never unloaded
@@ -241,13 +240,14 @@ impl Masks {
             let _ = unsafe { libc::pthread_atfork(None, None, Some(set_child_mask)) };
         });
         let (blocked, caught) = if gossip_os::use_linux() {
-            signals_from_proc()?
+            // Without `/proc`, the main thread may be waiting for any signal, so all stay blocked in the callback.
+            signals_from_proc().unwrap_or_else(|| (LAST_MASK.load(SeqCst), Signals::MAX))
         } else {
             (LAST_MASK.load(SeqCst), caught_signals())
         };
         let pipe = 1 << (libc::SIGPIPE - 1);
         let running = set_of((blocked | LAST_MASK.load(SeqCst) | caught | pipe) & !FAULTS);
-        Some(Self { running, forked: set_of(blocked), until: now() + MASK_CACHE_TIME })
+        Self { running, forked: set_of(blocked), until: now() + MASK_CACHE_TIME }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Calls that address a topic instead of a member, and handlers on threads of the library.
 
 use std::ffi::{c_char, c_void};
-use std::mem::{self, MaybeUninit};
+use std::mem::MaybeUninit;
 
 use gossip_core::{Event, Member};
 
@@ -39,6 +39,7 @@ pub type gossip_handler_cb_t =
 /// To stop serving, call `gossip_pool_serve` with a NULL queue, which doesn't wait: the threads
 /// still handle the queued requests. A shutdown drops those, and waits for the running handlers. A
 /// leave keeps the handler for a later join. A forked child has no handler, and never calls `destroy`.
+/// If a handler forks and returns in the child, its thread ends there.
 ///
 /// `destroy` may be NULL. Otherwise it is called exactly once with `user_data`, after the last
 /// handler has returned, and before a shutdown returns OK. If this call fails, that happens before
@@ -74,10 +75,6 @@ pub unsafe extern "C-unwind" fn gossip_pool_serve_with(
             let request = gossip_event_t::from(request);
             // SAFETY: the program's own function, with its own data; `request` outlives the call.
             run_callback(|| unsafe { handler(user_data.get(), &raw const request) });
-            if !request.origin.is_here() {
-                // The handler has forked. A response would be sent to threads that exist in the parent only.
-                mem::forget(request);
-            }
         };
         let _blocked = SignalsBlocked::new();
         Ok(pool.serve_on_threads(topic, threads, handle)?)

@@ -3,6 +3,8 @@
 use std::fs::File;
 use std::io;
 use std::net::{IpAddr, TcpListener};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -204,11 +206,13 @@ impl AcceptLoop {
 /// A file descriptor in reserve. When none is free, it is used to accept and close connections, so that peers don't
 /// hang.
 #[derive(Debug)]
-pub(in crate::net) struct Spare(Option<Own<File>>);
+pub(in crate::net) struct Spare(Option<Own<OwnedFd>>);
 
 impl Spare {
     pub(in crate::net) fn new() -> Self {
-        Self(Own::open(|| File::open("/dev/null")).ok())
+        // After `chroot`, the file may not exist.
+        let socket = |_| UnixDatagram::unbound().map(OwnedFd::from);
+        Self(Own::open(|| File::open("/dev/null").map(OwnedFd::from).or_else(socket)).ok())
     }
 
     /// Returns how many pending connections it has closed.

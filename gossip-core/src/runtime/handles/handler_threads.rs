@@ -11,19 +11,34 @@ use crate::runtime::events::event::Event;
 use crate::runtime::events::queue::Events;
 use crate::runtime::handles::pool::Pool;
 use crate::runtime::node::pool::PoolInner;
+use crate::runtime::threads::group::{ThreadGroup, UNDO_TIMEOUT};
 
 type Handler = Arc<dyn Fn(Event) + Send + Sync>;
 
 impl Pool {
     /// Serves `topic` by passing each [`Event::Requested`] to `handler`, on `threads` new threads. They end after
     /// [`stop_serving`](Self::stop_serving), when they have handled the queued requests, or with the pool. The last of
-    /// them drops `handler`. After an error, it has already been dropped.
+    /// them drops `handler`. After an error, it has already been dropped, and the threads are gone.
     #[doc(hidden)]
     pub fn serve_on_threads(
         &self,
         topic: &str,
         threads: usize,
         handler: impl Fn(Event) + Send + Sync + 'static,
+    ) -> Result<(), Error> {
+        let started = ThreadGroup::default();
+        self.start_handlers(topic, threads, Arc::new(handler), &started).inspect_err(|_| {
+            started.join(UNDO_TIMEOUT);
+        })
+    }
+
+    /// After an error, the threads in `started` end by themselves.
+    fn start_handlers(
+        &self,
+        topic: &str,
+        threads: usize,
+        handler: Handler,
+        started: &ThreadGroup,
     ) -> Result<(), Error> {
         let pool = self.shared();
         let requests = Events::new(1);
@@ -39,12 +54,13 @@ impl Pool {
                 drop((own_pool, requests));
                 drop(running);
             };
-            pool.resources.workers.start_dedicated("gossip-serve", work).map_err(Error::System)?;
+            started.start("gossip-serve", work).map_err(Error::System)?;
         }
         let server = self.serve(topic, DEFAULT_SERVE_LIMIT, &requests, 0)?;
         pool.topics.close_when_stopped(topic, requests);
         server.detach();
-        for handler in iter::repeat_n(Arc::new(handler) as Handler, threads) {
+        pool.resources.workers.handlers.adopt(started);
+        for handler in iter::repeat_n(handler, threads) {
             // The channel has room for all, and this function holds a receiver.
             let _ = give.send(handler);
         }

@@ -187,7 +187,7 @@ impl Log {
                 outlet.run();
                 drop(running);
             };
-            gossip_os::thread("gossip-log").spawn(run).map_err(Error::System)?;
+            gossip_os::CallbackThread::start("gossip-log", run).map_err(Error::System)?;
             state.has_thread = true;
         }
         if sink.is_none() {

@@ -9,14 +9,14 @@ use std::time::Duration;
 use crossbeam_channel::bounded;
 use gossip_os::await_children;
 use tokio::runtime::{Handle, Runtime};
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::base::lock::{lock, wait_while};
 use crate::base::time::Time;
 use crate::runtime::error::Error;
 use crate::runtime::node::{NodeInner, Phase};
 use crate::runtime::threads::callers::{CallbackOwner, ShutdownWait, in_callback};
-use crate::runtime::threads::wait_group::GRACE;
+use crate::runtime::threads::wait_group::{GRACE, LONG};
 
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::runtime::node";
@@ -103,6 +103,25 @@ impl NodeInner {
 
     /// Waits for the stopped pools and frees all resources. Returns false if `deadline` comes first.
     fn finish(&self, deadline: Time) -> bool {
+        self.free(deadline) && self.join_workers(deadline.max(self.clock.now() + GRACE))
+    }
+
+    /// This comes last, so that a thread-local destructor that hangs holds up nothing else.
+    fn join_workers(&self, deadline: Time) -> bool {
+        let soon = self.clock.now() + LONG;
+        if soon < deadline && !self.workers.join(self.clock, soon) {
+            self.log.scope.enter(|| {
+                warn!(
+                    target: LOG,
+                    hint = "release any lock that the thread-local data of callbacks and handlers needs before you shut down",
+                    "shutdown is waiting for a thread-local destructor"
+                );
+            });
+        }
+        self.workers.join(self.clock, deadline)
+    }
+
+    fn free(&self, deadline: Time) -> bool {
         let pools = self.all_pools();
         if !pools.iter().all(|pool| pool.resources.wait_group.wait(self.clock, deadline)) {
             return false;
@@ -122,7 +141,6 @@ impl NodeInner {
             state.phase = Phase::Freeing;
             state.runtime.take()
         };
-        self.workers.join_dedicated();
         if let Some(runtime) = runtime {
             self.workers.end(self.clock.until(deadline).max(GRACE));
             end(runtime, self.clock.until(deadline).max(GRACE));
@@ -146,7 +164,7 @@ impl NodeInner {
 }
 
 /// Ends the network threads. tokio refuses to wait inside an async context, so there another thread does it.
-fn end(runtime: Runtime, timeout: Duration) {
+pub(super) fn end(runtime: Runtime, timeout: Duration) {
     if Handle::try_current().is_err() {
         return runtime.shutdown_timeout(timeout);
     }

@@ -6,7 +6,7 @@
 
 use std::cell::Cell;
 
-use gossip_os::PerProcess;
+use gossip_os::{PerProcess, return_only_in_parent};
 use parking_lot::Mutex;
 
 use crate::base::ids::PoolId;
@@ -55,7 +55,7 @@ pub(crate) fn within<T>(place: CallbackOwner, callback: impl FnOnce() -> T) -> T
         *free = Some(place);
     }
     CALLBACKS.set(places);
-    let done = callback();
+    let done = return_only_in_parent(callback);
     CALLBACKS.set(outer);
     done
 }

@@ -3,31 +3,24 @@
 //! If the system refuses a thread, tokio panics and then waits for ever for those it has started. So a probe first
 //! checks that enough threads are available, and tokio's threads exit by themselves if the rest never arrive.
 
-use std::fs;
 use std::future::pending;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
-use std::thread;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, bounded};
-use gossip_os::{open_runtime, stack_size};
+use gossip_os::{TaskId, open_runtime, stack_size};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::net::wait::readable::readable;
-use crate::runtime::clock::Clock;
 
 /// Events per poll. tokio's default of 1024 would cost each node 12 KiB.
 const EVENTS: usize = 128;
 
 /// How long a thread waits for the signal that all others have started.
 const PATIENCE: Duration = Duration::from_secs(3);
-
-/// How long a thread that has ended may still count as one.
-const REMOVAL: Duration = Duration::from_millis(200);
 
 /// A runtime with `threads` for the network. They inherit the signal mask of the calling thread.
 pub(crate) fn start(threads: usize) -> io::Result<Runtime> {
@@ -73,21 +66,14 @@ fn probe(count: usize) -> io::Result<()> {
     let result = (0..count).try_for_each(|_| {
         let held = held.clone();
         let probe = move || {
-            let own = fs::read_link("/proc/thread-self").ok();
             let _ = held.recv();
-            own
+            TaskId::current()
         };
         probes.push(gossip_os::thread("gossip-probe").spawn(probe)?);
         Ok(())
     });
     drop(release);
-    let ended: Vec<_> = probes.into_iter().filter_map(|probe| probe.join().ok().flatten()).collect();
-    // Until the system has removed it, a thread that has ended counts, and takes the place of the next.
-    let clock = Clock::start();
-    let deadline = clock.now() + REMOVAL;
-    while ended.iter().any(|own| Path::new("/proc").join(own).exists()) && clock.now() < deadline {
-        thread::yield_now();
-    }
+    probes.into_iter().filter_map(|probe| probe.join().ok()).for_each(TaskId::await_removal);
     result
 }
 
@@ -111,6 +97,8 @@ fn await_others(waiting: &Receiver<()>, is_open: &OnceLock<bool>) {
 
 #[cfg(test)]
 mod tests {
+    use std::thread;
+
     use super::*;
 
     #[test]

@@ -15,7 +15,7 @@ use crate::runtime::clock::Clock;
 pub(crate) const GRACE: Duration = Duration::from_millis(200);
 
 /// A longer wait is logged as a warning.
-const LONG: Duration = Duration::from_secs(3);
+pub(crate) const LONG: Duration = Duration::from_secs(3);
 
 /// The number of running tasks and callbacks.
 #[derive(Default)]

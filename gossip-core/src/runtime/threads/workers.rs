@@ -7,10 +7,12 @@ use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex};
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use crate::base::lock::{lock, wait_while};
+use crate::base::time::Time;
+use crate::runtime::clock::Clock;
+use crate::runtime::threads::group::{ThreadGroup, UNDO_TIMEOUT};
 
 /// Two for each of 256 pools, and some for the migration of keys and labels.
 const THREADS_MAX: usize = 2 * 256 + 64;
@@ -26,14 +28,14 @@ pub(crate) struct Workers {
     state: Mutex<WorkersState>,
     changed: Condvar,
     ended: Condvar,
+    threads: ThreadGroup,
+    /// The threads that run the handler of a topic, which may exist before the start. `state` doesn't count them.
+    pub(crate) handlers: ThreadGroup,
 }
 
 #[derive(Default)]
 struct WorkersState {
     jobs: VecDeque<Job>,
-    threads: Vec<JoinHandle<()>>,
-    /// Threads that run one long job each. The other fields don't count them.
-    dedicated: Vec<JoinHandle<()>>,
     /// Threads that have not ended.
     running: usize,
     /// Threads that wait for a job.
@@ -71,41 +73,32 @@ impl Workers {
         }
     }
 
-    /// Runs `job` on a new thread that does nothing else.
-    pub(crate) fn start_dedicated(&self, name: &str, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
-        let thread = gossip_os::thread(name).spawn(job)?;
-        let mut state = lock(&self.state);
-        state.dedicated.retain(|thread| !thread.is_finished());
-        state.dedicated.push(thread);
-        Ok(())
+    /// Ends the permanent thread, because the node could not start.
+    pub(crate) fn undo_start(&self) {
+        self.end(UNDO_TIMEOUT);
+        self.threads.join(UNDO_TIMEOUT);
     }
 
-    /// Waits until the dedicated threads are gone. Call it when their jobs are done.
-    pub(crate) fn join_dedicated(&self) {
-        let threads = std::mem::take(&mut lock(&self.state).dedicated);
-        for other in threads.into_iter().filter(|other| other.thread().id() != thread::current().id()) {
-            let _ = other.join();
-        }
-    }
-
-    /// Refuses new jobs, and waits up to `timeout` until the threads have run the queued ones and ended.
+    /// Refuses new jobs, and waits up to `timeout` until the threads have run the queued ones.
     pub(crate) fn end(&self, timeout: Duration) {
         let mut state = lock(&self.state);
         state.closed = true;
         self.changed.notify_all();
-        let mut state = wait_while(&self.ended, state, Some(timeout), |state| state.running > 0);
-        let ended = if state.running == 0 { std::mem::take(&mut state.threads) } else { Vec::new() };
-        drop(state);
-        for thread in ended {
-            let _ = thread.join();
-        }
+        drop(wait_while(&self.ended, state, Some(timeout), |state| state.running > 0));
+    }
+
+    /// Waits until all threads are gone, after `end`. Returns false if `deadline` comes first. One of these threads
+    /// doesn't wait, because two of them would wait for each other.
+    pub(crate) fn join(&self, clock: Clock, deadline: Time) -> bool {
+        let groups = [&self.threads, &self.handlers];
+        groups.iter().any(|group| group.has_current())
+            || groups.iter().all(|group| group.join(clock.until(deadline)))
     }
 
     fn add(self: &Arc<Self>, state: &mut WorkersState) -> io::Result<()> {
-        state.threads.retain(|thread| !thread.is_finished());
         let workers = Arc::clone(self);
         let name = format!("gossip-cb-{}", state.started);
-        state.threads.push(gossip_os::thread(name).spawn(move || workers.work())?);
+        self.threads.start(&name, move || workers.work())?;
         state.started += 1;
         state.running += 1;
         Ok(())

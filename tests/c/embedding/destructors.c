@@ -1,0 +1,72 @@
+/* The program's thread-local destructors run when the threads of the library end. */
+#include "../check.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+static pthread_key_t key;
+static atomic_int created, destroyed, may_end;
+static gossip_t *node;
+
+static void destroy(void *unused)
+{
+    (void)unused;
+    EVENTUALLY(may_end);
+    /* It must not wait for its own thread, or for another destructor that does the same. */
+    OK(gossip_shutdown(node, PATIENCE_MS, &err));
+    destroyed++;
+}
+
+static void create(void)
+{
+    CHECK(pthread_setspecific(key, &key) == 0);
+    created++;
+}
+
+static void handle(void *unused, const gossip_event_t *request)
+{
+    (void)unused;
+    create();
+    gossip_event_reply_bytes(request, "", 0);
+}
+
+static void on_join(void *unused, const gossip_member_t *member)
+{
+    (void)unused, (void)member;
+    create();
+}
+
+static void a_shutdown_keeps_its_timeout(int in_handler, int in_delegate)
+{
+    const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_join = on_join};
+    const int open_before = count_entries("/proc/self/fd");
+
+    created = destroyed = may_end = 0;
+    node = open_node("a");
+    gossip_pool_t *pool = open_pool(node, 1, in_delegate ? &delegate : NULL);
+    OK(gossip_start(node, &err));
+    OK(gossip_pool_serve_with(pool, "t", 1, handle, NULL, NULL, &err));
+    if (in_handler)
+        OK(gossip_pool_call(pool, "t", NULL, 0, "", 0, PATIENCE_MS, NULL, &err));
+    gossip_pool_free(pool);
+    EVENTUALLY(created == in_handler + in_delegate);
+
+    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_shutdown(node, 10, NULL));
+    /* The port is freed meanwhile. */
+    EVENTUALLY(gossip_shutdown(node, 0, NULL) == GOSSIP_ERR_AGAIN && count_entries("/proc/self/fd") == open_before);
+
+    may_end = 1;
+    OK(gossip_shutdown(node, PATIENCE_MS, &err));
+    CHECK(destroyed == created);
+    gossip_free(node);
+}
+
+int main(void)
+{
+    start_watchdog();
+    CHECK(pthread_key_create(&key, destroy) == 0);
+    a_shutdown_keeps_its_timeout(1, 0);
+    a_shutdown_keeps_its_timeout(0, 1);
+    a_shutdown_keeps_its_timeout(1, 1);
+    return 0;
+}
