@@ -52,8 +52,8 @@ class RequestServer:
         self._starting = 0
         self._is_closed = False
         self._is_aborted = False
-        self._is_empty = asyncio.Event()
-        """Set when the source is closed, and empty."""
+        self._progress = asyncio.Event()
+        """Set whenever a closed server may have become drained."""
         pool._servers.add(self)
 
     @property
@@ -71,21 +71,26 @@ class RequestServer:
         if self._source is not None and self._process == os.getpid():
             self._source.close()
             self._is_closed = True
+            self._progress.set()
             self._on_readable()
 
     async def drain(self, timeout: Seconds | None) -> bool:
         """Waits until the server is closed and has answered all requests. Returns false if the timeout expires first.
 
-        It closes nothing, so call `close` before it. A handler doesn't wait for itself.
+        It closes nothing, so call `close` before it. A handler doesn't wait for itself, nor for requests that need its
+        task.
         """
         if self._process != os.getpid():
             return True
         try:
             async with time_limit(optional_seconds(timeout)):
-                await self._is_empty.wait()
-                with waiting_for(self._tasks) as tasks:
-                    if tasks:
-                        await asyncio.wait(tasks)
+                while True:
+                    with waiting_for(self._tasks) as tasks:
+                        # If waiting handlers occupy all tasks, the queued requests can begin only after them.
+                        if not tasks and (self._source is None or self.closed and not self._has_free_task()):
+                            break
+                        self._progress.clear()
+                        await self._progress.wait()
         except TimeoutError:
             return False
         return True
@@ -158,7 +163,6 @@ class RequestServer:
             if self._watched >= 0 and not self._loop.is_closed():
                 self._loop.remove_reader(self._watched)
             self._source = None
-            self._is_empty.set()
             return self._release_if_ended()
         for _ in range(min(pending - self._starting, BATCH)):
             if not self._has_free_task():
@@ -217,5 +221,7 @@ class RequestServer:
         self._release_if_ended()
 
     def _release_if_ended(self) -> None:
+        if self.closed:
+            self._progress.set()
         if self._source is None and not self._tasks:
             self._pool._servers.discard(self)
