@@ -62,6 +62,14 @@ pub(crate) fn for_operation(
     }
 }
 
+/// Waits until a thread that has been joined no longer counts towards the limit on threads.
+#[pyfunction]
+pub(crate) fn await_thread_removal(py: Python<'_>, native_id: u64) {
+    if let Ok(id) = native_id.try_into() {
+        py.detach(|| gossip_os::TaskId(id).await_removal());
+    }
+}
+
 /// Leaves the pools at the same time. A leave ignores an `Interrupt`, and continues after a signal.
 pub(crate) fn for_leaves(
     py: Python<'_>,
@@ -83,11 +91,15 @@ pub(crate) fn for_leaves(
 /// Runs a shutdown, which continues after a signal. That needs a new thread, because it ends those of the node.
 pub(crate) fn for_shutdown(
     py: Python<'_>,
-    shutdown: impl FnOnce() -> Result<(), Error> + Send + 'static,
+    shutdown: impl FnOnce() -> Result<(), Error> + Clone + Send + 'static,
 ) -> PyResult<()> {
     let slot = ResultSlot::new();
     let fill = slot.filler();
-    gossip_os::thread("gossip-call").spawn(move || fill(caught(shutdown)))?;
+    let on_this_thread = shutdown.clone();
+    if gossip_os::thread("gossip-call").spawn(move || fill(caught(shutdown))).is_err() {
+        // At the limit on threads, a program must still be able to free some. Signals wait meanwhile.
+        return detached(py, on_this_thread);
+    }
     flatten(slot.wait(py)?)
 }
 

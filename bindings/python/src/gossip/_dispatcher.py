@@ -1,5 +1,6 @@
 """The threads that call the hooks of a delegate."""
 
+import os
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator
@@ -12,8 +13,9 @@ from ._caller import HookCaller
 from ._events import RawEvent
 from ._signal_mask import with_signals_blocked
 from ._wait import SLICE, monotonic
+from .errors import ForkedError
 
-__all__ = ["HOOKS_END", "AnyDispatcher", "Dispatcher", "current_hook_runner", "waiting_for"]
+__all__ = ["HOOKS_END", "AnyDispatcher", "Dispatcher", "await_removal", "current_hook_runner", "waiting_for"]
 
 T = TypeVar("T")
 
@@ -35,6 +37,16 @@ def waiting_for(runners: Iterable[T]) -> Iterator[list[T]]:
         yield [runner for runner in runners if hook is None or runner not in waiting]
     finally:
         _waiting.remove(hook)
+
+
+def await_removal(threads: Iterable[threading.Thread]) -> None:
+    """Waits for the threads of a call that has failed, so that the next call can start as many."""
+    deadline = monotonic() + HOOKS_END
+    for thread in threads:
+        if thread.native_id is not None:
+            thread.join(max(0.0, deadline - monotonic()))
+            if not thread.is_alive():
+                _core.await_thread_removal(thread.native_id)
 
 
 class AnyDispatcher(Protocol):
@@ -59,10 +71,17 @@ class Dispatcher:
         self._events = events
         self._merged = 0
         self._watchers: list[tuple[int, Callable[[], object]]] = []
-        if events is not None:
-            self._start(events, f"gossip-delegate-{caller.pool_id}")
-        if questions is not None:
-            self._start(questions, f"gossip-questions-{caller.pool_id}")
+        try:
+            if events is not None:
+                self._start(events, f"gossip-delegate-{caller.pool_id}")
+            if questions is not None:
+                self._start(questions, f"gossip-questions-{caller.pool_id}")
+        except RuntimeError:
+            # The system has refused a thread.
+            for queue in self._queues:
+                queue.close()
+            await_removal(self._threads)
+            raise
 
     def close(self) -> None:
         """Makes the threads end once their queues are empty, even if the program has dropped the pool."""
@@ -121,6 +140,8 @@ class _HookThread(threading.Thread):
         super().__init__(name=name, daemon=True)
         self._queue = queue
         self._serve = weakref.WeakMethod(serve)
+        self.batch: list[RawEvent] = []
+        """The items that it has taken from the queue."""
         self.owner: Dispatcher | None = None
         """Keeps the dispatcher alive until the closed queue is empty."""
 
@@ -131,8 +152,13 @@ class _HookThread(threading.Thread):
             while (batch := with_signals_blocked(self._queue.wait_on_hook_thread, 256)) is not None:
                 if (serve := self._serve()) is None:
                     return
+                self.batch = batch
                 _each(serve, batch)
-                del serve, batch
+                batch.clear()
+                del serve
+        except ForkedError:
+            # A hook has forked, and returned in the child.
+            pass
         finally:
             self.owner = None
 
@@ -141,6 +167,14 @@ def _each(serve: Callable[[RawEvent], None], batch: list[RawEvent]) -> None:
     for call in batch:
         serve(call)
 
+
+def _in_child() -> None:
+    """If a hook has forked, the rest of its batch is the parent's."""
+    if isinstance(thread := current_hook_runner.get(), _HookThread):
+        thread.batch.clear()
+
+
+os.register_at_fork(after_in_child=_in_child)
 
 HOOKS_END = 1.0
 """Seconds that a shutdown waits for all hooks together."""

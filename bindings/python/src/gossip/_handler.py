@@ -77,6 +77,8 @@ class TopicHandler:
             return responder.decline()
         if isinstance(error, Rejected):
             return responder.reject(_text_of(error))
+        # This raises `ForkedError` if the handler has forked and returned in the child, which has nothing to report.
+        responder.time_left()
         from ._logging import delegates, log_safely
 
         self._pool._caller.errors.add()

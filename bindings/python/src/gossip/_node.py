@@ -93,7 +93,12 @@ class Gossip(BaseNode, EventSource):
         from ._logging import follow
 
         _lifecycle.opened(self)
-        follow(self)
+        try:
+            follow(self)
+        except RuntimeError:
+            # There is no thread for the log. A second attempt needs the port.
+            self.shutdown()
+            raise
 
     @property
     def closed(self) -> bool:

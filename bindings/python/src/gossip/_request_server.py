@@ -11,7 +11,7 @@ from typing import Any, Protocol, Self
 from . import _core
 from ._address import Seconds, optional_seconds
 from ._base_pool import BasePool
-from ._dispatcher import current_hook_runner, waiting_for
+from ._dispatcher import await_removal, current_hook_runner, waiting_for
 from ._handler import CLOSE_TIMEOUT, RequestSource, TopicHandler
 from ._signal_mask import with_signals_blocked
 from ._types import Message
@@ -107,6 +107,7 @@ class RequestServer:
             # Ctrl-C may come at any point, and the system may refuse a thread.
             self._abort()
             self._pool._servers.discard(self)
+            await_removal(self._threads)
             raise
 
     def _abort(self) -> None:

@@ -13,7 +13,7 @@ from .._dial import dial as blocking_dial
 from .._interrupt import Interrupt
 from .._types import HostPort, Member, host_port
 from ._address import addresses
-from ._thread import threaded
+from ._thread import in_new_thread
 
 __all__ = ["dial", "dial_in_thread", "open_connection"]
 
@@ -97,7 +97,7 @@ async def dial_in_thread(connect: Callable[[], socket.socket]) -> socket.socket:
         if dialled.exception() is None:
             dialled.result().close()
 
-    dialling = threaded(run)
+    dialling = in_new_thread(run)
     try:
         await asyncio.wait([dialling])
     except asyncio.CancelledError:

@@ -12,12 +12,22 @@ from typing import Any, TypeVar
 
 from .._signal_mask import with_signals_blocked
 
-__all__ = ["threaded"]
+__all__ = ["in_new_thread", "threaded"]
 
 T = TypeVar("T")
 
 
-def threaded(call: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
+def threaded(shutdown: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
+    """Runs a shutdown in a new thread. If the system refuses one, it blocks the loop, because it frees threads."""
+    try:
+        return in_new_thread(shutdown, *args)
+    except RuntimeError:
+        outcome: Future[T] = Future()
+    _run(outcome, shutdown, *args)
+    return asyncio.wrap_future(outcome)
+
+
+def in_new_thread(call: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
     """Calls a function in a new thread. The call continues if the future is cancelled."""
     outcome: Future[T] = Future()
     outcome.set_running_or_notify_cancel()

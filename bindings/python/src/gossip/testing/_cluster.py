@@ -12,7 +12,7 @@ from .._config import Config, PoolConfig
 from .._delegate import Delegate
 from .._node import Gossip
 from ..aio._delegate import overridden as coroutines
-from ..aio._thread import threaded
+from ..aio._thread import in_new_thread
 from ._leaks import check_leaks, resources, wait_until
 
 __all__ = ["FAST", "cluster"]
@@ -105,7 +105,7 @@ class Cluster(ContextDecorator):
     async def _run_async(self) -> AsyncIterator[list[aio.Gossip]]:
         before = resources()
         async with self._async_nodes(self._delegates()) as nodes:
-            await threaded(_introduce, [node.sync for node in nodes], self._pool.id, self._timeout)
+            await in_new_thread(_introduce, [node.sync for node in nodes], self._pool.id, self._timeout)
             yield nodes
         if self._checks_leaks:
             await asyncio.to_thread(check_leaks, before)

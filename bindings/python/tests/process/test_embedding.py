@@ -1,0 +1,160 @@
+"""Hosts that fork in a hook or a handler, reach their limit on threads, or initialise Python again."""
+
+import os
+import shutil
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+
+import pytest
+
+from process.test_signals_and_forks import ENVIRONMENT, run
+
+FORKS = """
+    import os, signal, threading
+    import gossip
+    from support import DEADLINE, config, eventually, pool_config
+
+    parent, children, all_queued = os.getpid(), [], threading.Event()
+
+    def receive(message):
+        if os.getpid() != parent:
+            print("the child has received", message.data, flush=True)
+        elif message.data == b"wait":
+            all_queued.wait(DEADLINE)
+        elif message.data == b"fork":
+            children.append(os.fork())
+            signal.alarm(30)
+        return b"ok"
+
+    class Receiver(gossip.Delegate):
+        def notify_msg(self, message):
+            receive(message)
+
+    with gossip.Gossip(config("a")) as a, gossip.Gossip(config("b")) as b:
+        server = a.register_pool(pool_config(), Receiver()).serve("t", receive)
+        pool = b.register_pool(pool_config())
+        pool.join([a.address], timeout=DEADLINE)
+        for data in (b"wait", b"fork", b"next"):
+            pool.send_reliable("a", data)
+        all_queued.set()
+        assert pool.request("a", "t", b"fork", timeout=DEADLINE) == b"ok"
+        eventually(lambda: len(children) == 2)
+        print([os.waitpid(child, 0)[1] for child in children])
+"""
+
+
+def test_a_child_that_returns_from_a_hook_or_handler_ends_quietly() -> None:
+    ended = run(FORKS, "-W", "ignore::DeprecationWarning")
+
+    assert ended.stdout == "[0, 0]\n", ended.stderr
+    assert "Traceback" not in ended.stderr
+
+
+LIMITED = """
+    import asyncio, os, resource
+    import gossip, gossip.aio, gossip._hooks, gossip._logging, gossip._request_server
+    from support import config, pool_config
+
+    class TwoThreads(gossip.Delegate):
+        def notify_join(self, member): pass
+        def notify_alive(self, member): pass
+
+    def count(what):
+        return len(os.listdir(f"/proc/self/{what}"))
+
+    def allow(more):
+        resource.setrlimit(resource.RLIMIT_NPROC, (count("task") + more, 100))
+
+    def leaves_no(what, call):
+        before = count(what)
+        try:
+            call()
+        except RuntimeError:
+            assert count(what) <= before
+        else:
+            raise AssertionError("the limit has no effect")
+
+    # Before `setuid`, because the other user may be unable to read the modules that these import.
+    of_node, of_pool, of_other = config("a"), pool_config(), pool_config(2)
+    # The limit counts all threads of a user, and doesn't apply to root.
+    os.setuid(30000 + os.getpid() % 10000)
+    allow(0)
+    leaves_no("fd", lambda: gossip.Gossip(of_node))
+    allow(20)
+    with gossip.Gossip(of_node) as node:
+        pool = node.register_pool(of_pool)
+        allow(10)
+        for _ in range(5):
+            leaves_no("task", lambda: pool.serve("t", bytes, threads=11))
+        allow(1)
+        leaves_no("task", lambda: node.register_pool(of_other, TwoThreads()))
+        allow(0)
+
+    async def main():
+        allow(20)
+        async with gossip.aio.Gossip(of_node) as node:
+            pool = node.register_pool(of_pool)
+            resource.setrlimit(resource.RLIMIT_NPROC, (0, 0))
+            await pool.shutdown()
+
+    asyncio.run(main())
+    print("shut down")
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux" or os.geteuid() != 0, reason="becomes a user with a limit on threads")
+def test_at_the_limit_on_threads_failed_calls_are_undone_and_a_shutdown_works() -> None:
+    ended = run(LIMITED)
+
+    assert ended.stdout == "shut down\n", ended.stderr
+
+
+HOST = """
+#include <Python.h>
+
+int main(int argc, char **argv)
+{
+    for (int script = 1; script < argc; script++) {
+        Py_Initialize();
+        if (PyRun_SimpleString(argv[script]) != 0 || Py_FinalizeEx() != 0)
+            return 1;
+    }
+    return 0;
+}
+"""
+IMPORTS_TWICE = """
+import sys
+for _ in range(2):
+    try:
+        import gossip
+        gossip.Gossip(gossip.Config(bind_addr="127.0.0.1", bind_port=0)).start().close()
+        print("works")
+    except ImportError as error:
+        print(error)
+    for name in [name for name in sys.modules if name.startswith("gossip")]:
+        del sys.modules[name]
+"""
+
+
+@pytest.mark.slow
+def test_only_the_first_interpreter_that_imports_the_package_can_use_it(tmp_path: Path) -> None:
+    built = sysconfig.get_config_vars()
+    if not shutil.which("cc") or not Path(built["INCLUDEPY"], "Python.h").exists():
+        pytest.skip("needs a C compiler and Python's headers")
+    flags = (
+        "-I{INCLUDEPY} -L{LIBDIR} -L{LIBPL} -Wl,-rpath,{LIBDIR} -lpython{LDVERSION} {LIBS} {SYSLIBS} {LINKFORSHARED}"
+    )
+    host = tmp_path / "host"
+    subprocess.run(["cc", "-xc", "-", "-o", host, *flags.format(**built).split()], input=HOST, text=True, check=True)
+
+    ended = subprocess.run(
+        [host, "pass", *[IMPORTS_TWICE] * 3],
+        env={**ENVIRONMENT, "PYTHONHOME": sys.base_prefix}, capture_output=True, text=True, timeout=60, check=False,
+    )  # fmt: skip
+
+    lines = ended.stdout.splitlines()
+    assert (ended.returncode, lines[:2], len(lines)) == (0, ["works"] * 2, 6), ended.stderr
+    assert all("initialised again; keep the first interpreter" in line for line in lines[2:])
