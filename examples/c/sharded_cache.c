@@ -215,7 +215,7 @@ static gossip_t *start(const char *own_name, const char *seeds)
         "bind_addr", "127.0.0.1",
         "bind_port", "0",
         "seeds",     seeds,
-        "key_file",  key_file != NULL ? key_file : "",
+        key_file != NULL ? "key_file" : NULL, key_file, /* without a file, the list ends here */
         NULL,
     };
     gossip_error_t *err = NULL;

@@ -242,6 +242,11 @@ fn questions_by_a_queue() {
 }
 
 #[test]
+fn values_of_settings() {
+    passes("values");
+}
+
+#[test]
 fn a_child_that_returns_from_a_callback() {
     passes("embedding/fork_in_callback");
 }

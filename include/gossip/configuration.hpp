@@ -53,7 +53,8 @@ public:
     /// Errors: as above.
     Self &set(std::string_view key, milliseconds value, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        return set_text(fail, key, std::to_string(value.count()));
+        const bool key_has_unit = key.size() >= 3 && key.substr(key.size() - 3) == "_ms";
+        return set_text(fail, key, std::to_string(value.count()) + (key_has_unit ? "" : "ms"));
     }
 
     /// Reads a setting as a string, in the format of `set`.

@@ -3,6 +3,7 @@
 mod acknowledged;
 mod broadcast_queue;
 mod config_keys;
+mod config_values;
 mod exchange;
 mod fuzz_seeds;
 mod golden;

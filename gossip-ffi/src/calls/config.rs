@@ -13,8 +13,10 @@ use crate::boundary::status::gossip_status_t;
 
 /// The configuration of a node: name, address, port and limits. It isn't thread-safe. `gossip_new`
 /// copies it.
+#[derive(Clone, Default)]
 pub struct gossip_config_t {
     pub(crate) config: Config,
+    pub(crate) warnings: keys::Warnings,
 }
 
 /// The type of a setting, as `gossip_config_key_at` returns it.
@@ -23,9 +25,9 @@ pub struct gossip_config_t {
 pub enum gossip_key_kind_t {
     /// `true` or `false`.
     GOSSIP_KEY_FLAG = 0,
-    /// A whole number.
+    /// A whole number. Bytes may have a unit, as in `64MiB`.
     GOSSIP_KEY_COUNT = 1,
-    /// A whole number of milliseconds; the name ends in `_ms`.
+    /// A whole number of milliseconds, or a duration such as `5s`; the name ends in `_ms`.
     GOSSIP_KEY_DURATION = 2,
     /// A string.
     GOSSIP_KEY_TEXT = 3,
@@ -41,13 +43,14 @@ pub enum gossip_key_kind_t {
 pub extern "C-unwind" fn gossip_config_new(
     config: Option<&mut MaybeUninit<*mut gossip_config_t>>,
 ) -> gossip_status_t {
-    uncancellable(None, || {
-        write_handle(config, "config", || Ok(gossip_config_t { config: Config::default() }))
-    })
+    uncancellable(None, || write_handle(config, "config", || Ok(gossip_config_t::default())))
 }
 
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
 /// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
+///
+/// Durations and sizes may have a unit: `200ms`, `5s`, `2min`, `1h`, `512KiB`, `64MiB`. A plain
+/// duration is milliseconds; unless `key` ends in `_ms`, the node logs a warning when it starts.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -62,7 +65,7 @@ pub unsafe extern "C-unwind" fn gossip_config_set(
         let config = required(config, "config")?;
         // SAFETY: the header's rule for texts.
         let (key, value) = unsafe { (text(key, "key")?, text(value, "value")?) };
-        Ok(keys::set(KEYS, &mut config.config, key, value)?)
+        Ok(keys::set_quietly(KEYS, &mut config.config, &[(key, value)], &mut config.warnings)?)
     })
 }
 

@@ -54,9 +54,13 @@ pub extern "C-unwind" fn gossip_new(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let config = config.map(|config| config.config.clone()).unwrap_or_default();
+        let gossip_config_t { config, warnings } = config.cloned().unwrap_or_default();
         let _blocked = SignalsBlocked::new();
-        write_handle(node, "node", || Ok(gossip_t { gossip: Shared::new(Gossip::new(config)?) }))
+        write_handle(node, "node", || {
+            let gossip = Gossip::new(config)?;
+            gossip.warn_about_settings(None, warnings);
+            Ok(gossip_t { gossip: Shared::new(gossip) })
+        })
     })
 }
 
@@ -115,8 +119,8 @@ pub extern "C-unwind" fn gossip_leave(
 ///
 /// Memory: `node` and all handles stay valid, and calls return CLOSED. Threads: any; from a
 /// callback of this node it returns DEADLOCK and does nothing. Blocks: up to `timeout_ms`.
-/// Status: NULL_ARG, FORKED, DEADLOCK; AGAIN or TIMEOUT if a callback is still running: call it
-/// again.
+/// Status: NULL_ARG, FORKED, DEADLOCK; AGAIN or TIMEOUT if a callback, or a thread-local destructor
+/// on its thread, is still running: call it again.
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_shutdown(
     node: Option<&gossip_t>,
@@ -263,9 +267,10 @@ pub unsafe extern "C-unwind" fn gossip_register_pool(
             (None, Some(attachment)) => Some(attachment.delegate(config.wants)?),
             (None, None) => None,
         };
-        let config = config.config.clone();
+        let (config, warnings) = (config.config.clone(), config.warnings.clone());
         let _blocked = SignalsBlocked::new();
         let registered = gossip.register_pool(config, delegate)?;
+        gossip.warn_about_settings(Some(registered.id()), warnings);
         if let Some(pool) = pool {
             write_handle(Some(pool), "pool", || Ok(gossip_pool_t::new(sibling(node, registered)?)))?;
         }

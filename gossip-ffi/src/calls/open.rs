@@ -4,7 +4,7 @@ use std::ffi::c_char;
 use std::mem::MaybeUninit;
 use std::time::Duration;
 
-use gossip_core::config_keys::{self as keys, Kind};
+use gossip_core::config_keys::{self as keys, Kind, Warnings, trim};
 use gossip_core::{
     CONFIG_KEYS, CommandError, Config, ConfigError, Error, EventKind, Gossip, LogLevel, POOL_KEYS, Pool,
     PoolConfig,
@@ -28,8 +28,16 @@ const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The keys that only `gossip_open` has.
 const OWN_KEYS: [&str; 3] = ["id", "preset", "log_level"];
 
-/// The settings of `gossip_open`, each under its name in the key tables.
-struct Settings<'a>(Vec<(&'static str, &'a str)>);
+/// The settings of `gossip_open`.
+struct Settings<'a>(Vec<Setting<'a>>);
+
+struct Setting<'a> {
+    /// The name in the key tables.
+    name: &'static str,
+    /// The name as the program has written it, perhaps with `_ms`.
+    key: String,
+    value: &'a str,
+}
 
 impl<'a> Settings<'a> {
     /// # Safety
@@ -56,14 +64,14 @@ impl<'a> Settings<'a> {
             }
             // SAFETY: the header's rule for texts.
             let value = unsafe { text(value, name) }?;
-            settings.0.push((name, clean(name, value)));
+            settings.0.push(Setting { name, key: trim(&key).to_owned(), value: clean(name, value) });
             // SAFETY: the value wasn't NULL either.
             list = unsafe { list.add(2) };
         }
     }
 
     fn get(&self, name: &str) -> Option<&'a str> {
-        self.0.iter().find(|(key, _)| *key == name).map(|(_, value)| *value)
+        self.0.iter().find(|setting| setting.name == name).map(|setting| setting.value)
     }
 
     /// If a string is missing, values stand where keys should. So the error doesn't repeat what may be a secret: a
@@ -72,49 +80,50 @@ impl<'a> Settings<'a> {
         let may_be_secret = key.len() >= 16 && !key.contains('_');
         let shown = if may_be_secret { format!("{} bytes long", key.len()) } else { format!("{key:?}") };
         let rule = match self.0.last() {
-            Some((before, _)) => format!("must be a configuration key; it follows the value of {before}"),
+            Some(Setting { name: before, .. }) => {
+                format!("must be a configuration key; it follows the value of {before}")
+            }
             None => "must be a configuration key".to_owned(),
         };
         ConfigError::new("key", shown, rule).into()
     }
 
     /// Applies the settings that are in `table`.
-    fn apply<C: Clone>(&self, table: &'static [keys::Key<C>], config: &mut C) -> Result<(), ConfigError> {
-        for (name, value) in &self.0 {
+    fn apply<C: Clone>(
+        &self,
+        table: &'static [keys::Key<C>],
+        mut config: C,
+    ) -> Result<(C, Warnings), ConfigError> {
+        let mut warnings = Warnings::default();
+        for Setting { name, key, value } in &self.0 {
             if table.iter().any(|row| row.name == *name) {
-                keys::set(table, config, name, value)?;
+                keys::set_quietly(table, &mut config, &[(key.as_str(), *value)], &mut warnings)?;
             }
         }
-        Ok(())
+        Ok((config, warnings))
     }
 
-    fn node(&self) -> Result<Config, ConfigError> {
-        let mut config = Config::default();
-        self.apply(CONFIG_KEYS, &mut config)?;
-        Ok(config)
+    fn node(&self) -> Result<(Config, Warnings), ConfigError> {
+        self.apply(CONFIG_KEYS, Config::default())
     }
 
-    fn pool(&self) -> Result<PoolConfig, ConfigError> {
+    fn pool(&self) -> Result<(PoolConfig, Warnings), ConfigError> {
         let id = self.get("id").unwrap_or("1");
         let id =
             keys::parse_count(id, 0, 255).map_err(|rule| ConfigError::new("id", format!("{id:?}"), rule))?;
         let preset = self.get("preset").unwrap_or("lan");
-        let mut config = match preset.to_ascii_lowercase().as_str() {
+        let mut config = match keys::word(preset).as_str() {
             "lan" => PoolConfig::lan(id),
             "wan" => PoolConfig::wan(id),
             "local" => PoolConfig::local(id),
             _ => return Err(ConfigError::new("preset", format!("{preset:?}"), "must be lan, wan or local")),
         };
         config.ready_timeout = READY_TIMEOUT;
-        self.apply(POOL_KEYS, &mut config)?;
-        Ok(config)
+        self.apply(POOL_KEYS, config)
     }
 
     fn log_level(&self) -> Result<Option<LogLevel>, ConfigError> {
-        let Some(name) = self.get("log_level") else { return Ok(None) };
-        let level = LogLevel::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(name));
-        let rule = "must be off, error, warn, info, debug or trace";
-        level.map(Some).ok_or_else(|| ConfigError::new("log_level", format!("{name:?}"), rule))
+        self.get("log_level").map(str::parse).transpose()
     }
 }
 
@@ -127,11 +136,6 @@ fn known_key(key: &str) -> Option<&'static str> {
     }
     let own = OWN_KEYS.into_iter().find(|own| *own == key);
     own.or_else(|| find(CONFIG_KEYS, key)).or_else(|| find(POOL_KEYS, key))
-}
-
-/// Removes the white space and the byte order mark that come with text from files.
-fn trim(text: &str) -> &str {
-    text.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}')
 }
 
 fn clean<'a>(name: &str, value: &'a str) -> &'a str {
@@ -189,7 +193,8 @@ fn start(
 /// `gossip_config_set` and `gossip_pool_config_set`, each once, and three more: `id` (1 by default),
 /// `preset` (`lan`, `wan` or `local`), and `log_level` for standard error (`warn` by default). Here
 /// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
-/// metadata and labels. A NULL value is an error, so an unset variable can't turn encryption off.
+/// metadata and labels. A NULL value is an error, and an empty `key_file` logs a warning, so an unset
+/// variable can't turn encryption off unnoticed.
 ///
 /// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: SERVERS, and the
 /// default types except PING_COMPLETE.
@@ -216,13 +221,16 @@ pub unsafe extern "C-unwind" fn gossip_open(
         let (node_out, pool_out) = (required(node, "node")?, required(pool, "pool")?);
         // SAFETY: the header requires a list that ends with NULL.
         let settings = unsafe { Settings::read(settings) }?;
-        let (node_config, pool_config, log_level) =
-            (settings.node()?, settings.pool()?, settings.log_level()?);
+        let (node_config, node_warnings) = settings.node()?;
+        let (pool_config, pool_warnings) = settings.pool()?;
+        let log_level = settings.log_level()?;
         let queue = queue.map(|queue| Attachment::new(queue, 0, 0)).transpose()?;
 
         remember_mask();
         let _blocked = SignalsBlocked::new();
         let node = Gossip::new(node_config).map_err(|error| name_bind_setting(error.into(), &settings))?;
+        node.warn_about_settings(None, node_warnings);
+        node.warn_about_settings(Some(pool_config.id), pool_warnings);
         // The shutdown can't fail: the node has no callbacks, and no time limit.
         let pool =
             start(&node, pool_config, log_level, queue).inspect_err(|_| drop(node.shutdown(FOREVER)))?;

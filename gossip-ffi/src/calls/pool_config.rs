@@ -21,6 +21,7 @@ use crate::values::event_type::{DEFAULT_TYPES, kinds_of};
 /// The configuration of a pool. It isn't thread-safe. `gossip_register_pool` copies it.
 pub struct gossip_pool_config_t {
     pub(crate) config: PoolConfig,
+    pub(crate) warnings: keys::Warnings,
     /// The queue that receives the events instead of a delegate.
     pub(crate) queue: Option<Attachment>,
     /// The events that the queue receives.
@@ -29,7 +30,7 @@ pub struct gossip_pool_config_t {
 
 impl From<PoolConfig> for gossip_pool_config_t {
     fn from(config: PoolConfig) -> Self {
-        Self { config, queue: None, wants: kinds_of(DEFAULT_TYPES) }
+        Self { config, warnings: keys::Warnings::default(), queue: None, wants: kinds_of(DEFAULT_TYPES) }
     }
 }
 
@@ -73,7 +74,7 @@ pub extern "C-unwind" fn gossip_pool_config_new(
 /// Changes the setting named `key`:
 /// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
 /// docs/configuration.md and `gossip_pool_config_key_at` list the settings. On failure nothing
-/// changes.
+/// changes. Values are written as for `gossip_config_set`. An empty `key_file` logs a warning too.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -88,7 +89,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_set(
         let config = required(config, "config")?;
         // SAFETY: the header's rule for texts.
         let (key, value) = unsafe { (text(key, "key")?, text(value, "value")?) };
-        Ok(keys::set(KEYS, &mut config.config, key, value)?)
+        Ok(keys::set_quietly(KEYS, &mut config.config, &[(key, value)], &mut config.warnings)?)
     })
 }
 

@@ -38,7 +38,7 @@ pub unsafe extern "C-unwind" fn gossip_new_with_sockets(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let config = config.map(|config| config.config.clone()).unwrap_or_default();
+        let gossip_config_t { config, warnings } = config.cloned().unwrap_or_default();
         // SAFETY: the header's rule for arrays.
         let fds = unsafe { list(fds, len, "fds") }?;
         let _blocked = SignalsBlocked::new();
@@ -52,6 +52,7 @@ pub unsafe extern "C-unwind" fn gossip_new_with_sockets(
                 modes.iter().for_each(|&(fd, mode)| drop(fcntl(fd, libc::F_SETFL, mode)));
             }
             let gossip = made?;
+            gossip.warn_about_settings(None, warnings);
             for &(fd, _) in &modes {
                 // SAFETY: the caller has given up the descriptor, and it was open above.
                 drop(unsafe { OwnedFd::from_raw_fd(fd) });

@@ -10,8 +10,8 @@ use pyo3::prelude::*;
 use crate::convert::Payload;
 use crate::errors;
 
-/// A key's name, kind, range, meaning and default in text form.
-type Row = (&'static str, &'static str, String, &'static str, String);
+/// A key's name, kind, range, meaning, default in text form, and unit.
+type Row = (&'static str, &'static str, String, &'static str, String, &'static str);
 
 /// Names and values in text form.
 pub(crate) type Values = Vec<(String, String)>;
@@ -55,9 +55,15 @@ pub(crate) fn config(values: Values) -> PyResult<Config> {
 }
 
 /// A pool's configuration from its text form; metadata and keys are bytes, not text.
-pub(crate) fn pool(id: u8, values: Values, meta: Payload, keys: &[Payload]) -> PyResult<PoolConfig> {
+pub(crate) fn pool(
+    id: u8,
+    values: Values,
+    meta: Payload,
+    keys: &[Payload],
+) -> PyResult<(PoolConfig, keys::Warnings)> {
+    let mut warnings = keys::Warnings::default();
     let mut config = PoolConfig::lan(id);
-    let unset = keys::set_all(POOL_KEYS, &mut config, &values).err();
+    let unset = keys::set_quietly(POOL_KEYS, &mut config, &values, &mut warnings).err();
     config.meta = meta.0.into();
     let keyring = keyring(keys);
     if let Ok(keyring) = &keyring {
@@ -65,7 +71,7 @@ pub(crate) fn pool(id: u8, values: Values, meta: Payload, keys: &[Payload]) -> P
     }
     refuse(unset, config.clone().check().err(), keyring.as_ref().err())?;
     keyring.map_err(|error| errors::keyring(&error))?;
-    Ok(config)
+    Ok((config, warnings))
 }
 
 /// Raises one error for all invalid values, conflicting values and invalid keys.
@@ -99,7 +105,8 @@ fn keyring(keys: &[Payload]) -> Result<Keyring, KeyringError> {
 }
 
 fn rows<C>(keys: &[keys::Key<C>], config: &C) -> Vec<Row> {
-    let row =
-        |key: &keys::Key<C>| (key.name, key.kind.name(), key.range.to_string(), key.about, (key.get)(config));
+    let row = |key: &keys::Key<C>| {
+        (key.name, key.kind.name(), key.range.to_string(), key.about, (key.get)(config), key.unit)
+    };
     keys.iter().map(row).collect()
 }

@@ -8,7 +8,7 @@ _Peer = tuple[bytes, tuple[str, int]]
 # Two values, or four for IPv6.
 _Address = tuple[str, int]
 _Buffer = bytes | bytearray | memoryview
-_Row = tuple[str, str, str, str, str]
+_Row = tuple[str, str, str, str, str, str]
 _Numbers = tuple[int, int, int, int]
 # The name of its hook, the pool, the hook's arguments, and the `Answer` of a question.
 _Call = tuple[str, int, tuple[Any, ...], Any]
@@ -43,6 +43,7 @@ __all__ = [
     "__version__",
     "after_fork_in_child",
     "attach",
+    "await_thread_removal",
     "before_exit",
     "check_config",
     "check_interrupt",
@@ -51,7 +52,12 @@ __all__ = [
     "dial",
     "migration_words",
     "allow_unsaved_key",
+    "parse_amount",
+    "parse_flag",
     "parse_keys",
+    "parse_log_level",
+    "parse_seconds",
+    "parse_word",
     "secret_access",
     "owners",
     "panic",
@@ -76,6 +82,12 @@ def words() -> tuple[list[str], list[str], list[str], list[tuple[str, str]]]: ..
 def topics(pool: Pool, names: Sequence[_Buffer], timeout: float) -> list[dict[str, Any] | BaseException]: ...
 def allow_unsaved_key(pool: Pool, key: _Buffer) -> None: ...
 def parse_keys(data: _Buffer) -> list[bytes]: ...
+def parse_flag(text: str) -> bool | None: ...
+def parse_amount(text: str, unit: str) -> int | None: ...
+def parse_seconds(text: str) -> float | None: ...
+def parse_log_level(text: str) -> int | None: ...
+def parse_word(text: str) -> str: ...
+def await_thread_removal(native_id: int) -> None: ...
 def secret_access(mode: int) -> str: ...
 def migration_words() -> tuple[list[str], list[str]]: ...
 def check_config(values: _Values) -> None: ...

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::base::networks::parse_cidrs;
 use crate::base::seed::Seed;
-use crate::base::settings::{ConfigKey, Kind, Range, parse_list, row, write_list};
+use crate::base::settings::{ConfigKey, Kind, Range, parse_list, row, word, write_list};
 use crate::mux::prefix::Framing;
 use crate::pool::api::config::{BroadcastMode, PoolConfig};
 use crate::pool::api::metric_label;
@@ -62,7 +62,7 @@ macro_rules! choice {
             about: $about,
             get: |config| config.$field.name().to_owned(),
             set: |config, text| {
-                config.$field = <$type>::from_name(text).ok_or(concat!("must be ", $words))?;
+                config.$field = <$type>::from_name(&word(text)).ok_or(concat!("must be ", $words))?;
                 Ok(())
             },
             check: |_| Ok(()),

@@ -11,6 +11,7 @@ use gossip_os::Origin;
 
 use crate::base::ids::PoolId;
 use crate::base::name::NodeName;
+use crate::base::settings::Warnings;
 use crate::mux::listener::ListenerName;
 use crate::mux::routes::listener_id;
 use crate::net::error::NetError;
@@ -98,6 +99,12 @@ impl Gossip {
         delegate: Option<Arc<dyn Delegate>>,
     ) -> Result<Pool, Error> {
         self.node().register(config, delegate).map(Pool::of)
+    }
+
+    /// Logs the warnings about the settings of the node or of a `pool`, as soon as the node is running.
+    #[doc(hidden)]
+    pub fn warn_about_settings(&self, pool: Option<PoolId>, warnings: Warnings) {
+        self.node().warn_about_settings(pool, warnings);
     }
 
     /// The pool with this id.

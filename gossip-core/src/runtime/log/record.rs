@@ -10,6 +10,7 @@ use tracing::{Event, Level};
 use crate::base::config_error::ConfigError;
 use crate::base::ids::PoolId;
 use crate::base::printable::is_unfit;
+use crate::base::settings::word;
 
 /// How much is logged; each level includes those before it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -57,9 +58,11 @@ impl FromStr for LogLevel {
 
     fn from_str(text: &str) -> Result<Self, ConfigError> {
         let rule = "must be off, error, warn, info, debug or trace";
+        let word = word(text);
+        let name = if word == "warning" { "warn" } else { &word };
         Self::ALL
             .into_iter()
-            .find(|level| level.name() == text)
+            .find(|level| level.name() == name)
             .ok_or_else(|| ConfigError::new("log_level", format!("{text:?}"), rule))
     }
 }

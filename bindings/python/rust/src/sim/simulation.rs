@@ -48,7 +48,7 @@ impl Simulation {
         hooks: Vec<String>,
     ) -> PyResult<()> {
         let (id, values, meta, keys) = config;
-        let pool = tables::pool(id, values, meta, &keys)?.check().map_err(errors::config)?;
+        let pool = tables::pool(id, values, meta, &keys)?.0.check().map_err(errors::config)?;
         let kinds = kinds::named(&hooks)?;
         self.0.update(|sim| {
             let id = sim.world.spawn_guest(NodeName::from(&*name.0), pool, kinds::asks(&hooks));

@@ -7,7 +7,8 @@ from typing import Any, NoReturn
 
 from gossip import Step, __version__
 
-from ..config.settings import ACCESS, ENVIRONMENT, LOG_LEVELS, MESSAGE_TEXT
+from ..config.settings import ACCESS, ENVIRONMENT, MESSAGE_TEXT
+from ..config.values import LOG_LEVELS, log_level, seconds
 from ..output.terminal import complain
 from ..status import (
     DONE,
@@ -209,7 +210,7 @@ def _add_agent(commands: Any) -> None:
     shown.add_argument("--control", metavar="PATH", help="control socket, or off (default: in the runtime directory)")
     shown.add_argument("--json", action="store_true", help="print events as JSON, one per line")
     shown.add_argument(
-        "--log-level", type=str.lower, choices=LOG_LEVELS, help="lowest log level to print (default: warning)"
+        "--log-level", type=log_level, choices=LOG_LEVELS, help="lowest log level to print (default: warning)"
     )
     _add_message_text(shown, None)
     shown.add_argument("--check", action="store_true", help="validate the configuration and exit")
@@ -348,7 +349,7 @@ def _add_request_arguments(command: Any) -> None:
         nargs="?",
         help="up to 1 MiB, or - for standard input (default: standard input, unless it is a terminal)",
     )
-    command.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit, at most 300 (default: 10)")
+    command.add_argument("--timeout", type=seconds, metavar="SECONDS", help="time limit, at most 300 (default: 10)")
     _add_target(command)
     _add_json(command)
 
@@ -364,7 +365,7 @@ def _add_doctor(commands: Any) -> None:
         CLIENT | {DONE: "it found no problem", FAILED: "it found a problem, or the command failed"},
     )
     doctor.add_argument("to", metavar="ADDR", help="the name of a member, or an address")
-    doctor.add_argument("--timeout", type=float, metavar="SECONDS", help="time per address, at most 15 (default: 5)")
+    doctor.add_argument("--timeout", type=seconds, metavar="SECONDS", help="time per address, at most 15 (default: 5)")
     _add_target(doctor)
     _add_json(doctor)
     alone = doctor.add_argument_group("without an agent")
@@ -398,7 +399,7 @@ def _add_keys(commands: Any) -> None:
     rotate.add_argument(
         "file", metavar="FILE", nargs="?", help="file with the key, or - for standard input (default: generate a key)"
     )
-    rotate.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit (default: 60)")
+    rotate.add_argument("--timeout", type=seconds, metavar="SECONDS", help="time limit (default: 60)")
     rotate.add_argument(
         "--until",
         type=str.lower,

@@ -6,17 +6,17 @@ import re
 import tomllib
 import unicodedata
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from gossip import Config, GossipError, PoolConfig
 
-from ..binding import CONFIG_KEYS, POOL_KEYS, Key
+from ..binding import CONFIG_KEYS, POOL_KEYS, Key, parse_amount, parse_word
 from ..status import USAGE, Failure
 from .files import access_warnings, group_warnings, read_text, resolve_path
 from .keys import keys_of_variable, read_keys, shared_keys
 from .tokens import TOKEN_LENGTH, bare_token, parse_token, read_token, token_warnings
+from .values import LOG_LEVELS, SEPARATORS, blank, duration, log_level, value_of
 
 __all__ = ["ACCESS", "ENVIRONMENT", "MESSAGE_TEXT", "Settings", "duration", "given", "load", "one_pool"]
 
@@ -53,11 +53,6 @@ MORE_OF_POOLS = ("id", "preset", "seeds", "key_file")
 AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_level", "message_text", "ready_timeout")
 READY_TIMEOUT = 30.0
 KEYS_IN = ("GOSSIP_KEY", "GOSSIP_KEY_FILE")
-UNITS = {"ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
-SIZE = re.compile(r"([0-9]{1,12}) ?([KMG])iB", re.IGNORECASE | re.ASCII)
-SEPARATORS = re.compile(r"[\s,]+")
-"""The core reads a list with nothing else as empty, and an empty `cidrs_allowed` allows every network."""
-LOG_LEVELS = ("error", "warning", "info", "debug")
 TYPOGRAPHIC = re.compile("[\u00a0\u2000-\u200b\u2018-\u201f\u202f\u2060\u3000\ufeff\uff1d\uff02]")
 """Spaces, quotes and equals signs that TOML does not accept."""
 
@@ -187,8 +182,8 @@ def _file_pools(tables: Any, path: str | None) -> dict[int, dict[str, Any]]:
             raise Failure(f"{where} contains keys; put them in a separate file and set key_file", USAGE)
         values = _values(table, KEYS_OF_POOLS, MORE_OF_POOLS, where)
         id = values.get("id")
-        if isinstance(id, str) and id.isascii() and id.isdigit():
-            id = values["id"] = int(id)
+        if isinstance(id, str):
+            id = values["id"] = parse_amount(id, "")
         if not isinstance(id, int) or isinstance(id, bool):
             raise Failure(f"{where} needs an id from 0 to 255", USAGE)
         if id in pools:
@@ -211,55 +206,13 @@ def _values(table: Any, keys: Mapping[str, Key], more: Iterable[str], where: str
         if name in more:
             pass
         elif name in keys:
-            value = _text(keys[name], value, where) if isinstance(value, str) else value
+            value = value_of(keys[name], value, where) if isinstance(value, str) else value
             if isinstance(value, list) and ("" in value or SEPARATORS.fullmatch("".join(map(str, value)))):
-                raise _blank(f"an item in {name}", where)
+                raise blank(f"an item in {name}", where)
         else:
             raise _unknown_in_file(name, [*keys, *more], where)
         values[name] = value
     return values
-
-
-def duration(text: str, flag: str) -> float:
-    """The seconds, more than 0, of an option such as `--ttl 5min`."""
-    with suppress(Failure):
-        if 0 < (seconds := float(_text(Key(flag, "duration", "", "", ""), text, flag))) < 1e15:
-            return seconds
-    raise Failure(f"{flag} is {text!r}, must be more than 0: seconds, or a duration such as 90s, 5min, 2h", USAGE)
-
-
-def _text(key: Key, text: str, where: str) -> Any:
-    """Parses the value of a setting from text."""
-    if key.kind != "text":
-        text = text.strip()
-    match key.kind:
-        case "flag" if text in ("true", "false"):
-            return text == "true"
-        case "count" if text.isascii() and text.isdigit():
-            return int(text)
-        case "count" if key.name.endswith(("_size", "_buffer")):
-            if size := SIZE.fullmatch(text):
-                return int(size[1]) << {"K": 10, "M": 20, "G": 30}[size[2].upper()]
-            raise Failure(f"{key.name} of {where} is {text!r}, must be bytes, or a size such as 512KiB, 64MiB", USAGE)
-        case "duration":
-            number = text.rstrip("abcdefghijklmnopqrstuvwxyz")
-            try:
-                return float(number) * UNITS[text[len(number) :].strip() or "s"]
-            except (ValueError, KeyError):
-                pass
-        case "text":
-            return text
-        case "list":
-            # A blank `cidrs_allowed` would allow every network.
-            if not all(items := [item.strip() for item in text.split(",")]):
-                raise _blank(key.name, where)
-            return items
-    expected = {
-        "flag": "true or false",
-        "count": "a number",
-        "duration": "seconds, or a duration such as 200ms, 5s, 2min",
-    }
-    raise Failure(f"{key.name} of {where} is {text!r}, must be {expected[key.kind]}", USAGE)
 
 
 def _unknown(name: str, known: Iterable[str], where: str) -> Failure:
@@ -285,15 +238,11 @@ def _agent(table: Any, path: str | None) -> dict[str, Any]:
         if not isinstance(value, kind):
             raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {expected}", USAGE)
         if isinstance(value, str) and not value.strip():
-            raise _blank(name, f"[agent] of {path}")
+            raise blank(name, f"[agent] of {path}")
     for name in ("token_file", "read_token_file"):
         if path and name in agent:
             agent[name] = resolve_path(agent[name], path)
     return agent
-
-
-def _blank(name: str, where: str) -> Failure:
-    return Failure(f"{name} of {where} is blank; give it a value, or leave it out", USAGE)
 
 
 def _flags_of_node(node: dict[str, Any], arguments: argparse.Namespace, environ: Mapping[str, str]) -> None:
@@ -316,7 +265,7 @@ def _flags_of_node(node: dict[str, Any], arguments: argparse.Namespace, environ:
             raise Failure(f"--set is {text!r}, must be KEY=VALUE", USAGE)
         if key not in NODE_KEYS:
             raise _unknown(key, NODE_KEYS, "--set")
-        node[key] = _text(NODE_KEYS[key], value, "--set")
+        node[key] = value_of(NODE_KEYS[key], value, "--set")
 
 
 def _hosts_port(text: str, what: str) -> tuple[str, int | None]:
@@ -339,10 +288,10 @@ def _host_port(text: str, what: str) -> tuple[str, int | None]:
 
 def _pool_flag(text: str, flag: str) -> dict[str, Any]:
     """Parses `ID,KEY=VALUE,...`. `seed` and other list settings can be repeated."""
-    id, *parts = text.split(",")
-    if not (id.isascii() and id.isdigit()):
+    first, *parts = text.split(",")
+    if (id := parse_amount(first, "")) is None:
         raise Failure(f"{flag} is {text!r}, must begin with an id from 0 to 255", USAGE)
-    values: dict[str, Any] = {"id": int(id)}
+    values: dict[str, Any] = {"id": id}
     for part in parts:
         name, equals, value = part.partition("=")
         if not equals:
@@ -351,14 +300,14 @@ def _pool_flag(text: str, flag: str) -> dict[str, Any]:
             values.setdefault("seeds", []).append(value)
         elif name in ("preset", "key_file"):
             if not value.strip():
-                raise _blank(name, f"{flag} {text!r}")
+                raise blank(name, f"{flag} {text!r}")
             values[name] = value.strip()
         elif name not in KEYS_OF_POOLS:
             raise _unknown(name, [*KEYS_OF_POOLS, "seed", "preset", "key_file"], f"{flag} {text!r}")
         elif KEYS_OF_POOLS[name].kind == "list":
-            values.setdefault(name, []).extend(_text(KEYS_OF_POOLS[name], value, f"{flag} {text!r}"))
+            values.setdefault(name, []).extend(value_of(KEYS_OF_POOLS[name], value, f"{flag} {text!r}"))
         else:
-            values[name] = _text(KEYS_OF_POOLS[name], value, f"{flag} {text!r}")
+            values[name] = value_of(KEYS_OF_POOLS[name], value, f"{flag} {text!r}")
     return values
 
 
@@ -446,11 +395,11 @@ def _checked(
     token: str | None,
     read_token: str | None,
 ) -> Settings:
-    if (http := agent.get("http", "local").lower()) not in ACCESS:
+    if (http := parse_word(agent.get("http", "local"))) not in ACCESS:
         raise Failure(f"http is {http!r}, must be one of {', '.join(ACCESS)}", USAGE)
-    if (level := agent.get("log_level", "warning").lower()) not in LOG_LEVELS:
+    if (level := log_level(agent.get("log_level", "warning"))) not in LOG_LEVELS:
         raise Failure(f"log_level is {level!r}, must be one of {', '.join(LOG_LEVELS)}", USAGE)
-    if (message_text := agent.get("message_text", "auto").lower()) not in MESSAGE_TEXT:
+    if (message_text := parse_word(agent.get("message_text", "auto"))) not in MESSAGE_TEXT:
         raise Failure(f"message_text is {message_text!r}, must be one of {', '.join(MESSAGE_TEXT)}", USAGE)
     if http == "token" and token is None and read_token is None:
         raise Failure("http is token, but no token is set; use --token-file or --read-token-file", USAGE)
@@ -480,14 +429,14 @@ def _checked(
 def _pool(values: dict[str, Any]) -> PoolConfig:
     values = dict(values)
     id, preset, seeds = values.pop("id"), values.pop("preset", "lan"), values.get("seeds", [])
-    if not isinstance(preset, str) or (preset := preset.lower()) not in PRESETS:
+    if not isinstance(preset, str) or (preset := parse_word(preset)) not in PRESETS:
         raise Failure(f"preset of pool {id} is {preset!r}, must be one of {', '.join(PRESETS)}", USAGE)
     if not isinstance(seeds, list) or not all(isinstance(seed, str) and seed.strip() for seed in seeds):
         raise Failure(f"seeds of pool {id} are {seeds!r}, must be a list such as ['10.0.0.1:7946']", USAGE)
     values["seeds"] = _split_seeds(",".join(seeds))
     if (path := values.pop("key_file", None)) is not None:
         if not path:
-            raise _blank("key_file", f"pool {id}")
+            raise blank("key_file", f"pool {id}")
         values["keys"] = read_keys(path)
     if isinstance(meta := values.get("meta"), str):
         # Keeps the shell's bytes, even if they are not valid in this locale.

@@ -1,18 +1,28 @@
 //! Configuration keys: one row for each. Checks, string setters and the tables of the manual use them.
 
+mod values;
+mod warnings;
+
 use std::fmt;
 use std::time::Duration;
 
 use crate::base::config_error::{ConfigError, Problems};
+pub use crate::base::settings::values::{
+    parse_amount, parse_count, parse_duration, parse_flag, parse_list, parse_seconds, trim, word,
+    write_duration, write_list,
+};
+use crate::base::settings::warnings::Warning;
+#[doc(hidden)]
+pub use crate::base::settings::warnings::Warnings;
 
 /// The type of a value, and its text form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// `true` or `false` (also `1`, `0`, `on`, `off`, `yes`, `no`).
     Flag,
-    /// A whole number.
+    /// A whole number. Bytes may have a unit: `512KiB`, `64MiB`, `1GiB`.
     Count,
-    /// A duration, written as a whole number of milliseconds.
+    /// A duration such as `200ms`, `5s`, `2min` or `1h`, or a whole number of milliseconds.
     Duration,
     /// Literal text.
     Text,
@@ -104,19 +114,16 @@ impl<C> fmt::Debug for ConfigKey<C> {
 
 /// Sets the key named `name` (with or without `_ms`) of `config` from its text form.
 /// On an error nothing has changed.
+///
+/// An empty `key_file`, and a duration with a unit in neither name nor value, log a warning through `tracing`.
 pub fn set<C: Clone>(
     keys: &'static [ConfigKey<C>],
     config: &mut C,
     name: &str,
     text: &str,
 ) -> Result<(), ConfigError> {
-    let key = find(keys, name)?;
-    let mut changed = config.clone();
-    (key.set)(&mut changed, text)
-        .and_then(|()| (key.check)(&changed))
-        .map_err(|rule| ConfigError::new(key.name, format!("{text:?}"), rule))?;
-    *config = changed;
-    Ok(())
+    let mut warnings = Warnings::default();
+    set_quietly(keys, config, &[(name, text)], &mut warnings).inspect(|()| warnings.log())
 }
 
 /// Sets several keys; the error lists the invalid ones. The valid keys are set anyway.
@@ -125,13 +132,52 @@ pub fn set_all<C: Clone>(
     config: &mut C,
     values: &[(String, String)],
 ) -> Result<(), ConfigError> {
+    let mut warnings = Warnings::default();
+    let result = set_quietly(keys, config, values, &mut warnings);
+    warnings.log();
+    result
+}
+
+/// Like [`set_all`], but collects the warnings for the log of a node.
+#[doc(hidden)]
+pub fn set_quietly<C: Clone, T: AsRef<str>>(
+    keys: &'static [ConfigKey<C>],
+    config: &mut C,
+    values: &[(T, T)],
+    warnings: &mut Warnings,
+) -> Result<(), ConfigError> {
     let mut problems = Problems::default();
     for (name, text) in values {
-        if let Err(error) = set(keys, config, name, text) {
-            problems.add(error);
+        let (name, text) = (name.as_ref(), text.as_ref());
+        match set_one(keys, config, name, text) {
+            Ok(key) => warnings.replace(key.name, warning_for(key, name, text)),
+            Err(error) => problems.add(error),
         }
     }
     problems.into_result()
+}
+
+fn set_one<C: Clone>(
+    keys: &'static [ConfigKey<C>],
+    config: &mut C,
+    name: &str,
+    text: &str,
+) -> Result<&'static ConfigKey<C>, ConfigError> {
+    let key = find(keys, name)?;
+    let mut changed = config.clone();
+    (key.set)(&mut changed, text)
+        .and_then(|()| (key.check)(&changed))
+        .map_err(|rule| ConfigError::new(key.name, format!("{text:?}"), rule))?;
+    *config = changed;
+    Ok(key)
+}
+
+fn warning_for<C>(key: &ConfigKey<C>, name: &str, text: &str) -> Option<Warning> {
+    if key.kind == Kind::Duration && name == key.name {
+        // Zero is the same in every unit.
+        return values::plain_number(text).filter(|number| *number > 0).map(Warning::NoUnit);
+    }
+    (name == "key_file" && text.is_empty()).then_some(Warning::EmptyKeyFile)
 }
 
 /// The text form of the key named `name`.
@@ -187,7 +233,7 @@ macro_rules! row {
             about: $about,
             get: |config| config.$field.to_string(),
             set: |config, text| {
-                $crate::base::settings::parse_count(text, $min, $max).map(|value| config.$field = value)
+                $crate::base::settings::parse_amount(text, $unit, $min, $max).map(|value| config.$field = value)
             },
             #[allow(trivial_numeric_casts)]
             check: |config| $crate::base::settings::check_count(config.$field as u64, $min, $max),
@@ -231,46 +277,4 @@ pub fn check_duration(duration: Duration, range: Range) -> Result<(), String> {
     };
     let fits = (Duration::from_millis(1)..=max).contains(&duration) || may_be_zero && duration.is_zero();
     if fits { Ok(()) } else { Err(format!("must be from {range}")) }
-}
-
-/// Reads a flag.
-pub fn parse_flag(text: &str) -> Result<bool, String> {
-    match text {
-        "true" | "1" | "on" | "yes" => Ok(true),
-        "false" | "0" | "off" | "no" => Ok(false),
-        _ => Err("must be true or false".to_owned()),
-    }
-}
-
-/// Reads a whole number between `min` and `max`.
-pub fn parse_count<N: TryFrom<u64>>(text: &str, min: u64, max: u64) -> Result<N, String> {
-    let number = text.trim().parse().ok().filter(|number| (min..=max).contains(number));
-    let number = number.and_then(|number| N::try_from(number).ok());
-    number.ok_or_else(|| format!("must be a whole number from {min} to {max}"))
-}
-
-/// Reads a duration: a whole number of milliseconds.
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let millis: u64 =
-        text.trim().parse().map_err(|_| "must be a whole number of milliseconds, 0 or more".to_owned())?;
-    Ok(Duration::from_millis(millis))
-}
-
-/// Writes a duration in milliseconds, with a fraction if necessary. `parse_duration` reads only whole numbers.
-pub fn write_duration(duration: Duration) -> String {
-    let millis = duration.as_millis();
-    match duration.subsec_nanos() % 1_000_000 {
-        0 => millis.to_string(),
-        nanos => format!("{millis}.{nanos:06}").trim_end_matches('0').to_owned(),
-    }
-}
-
-/// Reads a list separated by commas, each part with `parse`.
-pub fn parse_list<T>(text: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<Vec<T>, String> {
-    text.split([',', '\n']).map(str::trim).filter(|part| !part.is_empty()).map(parse).collect()
-}
-
-/// Writes a list as `parse_list` reads it.
-pub fn write_list<T: fmt::Display>(items: &[T]) -> String {
-    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }

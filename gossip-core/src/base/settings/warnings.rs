@@ -1,0 +1,40 @@
+//! Values that are valid, but often not what the user means.
+
+use tracing::warn;
+
+/// The warnings about one configuration. Its setter collects them, because there is no node with a log yet.
+#[derive(Debug, Clone, Default)]
+pub struct Warnings(Vec<(&'static str, Warning)>);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Warning {
+    /// Usually from an unset variable in a start script.
+    EmptyKeyFile,
+    /// Milliseconds, which the agent and Python would read as seconds.
+    NoUnit(u64),
+}
+
+impl Warnings {
+    /// Only the last value of a key counts.
+    pub(super) fn replace(&mut self, key: &'static str, warning: Option<Warning>) {
+        self.0.retain(|(other, _)| *other != key);
+        self.0.extend(warning.map(|warning| (key, warning)));
+    }
+
+    pub(crate) fn log(&self) {
+        for (key, warning) in &self.0 {
+            match warning {
+                Warning::EmptyKeyFile => warn!(
+                    hint = "set key_file to the path of the keys, or leave it out; a pool without keys is not encrypted",
+                    "key_file is empty"
+                ),
+                Warning::NoUnit(value) => warn!(
+                    %key,
+                    value,
+                    hint = format!("write {value}s for seconds; for milliseconds, write {value}ms or set {key}_ms"),
+                    "a duration has no unit and is read as milliseconds"
+                ),
+            }
+        }
+    }
+}
