@@ -117,8 +117,10 @@ pub struct FailedRequest {
 
 impl fmt::Display for FailedRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.subject.iter().try_for_each(|subject| write!(f, "{subject}: "))?;
-        self.error.fmt(f)
+        match &self.subject {
+            Some(subject) => f.write_str(&subject.describe(&self.error)),
+            None => self.error.fmt(f),
+        }
     }
 }
 

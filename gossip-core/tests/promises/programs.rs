@@ -85,7 +85,7 @@ impl Run {
         config
     }
 
-    fn seeds(&self) -> Vec<String> {
+    pub fn seeds(&self) -> Vec<String> {
         let mut seeds: Vec<_> = match self.mix.seed_list {
             SeedList::Addresses(count) => (1..=count).map(|last| format!("10.0.0.{last}:7946")).collect(),
             SeedList::Name => vec![DNS_NAME.to_owned()],

@@ -87,6 +87,8 @@ promises! {
 
     ServersAgree: Eventually, "services.md", "all members know the same servers, and have had an event for them", "at the end of the run";
     CallsReachReadyMembers: Safety, "services.md", "no call by topic reaches a member that was never ready", "at each request";
+    FirstCallReachesOwner: Safety, "services.md", "on a calm network, a new node's first call with a key reaches its owner", "after the run";
+    LeaveKeepsHandlersWrites: Safety, "joining.md", "a handler can write during a leave, and a successful leave loses none of that", "after the run";
 
     WriterSeesItsWrite: Safety, "map.md", "a program sees its own writes at once", "after each write";
     WritesSpread: Timeliness, "map.md", "others see a write in milliseconds, or a second after a loss", "after that time";
@@ -128,6 +130,7 @@ impl Promise {
                 | Self::FirstEventHasTheMap
                 | Self::CompleteNeedsEvidence
                 | Self::LeaveHandsOverTheMap
+                | Self::LeaveKeepsHandlersWrites
                 | Self::OwnEntriesPrecedeTheLeave
                 | Self::EntriesSurvive
                 // A handler runs twice, or after a refusal.

@@ -1,6 +1,10 @@
 //! Which members serve a topic, and how the pool learns it.
 
 mod calls;
+mod choice;
+mod first_calls;
+mod leaving;
+mod min_members;
 mod older_nodes;
 mod to_all;
 
@@ -28,7 +32,11 @@ fn all_list(world: &World, observers: &[HostId], servers: &[HostId]) -> bool {
 
 /// A calm pool whose first `servers` members serve the topic.
 fn service(world: &mut World, members: usize, servers: usize) -> Vec<HostId> {
-    let nodes = cluster(world, members, &PoolConfig::lan(1));
+    service_with(world, members, servers, &PoolConfig::lan(1))
+}
+
+fn service_with(world: &mut World, members: usize, servers: usize, config: &PoolConfig) -> Vec<HostId> {
+    let nodes = cluster(world, members, config);
     for server in &nodes[..servers] {
         world.serve(*server, TOPIC, 1024).unwrap();
     }

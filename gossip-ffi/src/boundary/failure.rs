@@ -73,7 +73,7 @@ impl Failure {
     /// Names the topic and the member of a request in the message.
     pub(crate) fn about(self, subject: Option<&RequestSubject>) -> Self {
         match subject {
-            Some(subject) => Self { message: format!("{subject}: {}", self.message).into(), ..self },
+            Some(subject) => Self { message: subject.describe(&self.message).into(), ..self },
             None => self,
         }
     }

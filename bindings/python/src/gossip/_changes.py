@@ -67,6 +67,9 @@ class PresetChanges(TypedDict, total=False):
     reconnect_interval: Seconds
     reconnect_timeout: Seconds
     ready_timeout: Seconds
+    min_members: int
+    sticky_keys: bool
+    prefer_idle_servers: bool
     dead_node_reclaim_time: Seconds
     require_node_names: bool
     dns_config_path: str

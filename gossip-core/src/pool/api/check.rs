@@ -50,6 +50,8 @@ impl PoolConfig {
         // Nodes without the shared map read any feature bit as support for relayed broadcasts.
         let is_plain = self.map_size > 0 && self.broadcast_mode == BroadcastMode::Plain;
         problems.refuse(is_plain, "map_size", self.map_size, "must be 0 if broadcast_mode is plain");
+        let rule = format!("must be at most max_members ({})", self.max_members);
+        problems.refuse(self.min_members > self.max_members, "min_members", self.min_members, rule);
         metric_label::check(&self.metric_labels, &mut problems);
         let nameless = self.seeds.iter().find(|seed| self.require_node_names && !seed.contains('/'));
         if let Some(seed) = nameless {

@@ -87,9 +87,55 @@ pub struct RequestSubject {
     /// The member that was tried last, or else the first of the list. `None` for an empty list, or if the
     /// topic has no server.
     pub(crate) member: Option<Callee>,
+    pub(crate) no_server: Option<NoServerCause>,
+}
+
+/// Why a call has found no server, as far as its node knows.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum NoServerCause {
+    NotJoined,
+    /// The node has a handler for the topic.
+    NotReady {
+        members_missing: usize,
+    },
+    NotServed {
+        members: usize,
+    },
+    HasLeft,
+}
+
+impl fmt::Display for NoServerCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const NOT_READY: &str = "this node serves it itself, but is not ready";
+        match self {
+            Self::NotJoined => f.write_str("this node has not joined another member; check its seeds"),
+            Self::NotReady { members_missing: 0 } => {
+                write!(f, "{NOT_READY}; check its seeds and ready_timeout")
+            }
+            Self::NotReady { members_missing } => {
+                write!(f, "{NOT_READY}; min_members needs {members_missing} more")
+            }
+            Self::NotServed { members: 1 } => f.write_str("this node is the only member left"),
+            Self::NotServed { members } => write!(f, "none of the {members} members has announced it"),
+            Self::HasLeft => f.write_str("this node has left the pool"),
+        }
+    }
 }
 
 impl RequestSubject {
+    pub(crate) fn new(topic: ShortBytes, member: Option<Callee>) -> Self {
+        Self { topic, member, no_server: None }
+    }
+
+    /// The whole text of the request's `error`.
+    #[doc(hidden)]
+    pub fn describe(&self, error: &dyn fmt::Display) -> String {
+        match self.no_server {
+            Some(cause) => format!("{self}: {error} ({cause})"),
+            None => format!("{self}: {error}"),
+        }
+    }
+
     /// The member that the error is about, also if nothing was sent to it.
     #[doc(hidden)]
     pub fn callee(&self) -> Option<&Callee> {

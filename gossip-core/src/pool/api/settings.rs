@@ -159,6 +159,9 @@ pub const KEYS: &[ConfigKey<PoolConfig>] = &[
     row!(duration reconnect_interval, 24 h, 0: "seeds are tried once, lost members never", "longest time between attempts to reach missing seeds and lost members, except those that crashed before the latest four"),
     row!(duration reconnect_timeout, 8760 h, 0: "not at all", "how long to keep trying to reconnect to a dead member"),
     row!(duration ready_timeout, 24 h, 0: "only `wait_ready` ends the wait", "how long a node whose seeds don't respond waits before it counts as ready, and announces its topics"),
+    row!(count min_members, 0, 1048576, "members", "members that a node must have listed, itself included, before it is ready. No timeout ends this wait"),
+    row!(flag sticky_keys, "a call with a key is not taken if its owner is overloaded or declines it, instead of moving on to the next server"),
+    row!(flag prefer_idle_servers, "a call without a key prefers the servers at which this node has the least open work"),
     row!(duration dead_node_reclaim_time, 24 h, 0: "its old address is always checked", "how long a member must have been dead before its name can move to a new address without a check of the old one"),
     row!(flag require_node_names, "refuse addresses without a node name"),
     ConfigKey {

@@ -101,7 +101,7 @@ impl WaitingBroadcasts {
 
     /// Whether there is room again after a refusal. It is true once for all refusals so far.
     pub(super) fn take_room(&mut self, machine: &Machine) -> bool {
-        if !self.owes_room || machine.has_left() {
+        if !self.owes_room || !machine.is_full_member() {
             return false;
         }
         let has_room = machine.broadcasts_waiting() + self.len() < machine.config().broadcast_queue_depth;

@@ -23,9 +23,13 @@ impl Machine {
 
     /// The host has begun to try added seeds, so [`wait_ready`](Self::wait_ready) has something to wait for.
     #[doc(hidden)]
-    pub fn expect_seeds(&mut self) {
+    pub fn expect_seeds(&mut self, now: Time, seeds: &[String]) {
+        self.at(now);
         self.rejoin.expect_seeds();
         self.withdraw_topics_until_ready();
+        if !self.context.swim.has_peers() && !self.services.is_serving() {
+            self.rejoin.expect_response(&self.context, seeds);
+        }
     }
 
     /// The response to `Action::Resolve`: the addresses of the seeds, and the number of seeds that could not be

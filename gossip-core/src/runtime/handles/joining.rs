@@ -81,8 +81,9 @@ immediate!(
         PoolConfig { seeds: seeds.clone(), ..self.config().clone() }.check()?;
         let pool = self.clone();
         let leaves = self.0.leaves();
+        let added = seeds.clone();
         // Nothing waits for this command, so its number doesn't matter.
-        let expect_seeds = Command::Machine(Box::new(|machine, _| machine.expect_seeds()));
+        let expect_seeds = Command::Machine(Box::new(move |machine, now| machine.expect_seeds(now, &added)));
         self.0.send(Input::Command(CallId(0), expect_seeds))?;
         self.0.runtime()?.spawn(self.0.resources.scope.clone().run(async move {
             let timeout = PoolCore::added_seeds_timeout(pool.config().tcp_timeout);

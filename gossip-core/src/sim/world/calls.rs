@@ -45,7 +45,7 @@ impl World {
         let seeds: Vec<_> = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
         PoolConfig { seeds: seeds.clone(), ..self.machine(host).config().clone() }.check()?;
         let leaves = self.core(host).leaves();
-        self.command(host, |machine, _| machine.expect_seeds());
+        self.command(host, |machine, now| machine.expect_seeds(now, &seeds));
         self.hosts[host.index()].look_up_added_seeds(&mut self.fabric, seeds, leaves);
         Ok(())
     }

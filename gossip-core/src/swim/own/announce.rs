@@ -31,6 +31,11 @@ impl Swim {
         self.own.unaware.clear();
         self.own.is_leave_known = false;
         self.pings.remove_all(|ping| matches!(ping, PingFor::Leave(_) | PingFor::BeforeLeave(..)));
+        self.announce_meta(now, meta, waiter);
+    }
+
+    /// Announces new metadata. A leave that hasn't been announced yet goes on.
+    pub(crate) fn announce_meta(&mut self, now: Time, meta: Option<&[u8]>, waiter: Option<TaskId>) {
         let node = Node {
             name: self.name.clone(),
             addr: self.addr,

@@ -13,6 +13,7 @@ pub mod map;
 mod members;
 pub mod metadata;
 pub mod reliable;
+pub mod replacement;
 pub mod reunions;
 pub mod servers;
 pub mod writes;

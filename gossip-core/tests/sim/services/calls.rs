@@ -11,7 +11,7 @@ use gossip_core::{PoolConfig, Refusal, RequestEnd, TaskId, owners};
 use super::{SECOND, TOPIC, seeded, service};
 
 /// Runs until the call has ended. Meanwhile each of `servers` responds with the result of `handler`.
-fn finish_with(
+pub(super) fn finish_with(
     world: &mut World,
     (caller, task): (HostId, TaskId),
     servers: &[HostId],
@@ -32,22 +32,22 @@ fn finish_with(
 }
 
 /// Each server replies with its name.
-fn finish(world: &mut World, call: (HostId, TaskId), servers: &[HostId]) -> RequestEnd {
+pub(super) fn finish(world: &mut World, call: (HostId, TaskId), servers: &[HostId]) -> RequestEnd {
     finish_with(world, call, servers, |world, server| Ok(world.name(server).to_string().into()))
 }
 
-fn begin(world: &mut World, caller: HostId, key: Option<&str>) -> (HostId, TaskId) {
+pub(super) fn begin(world: &mut World, caller: HostId, key: Option<&str>) -> (HostId, TaskId) {
     (caller, world.call_service(caller, TOPIC, key.map(str::as_bytes), "data", 5 * SECOND).unwrap())
 }
 
 /// The servers in the order of `key`.
-fn order(world: &World, servers: &[HostId], key: &str) -> Vec<HostId> {
+pub(super) fn order(world: &World, servers: &[HostId], key: &str) -> Vec<HostId> {
     let members = world.machine(servers[0]).servers(TOPIC);
     let host = |name| *servers.iter().find(|host| world.name(**host) == name).unwrap();
     owners(key, &members).map(|member| host(member.name().clone())).collect()
 }
 
-fn is_from(world: &World, end: &RequestEnd, server: HostId) -> bool {
+pub(super) fn is_from(world: &World, end: &RequestEnd, server: HostId) -> bool {
     let name = world.name(server);
     end.result.as_deref() == Ok(name.as_bytes()) && *end.chosen.as_ref().unwrap().member.name() == name
 }

@@ -54,8 +54,8 @@ impl SimulatedPool {
     }
 
     /// Added seeds are about to be tried.
-    fn expect_seeds(&self) -> PyResult<()> {
-        self.world.command(self.host, |machine, _| machine.expect_seeds())
+    fn expect_seeds(&self, seeds: Vec<String>) -> PyResult<()> {
+        self.world.command(self.host, |machine, now| machine.expect_seeds(now, &seeds))
     }
 
     /// The number of leaves since the host's start. The host may be about to start.

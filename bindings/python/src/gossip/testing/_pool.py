@@ -146,7 +146,7 @@ class SimulatedPool(aio.Pool):
         added = self._seeds(seeds)
         self.config.replace(seeds=added)  # checks them
         self._check_up()
-        self._pool.expect_seeds()
+        self._pool.expect_seeds(added)
         leaves = self._pool.leaves()
 
         async def attempt() -> JoinResult:

@@ -68,7 +68,7 @@ pub(super) fn own_message(context: &Context, bytes: Bytes) -> UserMessage {
         pool: context.config.id,
         bytes,
         from: context.swim.addr().socket_addr(),
-        sender: (!context.swim.has_left()).then(|| context.swim.name().clone()),
+        sender: context.is_full_member().then(|| context.swim.name().clone()),
         reliable: true,
         encrypted: context.layers.own().encrypts(),
         at: context.now(),

@@ -65,6 +65,14 @@ impl StoredResult {
         Self { record, request: result.request, delays_leave: true }
     }
 
+    pub(super) fn blank() -> Self {
+        Self { record: LinkRecord::blank(), request: None, delays_leave: false }
+    }
+
+    pub(super) fn is_blank(&self) -> bool {
+        self.record.number == LinkRecord::blank().number
+    }
+
     pub(super) fn deadline(&self) -> Option<Time> {
         self.request.as_ref().map(|(_, deadline)| *deadline)
     }
@@ -150,7 +158,7 @@ impl Results {
             if result.deadline().is_some_and(|deadline| is_unwanted(result.record.number, deadline)) {
                 numbers.push(result.record.number);
                 result.free(self.link, memory);
-                *result = StoredResult { record: LinkRecord::blank(), request: None, delays_leave: false };
+                *result = StoredResult::blank();
             }
         }
         numbers.sort_unstable();

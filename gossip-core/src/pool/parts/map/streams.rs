@@ -297,8 +297,8 @@ impl SharedMap {
                 if entries.len() > 1 {
                     self.checksums.postpone(now);
                 }
-                // Another node that leaves must not take this one for its heir.
-                let accepts = self.overflow.is_none() && !context.swim.has_left();
+                // Another node that leaves must not take this one for its heir once the last hand-over has begun.
+                let accepts = self.overflow.is_none() && context.is_full_member();
                 if accepts { MapResponse::Merged } else { MapResponse::Absent }
             }
             Some(MapMessage::Checksum(_)) | None => {

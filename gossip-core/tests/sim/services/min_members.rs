@@ -1,0 +1,56 @@
+//! The setting `min_members`.
+
+use std::time::Duration;
+
+use gossip_core::pool::core::Task;
+use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::{PoolConfig, Readiness};
+
+use super::{SECOND, TOPIC, all_list, lists, seeded};
+
+fn wait_ready(world: &mut World, host: HostId) -> Readiness {
+    let task = world.begin_task(host, Task::Ready, Some(15 * SECOND)).unwrap();
+    world.run_until(16 * SECOND, |world| world.outcome(host, task).is_some());
+    Readiness::of(world.outcome(host, task).unwrap()).unwrap()
+}
+
+#[test]
+fn no_timeout_makes_a_node_ready_and_members_that_go_later_do_not_make_it_unready() {
+    for first in [PoolConfig::lan(1), seeded("first"), seeded("never")] {
+        for (ready_timeout, map_size) in [(SECOND, 1 << 20), (Duration::ZERO, 1 << 20), (Duration::ZERO, 0)] {
+            for_each_seed(2, |world| {
+                let mut nodes = Vec::new();
+                for config in [first.clone(), seeded("first"), seeded("first")] {
+                    for &node in &nodes {
+                        assert_eq!(wait_ready(world, node), Readiness::Incomplete);
+                    }
+                    assert!(all_list(world, &nodes, &[]));
+                    let node =
+                        world.spawn(1, &PoolConfig { min_members: 3, ready_timeout, map_size, ..config })[0];
+                    world.serve(node, TOPIC, 1).unwrap();
+                    nodes.push(node);
+                    world.set_dns("first", &nodes[..1]);
+                }
+                world.run_until(3 * SECOND, |world| all_list(world, &nodes, &nodes));
+
+                world.kill(nodes[2]);
+                world.run_until(30 * SECOND, |world| lists(world, nodes[0], TOPIC, &nodes[..2]));
+                assert_eq!([0, 1].map(|index| wait_ready(world, nodes[index])), [Readiness::Joined; 2]);
+            });
+        }
+    }
+}
+
+#[test]
+fn one_member_is_the_node_itself() {
+    for_each_seed(1, |world| {
+        let host = world.spawn(1, &PoolConfig { min_members: 1, ..seeded("never") })[0];
+        assert_eq!(wait_ready(world, host), Readiness::Alone);
+    });
+}
+
+#[test]
+fn a_number_that_the_member_list_cannot_hold_is_refused() {
+    let error = PoolConfig { min_members: 4, max_members: 3, ..PoolConfig::lan(1) }.check().unwrap_err();
+    assert!(error.to_string().contains("must be at most max_members (3)"), "{error}");
+}
