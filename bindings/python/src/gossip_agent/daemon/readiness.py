@@ -16,7 +16,10 @@ REPEAT = 1.0
 
 
 async def wait_until_ready(view: View, pools: Collection[Pool], timeout: float) -> None:
-    """Waits until each pool has joined and loaded its map, or has found no sign of another member in time."""
+    """Waits until each pool has joined and loaded its map, or has found no sign of another member in time.
+
+    A pool with `min_members` waits for that many members, however long it takes.
+    """
     if any(pool.config.seeds for pool in pools):
         extend_start(timeout)
     # All pools wait at once, and not on the loop's few threads, which commands need.
@@ -28,6 +31,7 @@ async def wait_until_ready(view: View, pools: Collection[Pool], timeout: float) 
         # The pool logs the reason. If the agent went on, a rolling update would stop the members that have the map.
         while found is Readiness.INCOMPLETE:
             found = await loop.run_in_executor(threads, pool.wait_ready, REPEAT)
+        view.pool(pool.id).is_ready = True
         if found is Readiness.ALONE and pool.config.seeds:
             text = (
                 f"pool {pool.id} counts as ready after {timeout:g} s, although no other member has responded; "

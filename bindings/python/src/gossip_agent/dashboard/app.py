@@ -166,8 +166,8 @@ class App:
         return Response(b"ok\n")
 
     def _readiness(self) -> Response:
-        if self._view.not_ready:
-            raise HttpError(503, self._view.not_ready)
+        if problem := self._view.readiness_problem():
+            raise HttpError(503, problem)
         return self._health()
 
     def _events(self, request: Request) -> Response:

@@ -40,6 +40,12 @@ class PoolView:
         self.udp_blocked: set[str] = set()
         self.declared_dead = 0
         self.survey = Survey(pool)
+        self.is_ready = False
+
+    @property
+    def members_missing(self) -> int:
+        """How many more members `min_members` requires. Members that go don't make a pool unready again."""
+        return 0 if self.is_ready else max(0, self.pool.config.min_members - len(self.pool))
 
     def add_member(self, member: Member) -> None:
         self.gone.pop(member.name, None)

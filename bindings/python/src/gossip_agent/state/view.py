@@ -28,6 +28,7 @@ __all__ = ["View"]
 
 PREVIEW = 256
 """Bytes of a message that are shown."""
+JOINING = "joining"
 SUSPECTS_PERIOD = 0.1
 NUMBERS_PERIOD = 1.0
 REVIEWS = 16
@@ -43,7 +44,7 @@ class View(EventBus):
         self._pools: dict[int, PoolView] = {}
         self._started = now()
         self._has_ended_pool = False
-        self.not_ready: str | None = "joining"
+        self.not_ready: str | None = JOINING
         """Why the agent isn't ready, or `None` while it is."""
 
     def register_pool(self, config: PoolConfig) -> Pool:
@@ -62,6 +63,17 @@ class View(EventBus):
     def is_running(self) -> bool:
         """Whether the node and all its pools run. A pool ends by itself only after a bug."""
         return not self.node.closed and not self._has_ended_pool
+
+    def readiness_problem(self) -> str | None:
+        """`not_ready`, with the number of members that each pool still waits for."""
+        if self.not_ready != JOINING:
+            return self.not_ready
+        needs = [
+            f"pool {id} is missing {missing} of {view.pool.config.min_members} members (min_members)"
+            for id, view in sorted(self._pools.items())
+            if (missing := view.members_missing)
+        ]
+        return "; ".join([JOINING, *needs])
 
     def snapshot(self) -> Event:
         """The whole state of the node."""
