@@ -15,7 +15,7 @@ kind: Deployment
 metadata: {name: gossip}
 spec:
   replicas: 3
-  strategy: {rollingUpdate: {maxUnavailable: 0}}
+  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
   selector: {matchLabels: {app: gossip}}
   template:
     metadata: {labels: {app: gossip}}
@@ -24,6 +24,9 @@ spec:
         - name: gossip
           image: YOUR-IMAGE              # with the Python package
           command: [gossip, agent]       # the first process, so that it leaves on SIGTERM
+          # A new pod that can't find the others stays unready, so a mistaken update halts and the old pods keep running.
+          # Keep the number above maxSurge, and at most replicas. A StatefulSet needs podManagementPolicy: Parallel.
+          args: [--pool, "1,min_members=2"]
           env:
             - {name: GOSSIP_SEEDS, value: gossip}
             - {name: GOSSIP_KEY_FILE, value: /run/secrets/gossip/key}

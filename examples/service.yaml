@@ -57,6 +57,9 @@ spec:
           image: YOUR-IMAGE
           # Without a shell, so that the program receives SIGTERM. For C: [/app/service]
           command: [python, /app/service.py]
+          # A new pod that can't find the others stays unready, so a mistaken update halts and the old pods keep the map.
+          # Keep the number above maxSurge, and at most replicas. A StatefulSet needs podManagementPolicy: Parallel.
+          args: [--min-members, "2"]
           env:
             # Unique among the running copies. The default is the host name.
             - name: NODE_NAME
@@ -70,7 +73,7 @@ spec:
             - {name: SEEDS, value: settings-members}
             # A secret is read-only, so update it before a rotation; see deployment.md in the manual.
             - {name: KEY_FILE, value: /run/secrets/settings/key}
-            # Seconds after which a copy that has found no sign of another one serves alone.
+            # Seconds after which a copy logs why it isn't ready. Without --min-members, one that has found no other serves alone.
             - {name: READY_TIMEOUT, value: "30"}
             # Seconds for which a copy keeps serving after SIGTERM, until load balancers have removed it.
             - {name: STOP_DELAY, value: "5"}

@@ -8,9 +8,9 @@
  *     curl -X PUT -d on 127.0.0.1:7001/entries/dark-mode
  *     curl 127.0.0.1:7002/entries/dark-mode
  *
- * examples/service.yaml runs it in Kubernetes, and explains the variables. examples/python/service.py
- * is the same service in Python. The few lines of HTTP stand for your own server, and have no
- * access control.
+ * examples/service.yaml runs it in Kubernetes, and explains the variables and `--min-members N`.
+ * examples/python/service.py is the same service in Python. The few lines of HTTP stand for your
+ * own server, and have no access control.
  */
 #define _POSIX_C_SOURCE 200809L
 
@@ -41,7 +41,7 @@ static gossip_t *node;
 static gossip_pool_t *pool;
 static gossip_listener_t *listener;
 
-/* What the probes report. None of it depends on other members, so a network partition takes no copy down. */
+/* What the probes report. After the start, none of it depends on other members: a partition takes no copy down. */
 enum { STARTED = 1, STOPPING = 2, ENDED = 4 };
 static int health;
 static pthread_mutex_t health_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -272,7 +272,7 @@ static void pool_has_ended(void *unused)
     health_with(ENDED);
 }
 
-static void open_node(void)
+static void open_node(const char *min_members)
 {
     static const char *const variables[][2] = {
         {"NODE_NAME", "name"}, {"NODE_ADDR", "bind_addr"}, {"NODE_PORT", "bind_port"}};
@@ -292,6 +292,7 @@ static void open_node(void)
             TRY(gossip_config_set(config, variables[i][1], text, &err));
     TRY(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
     TRY(gossip_pool_config_set(lan, "map_size", "67108864", &err));
+    TRY(gossip_pool_config_set(lan, "min_members", min_members, &err));
     if ((text = setting("SEEDS")) != NULL)
         TRY(gossip_pool_config_set(lan, "seeds", text, &err));
     /* The pool saves a rotated key in this file, so that the next start has it. */
@@ -315,7 +316,7 @@ static void *start(void *timeout_ms)
     const int32_t wait_ms = *(int32_t *)timeout_ms > 0 ? *(int32_t *)timeout_ms : 1000;
     int32_t readiness = GOSSIP_READINESS_INCOMPLETE;
 
-    /* Other copies run, but this one lacks their map, and the pool logs why. Staying unready halts a rolling update. */
+    /* This copy lacks members or their map, and the pool logs why. Staying unready halts a rolling update. */
     while (readiness == GOSSIP_READINESS_INCOMPLETE)
         if (gossip_pool_wait_ready(pool, wait_ms, &readiness, NULL) != GOSSIP_OK)
             return NULL; /* The service stops. */
@@ -325,7 +326,7 @@ static void *start(void *timeout_ms)
     return NULL;
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     int32_t ready_timeout_ms = seconds("READY_TIMEOUT", 30) * 1000;
     const int stop_delay = seconds("STOP_DELAY", 5);
@@ -340,7 +341,9 @@ int main(void)
     sigaddset(&signals, SIGINT);
     pthread_sigmask(SIG_BLOCK, &signals, NULL);
 
-    open_node();
+    if (argc != 1 && (argc != 3 || strcmp(argv[1], "--min-members") != 0))
+        refuse("usage", "the only option is --min-members N");
+    open_node(argc == 3 ? argv[2] : "0");
     number = pthread_create(&starter, NULL, start, &ready_timeout_ms);
     for (int i = 0; i < WORKERS && number == 0; i++)
         number = pthread_create(&workers[i], NULL, work, NULL);

@@ -7,8 +7,8 @@
     curl -X PUT -d on 127.0.0.1:7001/entries/dark-mode
     curl 127.0.0.1:7002/entries/dark-mode
 
-examples/service.yaml runs it in Kubernetes, and explains the variables. examples/c/service.c is the same service in C.
-The HTTP routes have no access control: add your own.
+examples/service.yaml runs it in Kubernetes, and explains the variables and `--min-members N`. examples/c/service.c is
+the same service in C. The HTTP routes have no access control: add your own.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ REQUEST_TIMEOUT = 10
 
 
 class Health(gossip.Delegate):
-    """What the probes report. Neither depends on other members, so a network partition takes no copy down."""
+    """What the probes report. After the start, neither depends on other members: a partition takes no copy down."""
 
     def __init__(self) -> None:
         self.has_started = False
@@ -93,6 +93,15 @@ def seconds(name: str, default: int) -> int:
     return int(text)
 
 
+def min_members() -> int:
+    match sys.argv[1:]:
+        case []:
+            return 0
+        case ["--min-members", count] if count.strip().isdecimal():
+            return int(count)
+    raise ValueError("usage: the only option is --min-members N")
+
+
 async def serve(node: aio.Gossip, config: gossip.PoolConfig, ready_timeout: int, stop_delay: int) -> None:
     health = Health()
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -102,7 +111,7 @@ async def serve(node: aio.Gossip, config: gossip.PoolConfig, ready_timeout: int,
     listener = node.listen_tcp()
 
     async def start() -> None:
-        # Other copies run, but this one lacks their map, and the pool logs why. Staying unready halts a rolling update.
+        # This copy lacks members or their map, and the pool logs why. Staying unready halts a rolling update.
         while (readiness := await pool.wait_ready(max(ready_timeout, 1))) is gossip.Readiness.INCOMPLETE:
             pass
         if not readiness and config.seeds:
@@ -143,6 +152,7 @@ def main() -> None:
         times = seconds("READY_TIMEOUT", 30), seconds("STOP_DELAY", 5)
         # The pool saves a rotated key in this file, so that the next start has it.
         pool = gossip.PoolConfig.lan(1, seeds=setting("SEEDS"), key_file=setting("KEY_FILE"), map_size=64 << 20)
+        pool = pool.replace(min_members=min_members())
         config = gossip.Config(bind_port=int(setting("NODE_PORT", "7946")))
         config = config.replace(
             name=setting("NODE_NAME", config.name), bind_addr=setting("NODE_ADDR") or config.bind_addr

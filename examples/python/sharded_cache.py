@@ -106,7 +106,8 @@ async def main(name: str, *seeds: str) -> None:
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
 
     async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, keys=[KEY], ready_timeout=10))
+        # Only a key's owner has its value, so a call must not move on because the owner is overloaded.
+        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, keys=[KEY], ready_timeout=10, sticky_keys=True))
         shard = Shard(name, pool)
         router = Router(pool, shard)
         following = asyncio.create_task(router.follow())
@@ -119,6 +120,7 @@ async def main(name: str, *seeds: str) -> None:
 
             clients.close()
             await clients.drain(timeout=2)
+            # The leave withdraws the topic, and finishes the requests that this copy has accepted.
             await node.leave()
         following.cancel()
 
