@@ -99,6 +99,11 @@ fn requests() {
 }
 
 #[test]
+fn service_settings() {
+    passes("service_settings", &[]);
+}
+
+#[test]
 fn services() {
     passes("services", &[]);
 }
