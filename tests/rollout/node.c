@@ -3,6 +3,7 @@
 
 #include <gossip/gossip.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,12 +27,38 @@ static void work(void *unused, const gossip_event_t *request)
 {
     size_t len;
     const char *id = (const char *)gossip_event_data(request, &len);
-    struct timespec pause = {id[0] == 'h' ? 3600 : 0, 5000000};
+    struct timespec pause = {id[0] == 'h' ? 3600 : 0, 20000000};
+    gossip_error_t *why = NULL;
+    char key[32];
     (void)unused;
 
-    printf("took %.*s\n", (int)len, id);
+    snprintf(key, sizeof key, "%.*s", (int)len, id);
+    printf("took %s\n", key);
     nanosleep(&pause, NULL);
-    (void)gossip_event_reply_bytes(request, name, strlen(name));
+    if (gossip_pool_put(pool, key, name, strlen(name), GOSSIP_PUT_SHARED, 0, &why) == GOSSIP_OK)
+        (void)gossip_event_reply_bytes(request, name, strlen(name));
+    else
+        (void)gossip_event_reject(request, gossip_error_message(why));
+    gossip_error_free(why);
+}
+
+static void post(void *semaphore)
+{
+    sem_post(semaphore);
+}
+
+static void serve(int drains)
+{
+    static sem_t drained;
+
+    sem_init(&drained, 0, 0);
+    check(gossip_pool_serve_with(pool, "work", THREADS, work, &drained, post, &err));
+    while (getchar() != EOF)
+        continue;
+    if (drains) {
+        check(gossip_pool_serve(pool, "work", 0, NULL, 0, &err));
+        sem_wait(&drained);
+    }
 }
 
 static void call(const char *id, const char *key)
@@ -66,23 +93,29 @@ static void *make_calls(void *unused)
 int main(int argc, char **argv)
 {
     if (argc != 4) {
-        fprintf(stderr, "usage: node server|caller NAME SEEDS\n");
+        fprintf(stderr, "usage: node server|draining-server|caller NAME SEEDS\n");
         return 2;
     }
     name = argv[2];
     setvbuf(stdout, NULL, _IOLBF, 0);
 
-    const char *settings[] = {"name", name, "bind_addr", "127.0.0.1", "bind_port", "0", "seeds", argv[3], NULL};
+    const int is_server = strcmp(argv[1], "caller") != 0;
+    const char *settings[] = {
+        "name",      name,
+        "bind_addr", "127.0.0.1",
+        "bind_port", "0",
+        "seeds",     argv[3],
+        "map_size",  is_server ? "67108864" : "0",
+        NULL,
+    };
     gossip_t *node;
     gossip_addr_t addr;
     check(gossip_open(settings, NULL, &node, &pool, &err));
     check(gossip_local_addr(node, &addr));
     printf("port %d\n", addr.port);
 
-    if (strcmp(argv[1], "server") == 0) {
-        check(gossip_pool_serve_with(pool, "work", THREADS, work, NULL, NULL, &err));
-        while (getchar() != EOF)
-            continue;
+    if (is_server) {
+        serve(strcmp(argv[1], "draining-server") == 0);
     } else {
         pthread_t threads[THREADS];
         for (int i = 0; i < THREADS; i++)

@@ -46,7 +46,8 @@ void run_server(const gossip::node &node, const gossip::pool &pool, const std::s
     const auto work = [&](gossip::bytes data, gossip::message) {
         const std::string id(data.text());
         say("took " + id);
-        std::this_thread::sleep_for(id.front() == 'h' ? 3600000ms : 5ms);
+        std::this_thread::sleep_for(id.front() == 'h' ? 3600000ms : 20ms);
+        pool.put(id, name);
         return name;
     };
     gossip::serve_options options;
@@ -79,7 +80,8 @@ int main(int argc, char **argv)
     std::setvbuf(stdout, nullptr, _IOLBF, 0);
 
     const gossip::node node(gossip::config().set("name", name).set("bind_addr", "127.0.0.1").set("bind_port", 0));
-    const gossip::pool pool = node.register_pool(gossip::pool_config(1).set("seeds", seeds));
+    const int map_size = role == "server" ? 64 << 20 : 0;
+    const gossip::pool pool = node.register_pool(gossip::pool_config(1).set("seeds", seeds).set("map_size", map_size));
     node.start();
     const std::string address = node.local_addr().str();
     say("port " + address.substr(address.rfind(':') + 1));

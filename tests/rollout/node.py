@@ -1,4 +1,4 @@
-"""A server or a caller for run.py, which describes the input and the output."""
+"""A server, a caller or a reader for run.py, which describes the input and the output."""
 
 import os
 import sys
@@ -29,16 +29,26 @@ def call(pool: gossip.Pool, call_id: str, key: str | None = None) -> None:
 def main(role: str, name: str, seeds: str) -> None:
     def work(request: gossip.Message) -> bytes:
         say(f"took {request.data.decode()}")
-        time.sleep(3600 if request.data.startswith(b"h") else 0.005)
+        time.sleep(3600 if request.data.startswith(b"h") else 0.02)
+        pool.map[request.data.decode()] = name.encode()
         return name.encode()
 
     with gossip.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds.split(",")))
+        map_size = 0 if role == "caller" else 64 << 20
+        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds.split(","), map_size=map_size))
         say(f"port {node.address[1]}")
         if role == "server":
             with pool.serve("work", work, threads=THREADS):
                 sys.stdin.read()
                 node.leave(timeout=TIMEOUT)
+        elif role == "draining-server":
+            with pool.serve("work", work, threads=THREADS):
+                sys.stdin.read()
+            node.leave(timeout=TIMEOUT)
+        elif role == "reader":
+            assert pool.wait_ready(TIMEOUT)
+            for call_id, server in pool.map.items():
+                say(f"stored {call_id} {server.decode()}")
         else:
             with ThreadPoolExecutor(THREADS) as threads:
                 for line in sys.stdin:

@@ -1,15 +1,18 @@
 """Updates, scales and kills the servers of a topic, while callers in C, C++ and Python make 300 calls a second.
 
-    python3 tests/rollout/run.py target/debug
+    python3 tests/rollout/run.py target/debug [--full] [--former CHECKOUT]
 
-The folder has libgossip.so. `make demo` builds it, and the Python package.
-Only the calls that are in flight to a killed server may fail, and no call may run twice.
+Only the calls that are in flight to a killed server may fail, and no call may run twice. Only the servers have the map,
+and no leave may lose a write. The first call of a new client must reach the owner of its key.
 
 Each program is started with its role, its name and its seeds. It prints `port N`, and leaves at the end of its input.
 A caller reads lines of `ID [KEY]`, and prints `replied ID SERVER`, `lost ID ERROR` or `failed ID ERROR` for each.
-A server prints `took ID`, and replies with its name after 5 ms. It never replies to an ID that begins with `h`.
+A server prints `took ID`. After 20 ms it stores its name in the map under the ID, and replies with it. It never replies
+to an ID that begins with `h`. It stops with `leave` alone, but a `draining-server` stops serving first, as 0.1.2 must.
+A reader loads the map, and prints `stored ID SERVER` for each entry.
 """
 
+import argparse
 import itertools
 import os
 import subprocess
@@ -19,7 +22,8 @@ import threading
 import time
 import tomllib
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -33,6 +37,8 @@ LANGUAGES = ("c", "cpp", "python")
 # Each caller has eight threads, and each thread has one call in flight.
 IN_FLIGHT = 8 * len(LANGUAGES)
 
+Programs = dict[str, list[str]]
+
 
 @dataclass
 class Call:
@@ -43,6 +49,8 @@ class Call:
     outcome: str = ""
     # The reply, or the error.
     text: str = ""
+    # The value of its entry in the map.
+    stored: str = ""
 
 
 def wait_until(what: str, condition: Callable[[], object]) -> None:
@@ -62,8 +70,6 @@ class Node:
         self.reader = threading.Thread(target=self.read)
         self.reader.start()
         stack.callback(self.kill)
-        wait_until(f"{name} starts", lambda: self.port or self.process.poll() is not None)
-        assert self.port, f"{name} has failed"
 
     def read(self) -> None:
         assert self.process.stdout
@@ -74,6 +80,8 @@ class Node:
             elif word == "took":
                 self.calls[subject].taken_by.append(self.name)
                 self.taken += 1
+            elif word == "stored":
+                self.calls[subject].stored = text[0]
             else:
                 self.calls[subject].text = " ".join(text)
                 self.calls[subject].outcome = word
@@ -100,36 +108,43 @@ def stop(*nodes: Node) -> None:
         node.reader.join()
 
 
-def build(libraries: Path, folder: Path) -> dict[str, list[str]]:
-    """Compiles the programs into `folder`, and returns the command of each language."""
-    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-    (folder / f"libgossip.so.{version.rpartition('.')[0]}").symlink_to(libraries / "libgossip.so")
-    flags = ["-Wall", "-Wextra", "-pthread", f"-I{ROOT}/include", f"-L{libraries}", "-lgossip", f"-Wl,-rpath,{folder}"]
+def build(checkout: Path, libraries: Path, languages: Sequence[str], stack: ExitStack) -> Programs:
+    """Compiles today's programs with the headers of a checkout, and returns the command of each language."""
+    folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    version = tomllib.loads((checkout / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    (folder / f"libgossip.so.{version.rpartition('.')[0]}").symlink_to(libraries.resolve() / "libgossip.so")
+    flags = ["-Wall", "-Wextra", "-pthread", f"-I{checkout}/include", f"-L{libraries}", "-lgossip"]
     compilers = {"c": [os.environ.get("CC", "cc"), "-std=c99"], "cpp": [os.environ.get("CXX", "c++"), "-std=c++17"]}
-    programs = {"python": ["env", f"PYTHONPATH={ROOT}/bindings/python/src", sys.executable, str(HERE / "node.py")]}
-    for language, compiler in compilers.items():
-        subprocess.run([*compiler, HERE / f"node.{language}", "-o", folder / language, *flags], check=True)
-        programs[language] = [str(folder / language)]
+    programs = {"python": ["env", f"PYTHONPATH={checkout}/bindings/python/src", sys.executable, str(HERE / "node.py")]}
+    for language in compilers.keys() & languages:
+        subprocess.run([*compilers[language], HERE / f"node.{language}", "-o", folder / language, *flags], check=True)
+        programs[language] = ["env", f"LD_LIBRARY_PATH={folder}", str(folder / language)]
     return programs
 
 
 class Deployment:
-    def __init__(self, programs: dict[str, list[str]], stack: ExitStack) -> None:
+    def __init__(self, programs: Programs, stack: ExitStack) -> None:
         self.programs = programs
         self.stack = stack
         self.calls: dict[str, Call] = {}
         self.numbers = itertools.count()
         self.callers: list[Node] = []
-        for language in LANGUAGES:
-            self.callers.append(self.start("caller", f"{language}-caller"))
+        for program in programs:
+            self.callers.append(self.start("caller", f"{program}-caller"))
+
+    def spawn(self, role: str, name: str, seeds: list[Node]) -> Node:
+        """The name is that of a program, a hyphen and a suffix."""
+        addresses = ",".join(f"127.0.0.1:{seed.port}" for seed in seeds)
+        return Node([*self.programs[name.rpartition("-")[0]], role, name, addresses], name, self.calls, self.stack)
 
     def start(self, role: str, name: str) -> Node:
-        """The name begins with the language."""
-        seeds = ",".join(f"127.0.0.1:{caller.port}" for caller in self.callers)
-        return Node([*self.programs[name.split("-")[0]], role, name, seeds], name, self.calls, self.stack)
+        node = self.spawn(role, name, self.callers)
+        wait_until(f"{name} starts", lambda: node.port or node.process.poll() is not None)
+        assert node.port, f"{name} has failed"
+        return node
 
     def add_servers(self, *names: str) -> list[Node]:
-        servers = [self.start("server", name) for name in names]
+        servers = [self.start("draining-server" if name.startswith("former-") else "server", name) for name in names]
         expect_calls(servers)
         return servers
 
@@ -158,30 +173,63 @@ class Deployment:
         unanswered.update((call_id, call) for call_id, call in calls.items() if call.outcome != "replied")
         print(f"{title}: {dict(Counter(call.outcome for call in calls.values()))}", flush=True)
 
-    def key_of(self, server: Node) -> str:
-        """A key whose latest reply is from this server."""
-        calls = list(self.calls.values())
-        owners = {call.key: call.text for call in calls if call.key and call.outcome == "replied"}
-        return next(key for key, owner in owners.items() if owner == server.name)
+    def owners(self) -> dict[str, str]:
+        """Calls each key once, and returns the servers that reply."""
+        ids = {key: str(next(self.numbers)) for key in KEYS}
+        for key, call_id in ids.items():
+            self.callers[0].call(call_id, key)
+        calls = [self.calls[call_id] for call_id in ids.values()]
+        wait_until("each key has a reply", lambda: all(call.outcome == "replied" for call in calls))
+        return {call.key: call.text for call in calls}
+
+    def expect_all_writes(self, servers: list[Node]) -> None:
+        stop(self.spawn("reader", "python-reader", servers))
+        lost = {call_id: call for call_id, call in self.calls.items() if call.stored != call.text}
+        assert not lost, lost
+        print(f"the map has all {len(self.calls)} writes", flush=True)
+
+    def end(self, servers: list[Node]) -> None:
+        stop(*servers, *self.callers)
+        for call in self.calls.values():
+            assert call.taken_by == [call.text] if call.outcome == "replied" else len(call.taken_by) <= 1, call
+        print(f"{len(self.calls)} calls, and none has run twice", flush=True)
 
 
-def expect_calls(servers: list[Node], count: int = 100) -> None:
+def expect_calls(servers: list[Node], count: int = 30) -> None:
     goals = [(server, server.taken + count) for server in servers]
     wait_until("each server gets calls", lambda: all(server.taken >= goal for server, goal in goals))
 
 
-def update_and_scale(deployment: Deployment) -> list[Node]:
-    with deployment.traffic("calls from before the first server on") as unanswered:
-        servers = deployment.add_servers(*(f"{language}-1" for language in LANGUAGES))
-    assert not unanswered, unanswered
-
-    with deployment.traffic("rolling update, each new server first") as unanswered:
-        for language in LANGUAGES:
-            servers += deployment.add_servers(f"{language}-2")
+def replace(deployment: Deployment, servers: list[Node], programs: Sequence[str], title: str) -> None:
+    """Starts a server with each program in turn, and then stops the oldest one."""
+    with deployment.traffic(title) as unanswered:
+        for number, program in enumerate(programs):
+            servers += deployment.add_servers(f"{program}-2.{number}")
             stop(servers.pop(0))
         expect_calls(servers)
     assert not unanswered, unanswered
 
+
+def run_clients(deployment: Deployment, servers: list[Node], count: int) -> None:
+    """Each client starts, makes one call at once, and leaves. Its seed is a server that doesn't own the key."""
+    owners = deployment.owners()
+    assert set(owners.values()) == {server.name for server in servers}, owners
+
+    def run_client(number: int) -> Call:
+        key, language = KEYS[number % len(KEYS)], LANGUAGES[number % len(LANGUAGES)]
+        seed = next(server for server in servers if server.name != owners[key])
+        client = deployment.spawn("caller", f"{language}-client{number}", [seed])
+        client.call(call_id := f"first{number}", key)
+        stop(client)
+        return deployment.calls[call_id]
+
+    with deployment.traffic(f"{count} short-lived clients") as unanswered, ThreadPoolExecutor(4) as threads:
+        wrong = [call for call in threads.map(run_client, range(count)) if call.text != owners[call.key]]
+    assert not wrong, f"{len(wrong)} of {count} clients have missed the owner: {wrong}"
+    assert not unanswered, unanswered
+
+
+def restart_and_scale(deployment: Deployment, servers: list[Node]) -> list[Node]:
     with deployment.traffic("rolling update under the same names") as unanswered:
         for _ in LANGUAGES:
             old = servers.pop(0)
@@ -205,7 +253,7 @@ def kill(deployment: Deployment, language: str, survivors: list[Node]) -> None:
 
     # Each caller certainly has a call in flight.
     held = [f"h{next(deployment.numbers)}" for _ in deployment.callers]
-    key = deployment.key_of(victim)
+    key = next(key for key, owner in deployment.owners().items() if owner == victim.name)
     for caller, call_id in zip(deployment.callers, held, strict=True):
         caller.call(call_id, key)
     wait_until("the victim has the calls", lambda: all(deployment.calls[it].taken_by == [victim.name] for it in held))
@@ -222,19 +270,46 @@ def kill(deployment: Deployment, language: str, survivors: list[Node]) -> None:
         assert call.outcome == "lost" and call.begun < killed + 0.1 and call.taken_by in ([], [victim.name]), call
 
 
-def main(libraries: str) -> None:
+def upgrade(deployment: Deployment, rounds: int) -> None:
+    """Each round updates three servers of the former release, after a rollback. Callers of both versions run."""
+    with deployment.traffic("servers of the former release") as unanswered:
+        servers = deployment.add_servers("former-c-a", "former-python-b", "former-c-c")
+    assert not unanswered, unanswered
+    update, rollback = ["python", "c", "python"], ["former-c", "former-python", "former-c"]
+    programs = update + (rollback + update) * (rounds - 1)
+    replace(deployment, servers, programs, f"{3 * rounds} replacements from the former release, and rollbacks")
+    deployment.expect_all_writes(servers)
+    deployment.end(servers)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("libraries", type=Path, help="the folder with libgossip.so, after `make built`")
+    parser.add_argument("--full", action="store_true", help="30 replacements and 200 clients, instead of 3 and 6")
+    parser.add_argument("--former", type=Path, metavar="CHECKOUT", help="also update from this built release")
+    arguments = parser.parse_args()
+    rounds, clients = (10, 200) if arguments.full else (1, 6)
+
     with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        deployment = Deployment(build(Path(libraries).resolve(), folder), stack)
-        servers = update_and_scale(deployment)
+        programs = build(ROOT, arguments.libraries, LANGUAGES, stack)
+        deployment = Deployment(programs, stack)
+        with deployment.traffic("calls from before the first server on") as unanswered:
+            servers = deployment.add_servers(*(f"{language}-1" for language in LANGUAGES))
+        assert not unanswered, unanswered
+        replace(deployment, servers, LANGUAGES * rounds, f"{3 * rounds} replacements, each new server first")
+        run_clients(deployment, servers, clients)
+        servers = restart_and_scale(deployment, servers)
+        # A killed server may lose its last writes.
+        deployment.expect_all_writes(servers)
         for language in LANGUAGES:
             kill(deployment, language, servers)
-        stop(*servers, *deployment.callers)
+        deployment.end(servers)
 
-    for call in deployment.calls.values():
-        assert call.taken_by == [call.text] if call.outcome == "replied" else len(call.taken_by) <= 1, call
-    print(f"{len(deployment.calls)} calls, and none has run twice")
+        if arguments.former:
+            former = build(arguments.former, arguments.former / "target/debug", ["c", "python"], stack)
+            programs = programs | {f"former-{language}": command for language, command in former.items()}
+            upgrade(Deployment(programs, stack), rounds)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()
