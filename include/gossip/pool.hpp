@@ -322,6 +322,7 @@ public:
 
     /// Waits until this node has joined another member and loaded the shared map, and tries the seeds
     /// meanwhile. A timeout is not an error, because the first node of a cluster finds no other member.
+    /// With `min_members`, the result is `incomplete` until the node has listed that many members.
     ///
     /// Blocks: up to `timeout`. Errors: invalid_state before the start or after a leave.
     readiness wait_ready(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
@@ -331,6 +332,9 @@ public:
     }
 
     /// Leaves gracefully, so that the other members list this node as left and not as dead.
+    ///
+    /// You needn't stop serving first: it refuses new requests, and finishes the accepted ones. Their handlers
+    /// can still write, broadcast and call in this pool, and a successful leave loses none of that.
     ///
     /// Blocks: up to `timeout`, until the members have acknowledged it. Errors: again, timeout; the leave
     /// then continues in the background.
@@ -626,7 +630,8 @@ public:
     }
 
     /// A snapshot of the members that serve `topic`, sorted by name. A member serves a topic while it has a
-    /// handler or a queue for it, has been ready, and hasn't begun to leave.
+    /// handler or a queue for it, has been ready, and hasn't begun to leave. This node is omitted as soon as it
+    /// stops serving.
     gossip::members servers(std::string_view topic, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_members_t *made = nullptr;
@@ -636,16 +641,18 @@ public:
     }
 
     /// Sends a request to one of the servers of `topic`, and moves on like `request_first`. While the topic
-    /// has no server, it waits for one.
+    /// has no server, it waits for one. It picks a server at random, unless `prefer_idle_servers` is set.
     ///
     /// Memory: the result owns its member and its data. Blocks: up to `timeout` in all. Errors: as
-    /// `request_first`; not_taken with `refusal::no_server` if no server has appeared.
+    /// `request_first`; not_taken with `refusal::no_server` if no server has appeared. Its text names the cause.
     first_reply call(std::string_view topic, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return call_server(topic, nullptr, 0, data, timeout, fail);
     }
 
-    /// As above, for the owner of `key` among the servers.
+    /// As above, for the owner of `key` among the servers. A node that is still joining waits up to half of
+    /// the timeout for the owner to be listed. With `sticky_keys`, the call is not taken if the owner is
+    /// overloaded or declines it.
     first_reply call(std::string_view topic, bytes key, bytes data, milliseconds timeout,
                      on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -653,7 +660,8 @@ public:
     }
 
     /// Sends a request to all servers of `topic` at once, and returns one result for each, sorted by name. A
-    /// member that doesn't respond delays the return until the timeout, but changes no other result.
+    /// member that doesn't respond delays the return until the timeout, but changes no other result. A node
+    /// that is still joining waits up to half of the timeout for the servers to be listed.
     ///
     /// Blocks: up to `timeout`. Errors: too_large, invalid_arg, invalid_utf8, cancelled, closed. The failure
     /// of a single request is in its result.

@@ -82,6 +82,9 @@ pub unsafe extern "C-unwind" fn gossip_pool_add_seeds(
 /// without seeds and members is ALONE at once. After JOINED, later calls return that at once, even
 /// during a network partition. Like `gossip_pool_join`, it also waits for `merge_remote_state`.
 ///
+/// With `min_members`, the result is INCOMPLETE until the node has listed that many members, even
+/// without seeds.
+///
 /// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, CLOSED, FORKED, CANCELLED; INVALID_STATE before the start or after a leave.
 #[unsafe(no_mangle)]

@@ -79,9 +79,14 @@ pub extern "C-unwind" fn gossip_pool_protocol_version(
 }
 
 /// Leaves the pool gracefully, so that the other members list this node as left and not as dead. It
-/// sends the queued broadcasts, notifies every member, and waits for their acknowledgements. If a
-/// member doesn't respond, it returns OK after about a second. It refuses new requests, and waits
-/// until callers have the answers to earlier ones. Afterwards you can join again or shut down.
+/// finishes the accepted requests, sends the queued broadcasts, hands over the map, notifies every
+/// member, and waits for their acknowledgements. If a member doesn't respond, it returns OK after
+/// about a second. Afterwards you can join again or shut down.
+///
+/// You needn't stop serving first. New requests are not taken, nor are queued ones that can't finish
+/// in time. Until they respond, handlers can still write, broadcast and call in this pool, and a
+/// successful leave loses none of that. They have until the last quarter of the timeout, or its last
+/// second if that is later.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED; AGAIN or TIMEOUT if

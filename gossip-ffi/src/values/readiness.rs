@@ -10,7 +10,8 @@ pub enum gossip_readiness_t {
     GOSSIP_READINESS_JOINED = 1,
     /// The node has no sign of another member. It is the first to start, or can't reach its seeds.
     GOSSIP_READINESS_ALONE = 2,
-    /// There are other members, but they refuse the node, or it hasn't loaded their map. Wait again.
+    /// Other members refuse the node, it hasn't loaded their map, or it lists fewer than `min_members`.
+    /// Wait again.
     GOSSIP_READINESS_INCOMPLETE = 3,
 }
 

@@ -138,7 +138,7 @@ class Readiness(Enum):
     ALONE = "alone"
     """The node has no sign of another member. It is the first to start, or can't reach its seeds."""
     INCOMPLETE = "incomplete"
-    """There are other members, but they refuse the node, or it hasn't loaded their map. Wait again."""
+    """Other members refuse the node, it hasn't loaded their map, or it lists fewer than `min_members`. Wait again."""
 
     def __bool__(self) -> bool:
         return self is Readiness.JOINED

@@ -38,9 +38,13 @@ interruptible!(
         self.join_after(self.0.leaves(), seeds, timeout).await
     }
 
-    /// Delivers this node's broadcasts, hands over the map, notifies the other members, and waits for that. After
-    /// [`Error::Timeout`] the node has left anyway, but its last broadcasts or writes may be lost. The pool can join
-    /// again later.
+    /// Finishes the accepted requests, delivers this node's broadcasts, hands over the map, notifies the other members,
+    /// and waits for that. After [`Error::Timeout`] the node has left anyway, but its last broadcasts or writes may be
+    /// lost. The pool can join again later.
+    ///
+    /// The program needn't stop serving first. New requests are not taken, nor are queued ones that can't finish in time.
+    /// Until they respond, handlers can still write, broadcast and call in this pool, and a successful leave loses none
+    /// of that. They have until the last quarter of the timeout, or its last second if that is later.
     pub async fn leave(&self, timeout: Duration) -> Result<(), Error> {
         self.0.run(Task::Leave, timeout).await.map(drop)
     }
@@ -51,6 +55,9 @@ interruptible!(
     /// A timeout is not an error, because the first node has no member to join. A pool without seeds and members returns
     /// [`Readiness::Alone`] at once. After [`Readiness::Joined`], later calls return that at once, even during a
     /// network partition. The call fails after a leave.
+    ///
+    /// With [`min_members`](crate::PoolConfig::min_members), the result is [`Readiness::Incomplete`] until the node has
+    /// listed that many members, even without seeds.
     ///
     /// Like [`join`](Self::join), it also waits for [`merge_remote_state`](crate::Delegate::merge_remote_state).
     pub async fn wait_ready(&self, timeout: Duration) -> Result<Readiness, Error> {

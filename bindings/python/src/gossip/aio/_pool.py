@@ -87,6 +87,8 @@ class Pool(BasePool, EventSource):
         timeout is not an error, because the first node has no other node to join. A pool without seeds and members is
         `ALONE` at once. After `JOINED`, later calls return that at once, even during a network partition.
 
+        With `min_members`, the result is `INCOMPLETE` until the node has listed that many members, even without seeds.
+
         Like `join`, it also waits for the delegate's `merge_remote_state`.
         """
         wait = optional_seconds(timeout)
@@ -112,7 +114,12 @@ class Pool(BasePool, EventSource):
                     await merged.wait()
 
     async def leave(self, timeout: Seconds | None = 5.0) -> None:
-        """Notifies the other members that this node is leaving, so that they don't report a failure.
+        """Finishes the accepted requests, hands over the map, and notifies the members, so that they report no failure.
+
+        You needn't stop serving first. New requests are not taken, nor are queued ones that can't finish in time.
+        Handlers can still write, broadcast and call in this pool, and a successful leave loses none of that. They have
+        until the last quarter of the timeout, or its last second if that is later. A leave inside a handler waits for
+        that handler, and so times out.
 
         You can `join` again afterwards. If the call is cancelled, the notification still spreads.
         """
@@ -234,10 +241,13 @@ class Pool(BasePool, EventSource):
         """Sends a request to the owner of `key` among the `servers` of `topic`, and returns that member and its reply.
 
         Without a key, the calls are spread over the servers at random. The call moves on to the next owner like
-        `request_first`, and has the same exceptions. So two members can act for one key: owners are not locks.
+        `request_first`, and has the same exceptions. So two members can act for one key: owners are not locks. The
+        settings `sticky_keys` and `prefer_idle_servers` change which server gets a call.
+
+        On a node that is still joining, a call with a key waits up to half of its timeout for the owner to be listed.
 
         While the topic has no server, the call waits for one. After the timeout, which is `tcp_timeout` by default, it
-        raises `NotTakenError` with the reason `Refusal.NO_SERVER`.
+        raises `NotTakenError` with the reason `Refusal.NO_SERVER`, and a text that names the cause.
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
         operation = Operation.call(check_topic(topic), None if key is None else key_bytes(key), data)
@@ -251,6 +261,9 @@ class Pool(BasePool, EventSource):
         The results are in the order of the servers or members. Each has the reply, or the exception that `request` would
         have raised. A member that doesn't respond delays the return until the timeout, which is `tcp_timeout` by
         default, but changes no other result. Without a server, the list is empty.
+
+        A node that is still joining waits up to half of the timeout for the servers to be listed. If no seed responds,
+        it lists no other server; `wait_ready` tells that from a topic without servers.
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
         asked = None if members is None else self._callees(members)

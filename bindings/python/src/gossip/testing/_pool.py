@@ -167,7 +167,7 @@ class SimulatedPool(aio.Pool):
         CoroutineTask(self._loop, add_seeds(), quiet=True)
 
     def leave(self, timeout: Seconds | None = 5.0) -> Task[None]:
-        """Leaves the pool. The process keeps running, and can `join` again."""
+        """Finishes the accepted requests, and leaves the pool. The process keeps running, and can `join` again."""
         return self._task("leave", self._pool.start(Operation.leave(), optional_seconds(timeout)))
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:
