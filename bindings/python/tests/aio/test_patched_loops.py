@@ -16,13 +16,15 @@ NEST = "import nest_asyncio; nest_asyncio.apply()"
 FACTORY = "runner = asyncio.Runner(); runner.get_loop().set_task_factory({}); runner.run(main()); runner.close()"
 
 PROGRAMS = {
-    "nest_asyncio after the import": [IMPORT, NEST, "asyncio.run(main())"],
-    "nest_asyncio before the import": [NEST, IMPORT, "asyncio.run(nested())"],
     "uvloop in debug mode": [IMPORT, "import uvloop; uvloop.run(main(), debug=True)"],
     "asyncio without its C module": ["import sys; sys.modules['_asyncio'] = None", IMPORT, "asyncio.run(main())"],
 }
 """The first word of each name is the package that the program needs."""
 
+# In later versions, nest_asyncio 1.6 breaks asyncio itself: `wait_for` and `timeout` find no current task.
+if sys.version_info < (3, 14):
+    PROGRAMS["nest_asyncio after the import"] = [IMPORT, NEST, "asyncio.run(main())"]
+    PROGRAMS["nest_asyncio before the import"] = [NEST, IMPORT, "asyncio.run(nested())"]
 if sys.version_info >= (3, 12):
     PROGRAMS["asyncio with eager tasks"] = [IMPORT, FACTORY.format("asyncio.eager_task_factory")]
 
