@@ -71,6 +71,8 @@ pub mod nonce;
 #[cfg_attr(doc, doc(hidden))]
 pub mod packet;
 #[cfg_attr(doc, doc(hidden))]
+pub mod padding;
+#[cfg_attr(doc, doc(hidden))]
 pub mod push_pull;
 pub(crate) mod rows;
 #[cfg_attr(doc, doc(hidden))]

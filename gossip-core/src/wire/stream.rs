@@ -24,6 +24,7 @@ use super::limits::{
 use super::link::Hello;
 use super::message::{Addressee, MessageType, Ticket, UserHeader, blob_bytes};
 use super::msgpack::scan::Scan;
+use super::padding;
 use super::push_pull::{RemoteState, StateReader, checked};
 use super::seal;
 use super::step::StepRequest;
@@ -43,6 +44,13 @@ pub enum Frame {
         seq: u32,
         /// The receiver's name.
         node: NodeName,
+    },
+    /// A ping for any node that asks for an ack with padding.
+    PadAck {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The padding, in bytes.
+        len: u16,
     },
     /// A ping that asks to keep the connection as a watch.
     Watch {
@@ -115,7 +123,9 @@ impl Frame {
     /// The type byte that the message has on the wire.
     pub fn message_type(&self) -> MessageType {
         match self {
-            Self::Ping { .. } | Self::Watch { .. } | Self::Hello { .. } => MessageType::Ping,
+            Self::Ping { .. } | Self::PadAck { .. } | Self::Watch { .. } | Self::Hello { .. } => {
+                MessageType::Ping
+            }
             Self::Ack { .. } => MessageType::Ack,
             Self::PushPull(_) => MessageType::PushPull,
             Self::User { .. }
@@ -467,6 +477,11 @@ impl FrameReader {
                         node,
                         hello: hello.into(),
                     })));
+                }
+                if ping.node.is_empty()
+                    && let Some(len) = decode_extension(record, b"PadAck", padding::decode_len)?
+                {
+                    return Ok(Some(ReadStep::Found(Frame::PadAck { seq: ping.seq, len })));
                 }
                 match decode_extension(record, b"Watch", WatchRequest::decode)? {
                     Some(request) => Frame::Watch { seq: ping.seq, node, request },

@@ -448,6 +448,7 @@ fn told(news: ExchangeNews) -> String {
         ExchangeNews::WatchAsked(_) | ExchangeNews::WatchAnswered(_) | ExchangeNews::HungUp => "watch".into(),
         ExchangeNews::Link(_) => "link".into(),
         ExchangeNews::Acked => "acked".into(),
+        ExchangeNews::Padding(news) => format!("{news:?}"),
         ExchangeNews::Finished => "finished".into(),
         ExchangeNews::Failed(error) => failed(&error),
     }

@@ -10,7 +10,7 @@ use gossip_core::pool::diagnosis::{CheckKind, CheckResult, Diagnosis, Finding};
 use gossip_core::pool::error::CommandError;
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::host::HostId;
-use gossip_core::sim::link::Quality;
+use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
@@ -449,4 +449,98 @@ fn helpers_are_not_said_to_be_missing_if_a_member_is_examined_at_another_address
 
         assert!(diagnosis.check(CheckKind::Helpers).unwrap().detail.contains("not asked"), "{diagnosis}");
     });
+}
+
+/// The simulator cuts streams at random places, so the limit is far below a full segment.
+fn is_large_segment(packet: &Packet<'_>) -> bool {
+    packet.carrier == Carrier::Stream && packet.bytes.len() > 480
+}
+
+fn segment_results(diagnosis: &Diagnosis) -> [CheckResult; 2] {
+    [CheckKind::MtuOut, CheckKind::MtuIn].map(|kind| result(diagnosis, kind))
+}
+
+fn delayed(millis: u64) -> Quality {
+    Quality::lan().with_latency(Latency::Fixed(Duration::from_millis(millis)))
+}
+
+#[test]
+fn lost_segments_are_found_in_each_direction() {
+    let layered = PoolConfig { keyring: keyring(1), enable_compression: true, ..quiet() };
+    for (config, delay) in [(layered, 1), (PoolConfig::local(1), 1), (PoolConfig::wan(1), 150)] {
+        for_each_seed(4, |world| {
+            let nodes = world.spawn(2, &config);
+            let (a, b) = (nodes[0], nodes[1]);
+            world.set_quality(delayed(delay));
+            assert_eq!(segment_results(&diagnose(world, a, b)), [CheckResult::Passed; 2]);
+            let _rule =
+                world.rule(move |packet: &Packet<'_>| drop_if(packet.from == a && is_large_segment(packet)));
+
+            let (there, back) = (diagnose(world, a, b), diagnose(world, b, a));
+
+            found(&there, &[Finding::LargeSegmentsLost]);
+            found(&back, &[Finding::LargeSegmentsLost]);
+            assert_eq!(segment_results(&there), [CheckResult::Failed, CheckResult::Passed]);
+            assert_eq!(segment_results(&back), [CheckResult::Passed, CheckResult::Failed]);
+        });
+    }
+}
+
+#[test]
+fn lost_segments_are_found_while_the_doctor_waits_for_lost_datagrams() {
+    for_each_seed(2, |world| {
+        let nodes = world.spawn(2, &PoolConfig::wan(1));
+        let _rule = world.rule(|packet: &Packet<'_>| drop_if(packet.bytes.len() > 480));
+
+        found(
+            &diagnose(world, nodes[0], nodes[1]),
+            &[Finding::LargeSegmentsLost, Finding::LargeDatagramsLost],
+        );
+    });
+}
+
+#[test]
+fn delay_and_loss_are_not_blamed_on_the_mtu() {
+    for_each_seed(20, |world| {
+        for config in [quiet(), PoolConfig::local(1)] {
+            let nodes = world.spawn(2, &config);
+            for delay in [1, 20, 100, 400, 900] {
+                world.set_quality(delayed(delay).with_loss(0.05));
+
+                let diagnosis = diagnose(world, nodes[0], nodes[1]);
+
+                assert!(!diagnosis.findings.contains(&Finding::LargeSegmentsLost), "{diagnosis}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_path_that_is_too_slow_for_a_segment_is_not_blamed_on_the_mtu() {
+    for_each_seed(4, |world| {
+        let nodes = world.spawn(2, &quiet());
+        for millis_per_byte in 1..8 {
+            let _rule = world.rule(move |packet: &Packet<'_>| match packet.carrier {
+                Carrier::Stream => {
+                    Verdict::Deliver(Duration::from_millis(millis_per_byte * packet.bytes.len() as u64))
+                }
+                Carrier::Datagram => Verdict::Pass,
+            });
+
+            found(&diagnose(world, nodes[0], nodes[1]), &[Finding::Healthy]);
+        }
+    });
+}
+
+#[test]
+fn a_peer_that_stops_during_the_run_is_not_blamed_on_the_mtu() {
+    for stop in [World::pause, World::crash, World::power_off] {
+        for_each_seed(1, |world| {
+            let nodes = world.spawn(2, &quiet());
+            let patient = nodes[1];
+            world.after(Duration::from_millis(400), move |world| stop(world, patient));
+
+            assert_eq!(segment_results(&diagnose(world, nodes[0], patient)), [CheckResult::Unknown; 2]);
+        });
+    }
 }

@@ -105,6 +105,8 @@ pub enum gossip_finding_t {
     GOSSIP_FINDING_CALLS_FAIL = 26,
     /// The peer's own calls to some members keep failing.
     GOSSIP_FINDING_ITS_CALLS_FAIL = 27,
+    /// Short TCP messages pass, but full segments don't. The likely cause is the path's MTU.
+    GOSSIP_FINDING_LARGE_SEGMENTS_LOST = 28,
 }
 
 impl From<Diagnosis> for gossip_diagnosis_t {
@@ -186,7 +188,7 @@ pub extern "C" fn gossip_diagnosis_check_count(diagnosis: Option<&gossip_diagnos
 }
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
-/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `watch`, `topics`, `calls` or `its_calls`),
+/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `mtu_out`, `mtu_in`, `watch`, `topics`, `calls` or `its_calls`),
 /// its `gossip_check_t`, its duration (-1 if it has none), and a description.
 /// Each out-parameter may be NULL.
 ///
@@ -228,7 +230,7 @@ mod tests {
 
     #[test]
     fn the_numbers_are_those_of_the_core() {
-        assert_eq!(Finding::ALL.len() - 1, gossip_finding_t::GOSSIP_FINDING_ITS_CALLS_FAIL as usize);
+        assert_eq!(Finding::ALL.len() - 1, gossip_finding_t::GOSSIP_FINDING_LARGE_SEGMENTS_LOST as usize);
         let pairs = [
             (Finding::CutOff, gossip_finding_t::GOSSIP_FINDING_CUT_OFF),
             (Finding::UdpBlocked, gossip_finding_t::GOSSIP_FINDING_UDP_BLOCKED),

@@ -169,6 +169,10 @@ class CheckKind(StrEnum):
     """This node's requests and reliable messages to the peer in the last minute, if there were any."""
     ITS_CALLS = "its_calls"
     """The members to which the peer's own calls keep failing, if there are any."""
+    MTU_OUT = "mtu_out"
+    """Full TCP segments to the peer. The check is left out unless `talk` has passed."""
+    MTU_IN = "mtu_in"
+    """Full TCP segments from the peer, which Go nodes and versions before 0.1.3 can't be asked for."""
 
 
 class CheckResult(StrEnum):
@@ -263,6 +267,8 @@ class Finding(StrEnum):
     """Requests or reliable messages from this node to the peer keep failing."""
     ITS_CALLS_FAIL = "its_calls_fail"
     """The peer's own calls to some members keep failing."""
+    LARGE_SEGMENTS_LOST = "large_segments_lost"
+    """Short TCP messages pass, but full segments don't. The likely cause is the path's MTU."""
 
     @property
     def meaning(self) -> str:

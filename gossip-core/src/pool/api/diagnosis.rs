@@ -113,6 +113,10 @@ named! {
         Calls = 13 => "calls",
         /// The members to which the peer's own calls keep failing, if there are any.
         ItsCalls = 14 => "its_calls",
+        /// Full TCP segments to the peer. The check is left out unless `talk` has passed.
+        MtuOut = 15 => "mtu_out",
+        /// Full TCP segments from the peer, which Go nodes and versions before 0.1.3 can't be asked for.
+        MtuIn = 16 => "mtu_in",
     }
 }
 
@@ -199,6 +203,9 @@ findings! {
          and reads its messages"
     27 ItsCallsFail "its_calls_fail"
         "the peer's own calls keep failing: run the doctor for the members that the check its_calls names"
+    28 LargeSegmentsLost "large_segments_lost"
+        "short tcp messages pass, full segments do not: the path's mtu is probably smaller than that of the hosts; \
+         lower the mtu of their interfaces, clamp the tcp mss, or let icmp pass"
 }
 
 impl fmt::Display for Diagnosis {

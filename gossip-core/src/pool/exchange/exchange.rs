@@ -13,7 +13,7 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::exchange::error::{ExchangeError, Refusal, Verdict};
 use crate::pool::exchange::link::DISTANT;
-use crate::pool::exchange::news::{ExchangeInput, ExchangeNews, Opening};
+use crate::pool::exchange::news::{ExchangeInput, ExchangeNews, Opening, PaddingNews};
 use crate::pool::exchange::own_state::OwnState;
 use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, IDLE_TIMEOUT_INBOUND, PushPullKind};
 use crate::pool::exchange::traffic::Traffic;
@@ -21,12 +21,16 @@ use crate::wire::encode::{encode, encode_watch};
 use crate::wire::layers::Wire;
 use crate::wire::message::{Ack, Message, MessageType, Ping, Ticket};
 use crate::wire::nonce::Nonces;
+use crate::wire::padding;
 use crate::wire::stream::{self, FrameReader};
 use crate::wire::watch::WatchResponse;
 
 /// A request or state gets more time than the timeout if it arrives at this many bytes per second on average. At this
 /// rate, 32 messages at a time fit a link of 1 Mbit/s.
 const RATE_MIN: u64 = 4096;
+
+/// This much padding fills a segment, unless the network has jumbo frames.
+const ETHERNET_MTU: u16 = 1500;
 
 /// The protocol on one connection. The [parent module](super) explains how to drive it.
 #[derive(Debug)]
@@ -128,6 +132,15 @@ impl Exchange {
         }
     }
 
+    /// Likewise for the maximum segment size. One beyond jumbo frames is that of loopback, and says nothing about a
+    /// network.
+    #[cfg(feature = "net")]
+    pub(crate) fn set_segment_size(&mut self, size: impl FnOnce() -> Option<u16>) {
+        if let ExchangeStage::Connecting(Opening::PaddedPing { len: len @ None, .. }) = &mut self.stage {
+            *len = size().filter(|size| (ETHERNET_MTU..=padding::PADDING_MAX).contains(size));
+        }
+    }
+
     /// Whether the peer would interpret a FIN as the end of this process. The host must reset such a connection when it
     /// closes it, but must not set `SO_LINGER` earlier.
     pub(crate) fn is_watch(&self) -> bool {
@@ -165,6 +178,12 @@ impl Exchange {
                 self.news.push_back(ExchangeNews::Connected);
                 self.put(Position::Opening, &encode_ping(seq, &node));
                 Expected::Ack { seq, of: AckFor::Ping }
+            }
+            Opening::PaddedPing { seq, padded, len } => {
+                let len = len.unwrap_or(ETHERNET_MTU);
+                self.news.push_back(ExchangeNews::Padding(PaddingNews::Sent(len)));
+                self.put(Position::Opening, &padding::encode_padded_ping(seq, padded, len));
+                Expected::Ack { seq, of: AckFor::PaddedPing }
             }
             Opening::Watch { seq, node, request } => {
                 let mut plain = Vec::new();
@@ -472,7 +491,7 @@ impl Exchange {
     /// Whether a normal close by the peer would mean that it has the message. Go nodes close without a response.
     pub fn ends_well_by_eof(&self) -> bool {
         let ExchangeStage::Awaiting(Expected::Ack { of, .. }) = self.stage else { return false };
-        !matches!(of, AckFor::Ping | AckFor::Watch) && !self.reader.has_begun()
+        !matches!(of, AckFor::Ping | AckFor::PaddedPing | AckFor::Watch) && !self.reader.has_begun()
     }
 
     /// Whether the request is still unanswered, and can safely be sent twice.

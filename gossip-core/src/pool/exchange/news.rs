@@ -9,6 +9,7 @@ use crate::pool::exchange::link::{LinkInput, LinkNews};
 use crate::pool::exchange::own_state::OwnState;
 use crate::wire::link::Hello;
 use crate::wire::message::Ticket;
+use crate::wire::padding::Padded;
 use crate::wire::push_pull::RemoteState;
 use crate::wire::step::StepRequest;
 use crate::wire::watch::{WatchRequest, WatchResponse};
@@ -70,6 +71,9 @@ pub enum Opening {
     /// A TCP ping that opens the connection of a link. `since` is when connecting began.
     #[doc(hidden)]
     Link { seq: u32, node: NodeName, hello: Box<Hello>, since: Time },
+    /// A TCP ping that has or asks for `len` bytes of padding. `None` fills a segment.
+    #[doc(hidden)]
+    PaddedPing { seq: u32, padded: Padded, len: Option<u16> },
 }
 
 /// An input that a machine has for an [`Exchange`](super::Exchange). Keep this type small: each connection has room for
@@ -112,6 +116,16 @@ impl ExchangeInput {
             Self::Verdict { .. } | Self::Finish | Self::Link(_) => 0,
         }
     }
+}
+
+/// The progress of a padded ping.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub enum PaddingNews {
+    /// The connection is established. The ping has or asks for this many bytes of padding.
+    Sent(u16),
+    /// The ack has arrived, with a payload of this length. The exchange ends next.
+    Acked(usize),
 }
 
 /// What an exchange reports to its machine.
@@ -174,6 +188,9 @@ pub enum ExchangeNews {
     /// News from the connection of a link.
     #[doc(hidden)]
     Link(LinkNews),
+    /// News of a padded ping.
+    #[doc(hidden)]
+    Padding(PaddingNews),
     /// The exchange is complete.
     Finished,
     /// The exchange has failed.

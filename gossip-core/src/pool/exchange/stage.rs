@@ -69,6 +69,7 @@ pub(super) struct Greeting {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum AckFor {
     Ping,
+    PaddedPing,
     Message,
     Step,
     Map,

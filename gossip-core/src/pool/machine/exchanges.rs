@@ -62,6 +62,7 @@ impl Machine {
             }
             ExchangeNews::StepAnswered(answer) => self.step_answered(id, &answer),
             ExchangeNews::Connected => self.doctor.on_connected(now, id),
+            ExchangeNews::Padding(news) => self.doctor.on_padding(context, id, news),
             ExchangeNews::Verdict(verdict) => self.sending.on_verdict(context, id, verdict),
             ExchangeNews::MapAsked(message) => self.map_asked(id, &message),
             ExchangeNews::MapAnswered(response) => {

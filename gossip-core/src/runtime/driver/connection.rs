@@ -192,6 +192,7 @@ impl ConnectionTask {
                 let _ = set_stream_options(&stream);
                 self.exchange.set_source_port(|| stream.local_addr().map_or(0, |addr| addr.port()));
                 self.exchange.set_round_trip(|| gossip_os::round_trip(&stream));
+                self.exchange.set_segment_size(|| SockRef::from(&stream).tcp_mss().ok()?.try_into().ok());
                 Some((stream, now.since(begun)))
             }
             Err(error) => {

@@ -140,6 +140,7 @@ impl Run {
             | ExchangeNews::NextBegun
             | ExchangeNews::Connected
             | ExchangeNews::Acked
+            | ExchangeNews::Padding(_)
             | ExchangeNews::Verdict(_)
             | ExchangeNews::StepAsked { .. }
             | ExchangeNews::StepAnswered(_)

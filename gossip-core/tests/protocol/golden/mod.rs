@@ -250,6 +250,7 @@ fn assert_frame(vector: &Vector, frame: Frame) {
         Frame::Ping { seq, node } => {
             assert_eq!((&fields["SeqNo"], &fields["Node"]), (&seq.into(), &node.to_string().into()), "{id}");
         }
+        Frame::PadAck { .. } => panic!("{id}: memberlist asks for no padding"),
         Frame::Watch { .. } | Frame::Hello { .. } => panic!("{id}: memberlist has no watches or links"),
         Frame::Ack { seq, .. } => assert_eq!(fields["SeqNo"], seq, "{id}"),
         Frame::Error(text) => assert_eq!(fields["Error"], *text, "{id}"),

@@ -175,9 +175,10 @@ impl Host {
                 let nonces = self.nonces();
                 self.asked.extend(match &opening {
                     Opening::PushPull { .. } => None,
-                    Opening::Ping { seq, .. } | Opening::Watch { seq, .. } | Opening::Link { seq, .. } => {
-                        Some((id, *seq))
-                    }
+                    Opening::Ping { seq, .. }
+                    | Opening::PaddedPing { seq, .. }
+                    | Opening::Watch { seq, .. }
+                    | Opening::Link { seq, .. } => Some((id, *seq)),
                     Opening::User { ticket, .. }
                     | Opening::Step { ticket, .. }
                     | Opening::Map { ticket, .. }

@@ -37,9 +37,16 @@ fn a_stock_peer_is_found_healthy_and_answers_full_datagrams() {
             meet(&go, &rust);
             let diagnosis = rust.pool().doctor("go", DEADLINE).unwrap();
             found(&diagnosis, &[Finding::Healthy], &go);
-            for kind in [CheckKind::Udp, CheckKind::UdpFull, CheckKind::Talk, CheckKind::Version] {
+            for kind in
+                [CheckKind::Udp, CheckKind::UdpFull, CheckKind::Talk, CheckKind::Version, CheckKind::MtuOut]
+            {
                 assert_eq!(diagnosis.check(kind).unwrap().result, CheckResult::Passed, "{diagnosis}");
             }
+            assert_eq!(
+                diagnosis.check(CheckKind::MtuIn).unwrap().result,
+                CheckResult::Unknown,
+                "{diagnosis}"
+            );
             eventually("it has answered", || rust.pool().explain("go").unwrap().path == PathState::Direct);
             assert_eq!(rust.pool().explain("go").unwrap().member.state, State::Alive);
             assert_eq!(rust.all_refused(), [], "by {}", go.version());

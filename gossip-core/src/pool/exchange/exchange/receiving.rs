@@ -5,12 +5,13 @@ use bytes::Bytes;
 use super::{Exchange, encode_ack};
 use crate::base::time::Time;
 use crate::pool::exchange::error::{ExchangeError, Refusal};
-use crate::pool::exchange::news::ExchangeNews;
+use crate::pool::exchange::news::{ExchangeNews, PaddingNews};
 use crate::pool::exchange::stage::{
     AckFor, ExchangeStage, Expected, IDLE_TIMEOUT, PushPullKind, VERDICT_WAIT_MAX,
 };
 use crate::wire::encode::encode_error_reply;
 use crate::wire::message::{ErrorReply, MessageType, Ticket};
+use crate::wire::padding::padding;
 use crate::wire::stream::{Frame, StreamRefused};
 use crate::wire::watch::WatchResponse;
 
@@ -49,6 +50,10 @@ impl Exchange {
             {
                 self.deadline = now + self.timeout;
                 self.send_last(&encode_ack(seq, None, 0), Ok(()));
+            }
+            Frame::PadAck { seq, len } => {
+                self.deadline = now + self.timeout;
+                self.send_last(&encode_ack(seq, Some(&padding(len)), 0), Ok(()));
             }
             Frame::User { payload, ticket } => {
                 let encrypted = self.reader.is_encrypted();
@@ -121,6 +126,7 @@ impl Exchange {
     fn handle_ack(&mut self, now: Time, of: AckFor, payload: Bytes) {
         let news = match of {
             AckFor::Ping => ExchangeNews::Acked,
+            AckFor::PaddedPing => ExchangeNews::Padding(PaddingNews::Acked(payload.len())),
             AckFor::Watch => ExchangeNews::WatchAnswered(WatchResponse::decode(&payload)),
             AckFor::Step => ExchangeNews::StepAnswered(payload),
             AckFor::Map => ExchangeNews::MapAnswered(payload),

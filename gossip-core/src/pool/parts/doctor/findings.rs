@@ -48,6 +48,8 @@ pub(super) struct Facts {
     pub(super) versions: Option<(Versions, Versions)>,
     /// How the peer lists this node; `None` until its state has arrived.
     pub(super) listed: Option<Listed>,
+    /// The results for full TCP segments.
+    pub(super) segments: Vec<Check>,
     /// Why this node has no watch.
     pub(super) watch: Option<Check>,
     pub(super) calls: CallFacts,
@@ -138,6 +140,7 @@ impl Facts {
             self.check_version(),
             self.check_listed(),
         ];
+        checks.extend(self.segments.clone());
         checks.extend(self.watch.clone());
         checks.extend(self.calls.checks().into_iter().map(|(check, _)| check));
         Diagnosis { findings: self.findings(talk, target.name.is_some()), target, member, took, checks }
@@ -157,6 +160,11 @@ impl Facts {
     /// The first exchange that was answered.
     fn answered(&self) -> Option<&Try> {
         self.tries.iter().find(|tried| matches!(tried.end, Some((_, Ok(())))))
+    }
+
+    /// Whether the peer has answered an ordinary TCP ping.
+    pub(super) fn is_understood(&self) -> bool {
+        self.talk() == Talk::Understood
     }
 
     fn talk(&self) -> Talk {
@@ -208,6 +216,9 @@ impl Facts {
         }
         if talk == Talk::Silent {
             findings.push(Finding::TcpSilent);
+        }
+        if self.segments.iter().any(|check| check.result == Failed) {
+            findings.push(Finding::LargeSegmentsLost);
         }
         let ((small, sent, _), (full, _, _)) = (self.count(false), self.count(true));
         if small + full > 0 {

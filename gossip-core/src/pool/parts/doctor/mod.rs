@@ -6,6 +6,7 @@
 //!  |-- up to 3 members are asked to ping it ------------------------|
 //!  |-- TCP ping, again for anyone, again without the label ---------|
 //!  |                '-- answered: a push/pull that lists no member --|
+//!  |                '-- and after the UDP pings: full TCP segments --|
 //! ```
 //!
 //! A *small* ping has the peer's name. A *full* ping has no name, and is padded to the largest datagram that this pool
@@ -15,10 +16,12 @@
 //! cluster would merge the two. So helpers are asked only about members, and gossip from a non-member is ignored
 //! ([`Doctor::ignores`]). A push/pull with an empty member list shows whether the peer lists this node, and changes
 //! nothing there. A run costs at most six pings, three indirect pings and three connections. One of them may be a
-//! link, over which a member that runs this library is asked for its topics.
+//! link, over which a member that runs this library is asked for its topics. The checks of [`segments`] add two
+//! connections, or up to six if their acks are late.
 
 mod calls;
 mod findings;
+mod segments;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -38,7 +41,7 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::request::RequestError;
 use crate::pool::context::{Context, Purpose, TaskKind, Timer};
 use crate::pool::exchange::own_state::OwnState;
-use crate::pool::exchange::{Broken, ExchangeError, Opening};
+use crate::pool::exchange::{Broken, ExchangeError, Opening, PaddingNews};
 use crate::swim::effect::Body;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
@@ -47,6 +50,7 @@ use crate::wire::layers::Wire;
 use crate::wire::push_pull::RemoteState;
 use calls::Report;
 use findings::{Ask, Facts, Helper, Listed, Pinged, Try};
+use segments::SegmentCheck;
 
 /// Pings of each size.
 const ROUNDS: u32 = 3;
@@ -56,6 +60,9 @@ const STEP: Duration = Duration::from_millis(250);
 
 /// How long gossip from a non-member is ignored after a run.
 const AFTERWARDS: Duration = Duration::from_secs(10);
+
+/// A run may last this long for the checks of segments, even if the pool's timeouts are shorter.
+const SEGMENTS_WAIT: Duration = Duration::from_secs(5);
 
 /// Members asked to ping the peer.
 const HELPERS: usize = 3;
@@ -90,9 +97,14 @@ struct DoctorRun {
     /// The peer as this node knows it.
     member: Option<Member>,
     begun: Time,
-    /// The deadlines for responses over UDP, and for all responses.
+    /// The deadlines for responses over UDP, and over TCP.
     udp_ends: Time,
     ends: Time,
+    /// When the checks of segments stop waiting for the UDP pings, and their deadline.
+    segments_begin: Time,
+    segments_end: Time,
+    /// Empty until they begin.
+    segments: Vec<SegmentCheck>,
     step: Duration,
     rounds: u32,
     facts: Facts,
@@ -144,8 +156,21 @@ impl Doctor {
         let is_non_member = !is_known && context.peer_at(to.addr).is_none();
         self.non_member = is_non_member.then(|| NonMember { addr: to.addr, until: ends + AFTERWARDS });
         let task = context.begin(TaskKind::Doctor, None);
-        let target = to;
-        let mut run = DoctorRun { task, target, node, member, begun, udp_ends, ends, step, rounds: 0, facts };
+        let mut run = DoctorRun {
+            task,
+            target: to,
+            node,
+            member,
+            begun,
+            udp_ends,
+            ends,
+            segments_begin: udp_ends.min(begun + timeout / 5 * 2),
+            segments_end: ends.max(begun + timeout.min(SEGMENTS_WAIT)),
+            segments: Vec::new(),
+            step,
+            rounds: 0,
+            facts,
+        };
         if is_known {
             run.ask_helpers(context);
         }
@@ -159,18 +184,13 @@ impl Doctor {
     pub(crate) fn tick(&mut self, context: &mut Context) {
         let Some(run) = &mut self.run else { return };
         let now = context.now();
-        if run.rounds < ROUNDS && now < run.udp_ends {
+        if run.has_rounds_left(now) {
             run.ping(context);
+            // A step of zero would keep the timer due for ever.
+            let next = now + run.step.max(Duration::from_nanos(1));
+            context.timers.set(next.min(run.udp_ends), Timer::Doctor);
         }
-        // After a pause of the process it may be too late for another round.
-        let next = match run.rounds < ROUNDS && now < run.udp_ends {
-            true => (now + run.step).min(run.udp_ends),
-            false if now < run.udp_ends => run.udp_ends,
-            false => run.ends,
-        };
-        // A step of zero would keep the timer due for ever.
-        context.timers.set(next.max(now + Duration::from_nanos(1)), Timer::Doctor);
-        self.end_if_over(context);
+        self.advance(context);
     }
 
     /// Handles an ack that arrived at the time `received`. Returns false if it isn't for the doctor.
@@ -183,7 +203,7 @@ impl Doctor {
         } else {
             return false;
         }
-        self.end_if_over(context);
+        self.advance(context);
         true
     }
 
@@ -191,7 +211,7 @@ impl Doctor {
     pub(crate) fn on_nack(&mut self, context: &mut Context, seq: u32) -> bool {
         let Some(helper) = self.run.as_mut().and_then(|run| run.helper(seq)) else { return false };
         helper.answered.get_or_insert(false);
-        self.end_if_over(context);
+        self.advance(context);
         true
     }
 
@@ -237,6 +257,13 @@ impl Doctor {
         }
     }
 
+    pub(crate) fn on_padding(&mut self, context: &mut Context, id: ExchangeId, news: PaddingNews) {
+        for check in self.run.iter_mut().flat_map(|run| &mut run.segments) {
+            check.on_news(context.now(), id, news);
+        }
+        self.advance(context);
+    }
+
     pub(crate) fn on_state(&mut self, context: &Context, state: &RemoteState) {
         let swim = &context.swim;
         let own = state.nodes().find(|record| *record.name == *swim.name().as_bytes());
@@ -252,7 +279,12 @@ impl Doctor {
 
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId, error: Option<ExchangeError>) {
         let Some(run) = &mut self.run else { return };
-        let Some(tried) = run.facts.tries.iter_mut().find(|tried| tried.id == id) else { return };
+        let Some(tried) = run.facts.tries.iter_mut().find(|tried| tried.id == id) else {
+            for check in &mut run.segments {
+                check.on_end(context.now(), id);
+            }
+            return self.advance(context);
+        };
         let silent = matches!(error, Some(ExchangeError::Closed | ExchangeError::Reset(_)));
         let next = match tried.ask {
             // A non-member has no reason to list this node.
@@ -264,10 +296,10 @@ impl Doctor {
             _ => None,
         };
         tried.end = Some((context.now().since(tried.begun), error.map_or(Ok(()), Err)));
-        match next {
-            Some(ask) => run.connect(context, ask),
-            None => self.end_if_over(context),
+        if let Some(ask) = next {
+            run.connect(context, ask);
         }
+        self.advance(context);
     }
 
     /// Calls `request` once in a run, if the peer is a live member that runs this library and has answered over TCP.
@@ -307,7 +339,7 @@ impl Doctor {
             && matches!(run.facts.calls.report, Report::Awaited(awaited) if awaited == task)
         {
             run.facts.calls.report = Report::of(result);
-            self.end_if_over(context);
+            self.advance(context);
         }
         true
     }
@@ -318,11 +350,17 @@ impl Doctor {
         }
     }
 
-    fn end_if_over(&mut self, context: &mut Context) {
+    /// Takes the steps that follow the rounds of pings, and ends the run if it is over.
+    fn advance(&mut self, context: &mut Context) {
         let now = context.now();
+        if let Some(run) = self.run.as_mut().filter(|run| !run.has_rounds_left(now)) {
+            run.check_segments(context);
+            run.set_timer(context);
+        }
         let Some(run) = self.run.take_if(|run| run.is_over(now)) else { return };
         run.stop(context);
-        let DoctorRun { task, target, member, begun, mut facts, .. } = *run;
+        let DoctorRun { task, target, member, begun, segments, mut facts, .. } = *run;
+        facts.segments = segments.iter().map(|check| check.result(now)).collect();
         let known = member.as_ref().and_then(|member| context.swim.explain(now, member.name().as_bytes()));
         if let Some(known) = known {
             facts.heard = known.heard;
@@ -402,6 +440,33 @@ impl DoctorRun {
         }
     }
 
+    /// After a pause of the process it may be too late for another round.
+    fn has_rounds_left(&self, now: Time) -> bool {
+        self.rounds < ROUNDS && now < self.udp_ends
+    }
+
+    fn check_segments(&mut self, context: &mut Context) {
+        let now = context.now();
+        // On a slow path, the segments would delay the UDP pings, which would then count as lost.
+        let may_begin = now >= self.segments_begin || self.facts.pings.iter().all(|ping| ping.rtt.is_some());
+        if self.segments.is_empty() && may_begin && self.facts.is_understood() {
+            self.segments = SegmentCheck::both_directions();
+        }
+        if now < self.segments_end {
+            for check in &mut self.segments {
+                check.advance(context, &self.target, self.segments_end);
+            }
+        }
+    }
+
+    fn set_timer(&self, context: &mut Context) {
+        let deadlines = [self.udp_ends, self.ends, self.segments_begin, self.segments_end];
+        let times = self.segments.iter().filter_map(SegmentCheck::due).chain(deadlines);
+        if let Some(next) = times.filter(|time| *time > context.now()).min() {
+            context.timers.set(next, Timer::Doctor);
+        }
+    }
+
     fn is_over(&self, now: Time) -> bool {
         let facts = &self.facts;
         let has_talked = facts.tries.iter().all(|tried| tried.end.is_some())
@@ -409,13 +474,18 @@ impl DoctorRun {
         let is_answered = self.rounds == ROUNDS
             && facts.pings.iter().all(|ping| ping.rtt.is_some())
             && facts.helpers.iter().all(|helper| helper.answered.is_some());
-        now >= self.ends || has_talked && (is_answered || now >= self.udp_ends)
+        let has_checked_segments =
+            now >= self.segments_end || self.segments.iter().all(SegmentCheck::is_over);
+        has_checked_segments && (now >= self.ends || has_talked && (is_answered || now >= self.udp_ends))
     }
 
     fn stop(&self, context: &mut Context) {
         context.timers.cancel(Timer::Doctor);
         for tried in &self.facts.tries {
             context.close(tried.id);
+        }
+        for check in &self.segments {
+            check.stop(context);
         }
     }
 }

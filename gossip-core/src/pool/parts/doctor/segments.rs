@@ -1,0 +1,150 @@
+//! Checks whether a path carries full TCP segments.
+//!
+//! A path with a smaller MTU than its ends may drop them without reporting it (RFC 2923, section 2.1). Connections then
+//! open, and short messages pass. Each direction gets up to three pings, each on its own connection:
+//!
+//! 1. A full one. On a healthy path, that is all.
+//! 2. If the ack is late, another full one, so that a few lost packets cause no alarm.
+//! 3. Right after that, a short one. It shows that the peer still responds, and how slow the path is.
+
+use std::time::Duration;
+
+use crate::base::addr::Target;
+use crate::base::ids::ExchangeId;
+use crate::base::time::{Span, Time};
+use crate::pool::api::diagnosis::{Check, CheckKind, CheckResult};
+use crate::pool::context::{Context, Purpose};
+use crate::pool::exchange::{Opening, PaddingNews};
+use crate::wire::padding::Padded;
+
+/// The padding of the short ping, in bytes. It fits TCP's default segment of 536 bytes.
+const SHORT: u16 = 400;
+
+/// How long the first ping waits before the second one is sent.
+const HEAD_START: Duration = Duration::from_millis(300);
+
+/// The shortest silence that counts. Linux sends a segment three times by then on a LAN, and a peer with the preset
+/// `local` hasn't closed the connection yet.
+const SILENCE_MIN: Duration = Duration::from_millis(750);
+
+/// The check of one direction.
+#[derive(Debug)]
+pub(super) struct SegmentCheck {
+    padded: Padded,
+    pings: Vec<PaddedPing>,
+}
+
+#[derive(Debug)]
+struct PaddedPing {
+    id: ExchangeId,
+    /// The padding, in bytes. It is known once the ping is sent.
+    len: u16,
+    sent: Option<Time>,
+    ended: Option<Time>,
+    /// The length of the ack's payload, if the ack has arrived.
+    ack_len: Option<usize>,
+}
+
+impl PaddedPing {
+    fn waited(&self, now: Time) -> Duration {
+        self.sent.map_or(Duration::ZERO, |sent| self.ended.unwrap_or(now).since(sent))
+    }
+}
+
+impl SegmentCheck {
+    pub(super) fn both_directions() -> Vec<Self> {
+        [Padded::Ping, Padded::Ack].map(|padded| Self { padded, pings: Vec::new() }).into()
+    }
+
+    /// When the next ping must be sent.
+    pub(super) fn due(&self) -> Option<Time> {
+        match &self.pings[..] {
+            [] => Some(Time::ZERO),
+            _ if self.is_over() => None,
+            [first] => Some(first.sent? + HEAD_START),
+            [_, second] => second.sent,
+            _ => None,
+        }
+    }
+
+    /// Sends the next ping if it is due.
+    pub(super) fn advance(&mut self, context: &mut Context, to: &Target, deadline: Time) {
+        if self.due().is_some_and(|due| due <= context.now()) {
+            let len = (self.pings.len() == 2).then_some(SHORT);
+            let opening = Opening::PaddedPing { seq: context.swim.fresh_seq(), padded: self.padded, len };
+            let id = context.open(Purpose::Doctor, to.clone(), opening, deadline);
+            self.pings.push(PaddedPing { id, len: 0, sent: None, ended: None, ack_len: None });
+        }
+    }
+
+    pub(super) fn on_news(&mut self, now: Time, id: ExchangeId, news: PaddingNews) {
+        let Some(ping) = self.ping(id) else { return };
+        match news {
+            PaddingNews::Sent(len) => (ping.sent, ping.len) = (Some(now), len),
+            PaddingNews::Acked(len) => ping.ack_len = Some(len),
+        }
+    }
+
+    pub(super) fn on_end(&mut self, now: Time, id: ExchangeId) {
+        if let Some(ping) = self.ping(id) {
+            ping.ended = Some(now);
+        }
+    }
+
+    fn ping(&mut self, id: ExchangeId) -> Option<&mut PaddedPing> {
+        self.pings.iter_mut().find(|ping| ping.id == id)
+    }
+
+    /// A full ping that has ended with an ack.
+    fn answered(&self) -> Option<&PaddedPing> {
+        self.pings.iter().take(2).find(|ping| ping.ack_len.is_some() && ping.ended.is_some())
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.answered().is_some() || self.pings.iter().all(|ping| ping.ended.is_some())
+    }
+
+    pub(super) fn stop(&self, context: &mut Context) {
+        for ping in &self.pings {
+            context.close(ping.id);
+        }
+    }
+
+    /// Whether both full pings have had twice the time that they need at the speed of the short one.
+    fn has_waited_enough(&self, now: Time) -> bool {
+        let [first, second, short] = &self.pings[..] else { return false };
+        let needed = short.waited(now) * u32::from(first.len) / u32::from(SHORT);
+        short.ack_len.is_some() && first.waited(now).min(second.waited(now)) >= SILENCE_MIN.max(needed * 2)
+    }
+
+    pub(super) fn result(&self, now: Time) -> Check {
+        use CheckResult::{Failed, Passed, Unknown};
+
+        let (kind, message) = match self.padded {
+            Padded::Ping => (CheckKind::MtuOut, "ping"),
+            Padded::Ack => (CheckKind::MtuIn, "response"),
+        };
+        let check = |result, detail| Check { kind, result, took: None, os_errno: None, detail };
+        let is_unpadded = |ping: &PaddedPing| ping.ack_len.is_some_and(|len| len < ping.len.into());
+        if self.padded == Padded::Ack && self.pings.iter().any(is_unpadded) {
+            return check(
+                Unknown,
+                "it cannot be asked for a full tcp segment; run the doctor there too".into(),
+            );
+        }
+        if let Some(ping) = self.answered() {
+            let detail = format!("a tcp {message} of {} bytes got through", ping.len);
+            return Check { took: Some(ping.waited(now)), ..check(Passed, detail) };
+        }
+        let Some(first) = self.pings.first().filter(|first| first.sent.is_some()) else {
+            return check(Unknown, "no connection was made for this check".into());
+        };
+        let silence =
+            format!("no tcp {message} of {} bytes got through in {}", first.len, Span(first.waited(now)));
+        if self.has_waited_enough(now) {
+            check(Failed, format!("{silence}, but one of {SHORT} bytes did"))
+        } else {
+            check(Unknown, format!("{silence}: the path is slow, or its mtu is small; try a longer timeout"))
+        }
+    }
+}
