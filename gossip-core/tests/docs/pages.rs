@@ -20,6 +20,7 @@ fn pages() -> Vec<String> {
         "bench/reliability.md",
         "bench/results.md",
         "examples/README.md",
+        "gossip-core/MEMBERSHIP.md",
         "gossip-core/PORTING.md",
         "gossip-core/WIRE.md",
         "bindings/python/README.md",
