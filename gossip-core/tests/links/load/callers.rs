@@ -65,11 +65,13 @@ pub fn stuck_owner(mut service: Service, findings: &mut Findings) {
     let recovered = call_for(&mut service, 1);
     service.run_for(timeout);
 
-    // A handler that begins at once can't be tested without a request, so one in three timeouts is lost.
+    // A handler that begins at once can't be tested without a request, so two in three timeouts are lost (rule 4 of
+    // overload). A serial caller loses one in three, after the last two of the six that begin the cap (rule 3).
+    let tests = if is_serial { 4 } else { 6 };
     let slow = (service.requests[stuck.clone()].iter())
         .filter(|it| !it.has_reply() || it.ended > it.begun + timeout / 8 + TRANSIT * 2)
         .count();
-    findings.check(Check::StuckOwner, slow <= if hides_queue { 4 } else { 0 }, || {
+    findings.check(Check::StuckOwner, slow <= if hides_queue { tests } else { 0 }, || {
         format!("{slow} of {} were slow or lost; hidden: {hides_queue}, serial: {is_serial}", stuck.len())
     });
     for request in &service.requests[recovered] {

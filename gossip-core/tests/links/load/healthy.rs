@@ -14,6 +14,9 @@ use crate::load::service::{Handler, Service, TICK};
 /// So many timeouts after trouble has ended, a topic refuses nothing again.
 pub const RECOVERY: u32 = 8;
 
+/// The same after a relapse (rule 5 of overload).
+const RECOVERY_FROM_RELAPSE: u32 = 29;
+
 /// The requests of one tick, and how long each keeps a handler busy.
 type Shape = fn(&mut Service, &Setup, u32) -> Vec<u32>;
 
@@ -46,17 +49,17 @@ pub fn trial(mut service: Service, findings: &mut Findings) {
     let handler = Handler { workers, hides_queue: service.draw(0..=2) == 0, ..Handler::QUICK };
     let (work, period) = (service.draw(2..=8), service.draw(timeout..=timeout * 3));
     let has_trouble = service.draw(0..=1) == 0;
-    let checked_from = if has_trouble { timeout * RECOVERY } else { 0 };
-    let end = checked_from + timeout * 6;
-    let mut pauses = Vec::new();
-    if service.draw(0..=2) == 0 {
-        let length = service.draw(timeout / 4..=timeout * 3 / 4);
-        pauses.extend((1..end / period).map(|number| number * period..number * period + length));
-    }
-    let setup = Setup { handler, timeout, work, period, pauses };
+    let pause = (service.draw(0..=2) == 0).then(|| service.draw(timeout / 4..=timeout * 3 / 4));
+    let mut setup = Setup { handler, timeout, work, period, pauses: Vec::new() };
     service.serve(bob, "work", handler);
+    let mut checked_from = 0;
     if has_trouble {
         cause_trouble(&mut service, [ada, bob], &setup);
+        checked_from = timeout * if has_relapsed(&service) { RECOVERY_FROM_RELAPSE } else { RECOVERY };
+    }
+    let end = checked_from + timeout * 6;
+    if let Some(length) = pause {
+        setup.pauses.extend((1..end / period).map(|number| number * period..number * period + length));
     }
 
     let mut model = Model { free_from: vec![0; workers], setup: &setup };
@@ -97,6 +100,14 @@ fn cause_trouble(service: &mut Service, [ada, bob]: [HostId; 2], setup: &Setup) 
     service.set_paused(false);
     service.run_for(TICK);
     service.answer_all();
+}
+
+/// Whether six handlers in a row were late, and after a reply three more.
+fn has_relapsed(service: &Service) -> bool {
+    let handled: Vec<_> =
+        service.requests.iter().filter(|it| it.result.is_some() && !it.is_not_taken()).collect();
+    let mut rows = handled.split(|it| it.has_reply()).map(<[_]>::len);
+    rows.any(|late| late >= 6) && rows.any(|late| late >= 3)
 }
 
 /// Workers that take requests in order, and refuse none.

@@ -1,11 +1,15 @@
 //! A topic gets more requests than its workers can answer: for a long time, or in one burst.
+//!
+//! The numbers of the rules are those under "Overload" in `LINKS.md`.
 
+use std::ops::Range;
 use std::time::Duration;
 
+use gossip_core::Time;
 use gossip_core::sim::HostId;
 
 use crate::findings::{Check, Findings};
-use crate::load::service::{Handler, Service, TICK, TRANSIT};
+use crate::load::service::{Handler, Request, Service, TICK, TRANSIT};
 
 /// A caller and a server, whose handler takes between a fifth and a twentieth of the timeout.
 fn start(service: &mut Service) -> ([HostId; 2], Handler, Duration) {
@@ -13,7 +17,7 @@ fn start(service: &mut Service) -> ([HostId; 2], Handler, Duration) {
     let (workers, time) = (service.draw(1..=3) as usize, TICK * service.draw(8..=15));
     let handler = Handler { workers, time, hides_queue: service.draw(0..=2) == 0, ..Handler::QUICK };
     service.serve(hosts[1], "work", handler);
-    // A hidden queue can't be steered if a timeout has room for only a few requests; see bench/reliability.md.
+    // A hidden queue can't be steered if a timeout has room for only a few requests; see bench/overload.md.
     (hosts, handler, time * service.draw(if handler.hides_queue { 9..=20 } else { 5..=20 }))
 }
 
@@ -40,29 +44,86 @@ pub fn lasting(mut service: Service, findings: &mut Findings) {
     } else {
         service.world.now() + timeout / 2
     };
-    let end = measured_from + handler.time * 40;
+    // The first relapse comes within seven timeouts, and the calm after it must be seen too.
+    let end = measured_from + if handler.hides_queue { timeout * 20 } else { handler.time * 40 };
     while service.world.now() < end {
         offer(&mut service);
     }
     service.run_for(timeout);
 
     let setup = format!("{factor} times the capacity of {handler:?}, within {timeout:?}");
-    let replies = service
-        .requests
-        .iter()
-        .filter(|it| it.has_reply() && (measured_from..end).contains(&it.ended))
-        .count();
-    let possible = 40 * handler.workers;
-    findings.check(Check::Goodput, replies * 10 >= possible * 9, || {
-        format!("{replies} of {possible} replies at {setup}")
-    });
-    let rest: Vec<_> =
-        service.requests.iter().filter(|it| it.begun >= measured_from && !it.has_reply()).collect();
-    let late =
-        rest.iter().filter(|it| !it.is_not_taken() || it.ended > it.begun + timeout / 2 + TRANSIT).count();
-    let what = || format!("{late} of {} refusals are late at {setup}", rest.len());
-    findings.check(Check::Shedding, late <= rest.len().div_ceil(10), what);
+    let overload =
+        Overload { requests: &service.requests, measured: measured_from..end, capacity, timeout, setup };
+    if handler.hides_queue {
+        overload.judge_cap(findings);
+    } else {
+        overload.judge_queue(findings, factor < 2.0);
+    }
     service.judge(findings);
+}
+
+struct Overload<'a> {
+    requests: &'a [Request],
+    measured: Range<Time>,
+    /// Requests a second.
+    capacity: f64,
+    timeout: Duration,
+    setup: String,
+}
+
+impl Overload<'_> {
+    /// The part of the capacity that the `events` have used during a `period`.
+    fn usage(&self, events: impl Iterator<Item = Time>, period: &Range<Time>) -> f64 {
+        let possible = self.capacity * period.end.since(period.start).as_secs_f64();
+        events.filter(|at| period.contains(at)).count() as f64 / possible
+    }
+
+    fn ends(&self, is_meant: fn(&Request) -> bool) -> impl Iterator<Item = Time> {
+        self.requests.iter().filter(move |it| is_meant(it)).map(|it| it.ended)
+    }
+
+    /// Rules 1 and 2. In a mild overload, refusals can pause, and the queue then grows until it misses again.
+    fn judge_queue(&self, findings: &mut Findings, is_mild: bool) {
+        let mut useful = Vec::new();
+        for request in self.requests {
+            // A refusal this early shortens the request's wait, and a review before half of its time notices that.
+            let early = request.begun + TICK..request.begun + self.timeout * 3 / 8;
+            let is_shedding = self.ends(Request::is_not_taken).any(|at| early.contains(&at));
+            let waited = request.runs.first().map_or(request.ended, |run| run.1).since(request.begun);
+            let longest = if is_shedding { self.timeout / 2 } else { self.timeout * 19 / 20 };
+            let may_be_late = !is_shedding && !request.runs.is_empty();
+            let holds = waited <= longest + TICK * 2 && (may_be_late || !request.is_in_doubt());
+            findings.arm(Check::Shedding, is_shedding);
+            findings.require(Check::Shedding, holds, || format!("{request:?} at {}", self.setup));
+            useful
+                .extend(request.runs.first().filter(|_| request.has_reply() || may_be_late).map(|run| run.1));
+        }
+        let busy = self.usage(useful.into_iter(), &self.measured);
+        let replies = self.usage(self.ends(Request::has_reply), &self.measured);
+        findings.check(
+            Check::Goodput,
+            busy >= 0.9 && replies >= if is_mild { 2.0 / 3.0 } else { 0.9 },
+            || format!("handlers use {busy:.2} of the capacity, and replies {replies:.2}, at {}", self.setup),
+        );
+    }
+
+    /// Rules 3 to 5. The cap widens until it relapses, and then holds for longer.
+    fn judge_cap(&self, findings: &mut Findings) {
+        let replies = |period: &Range<Time>| self.usage(self.ends(Request::has_reply), period);
+        let starts = (0..20).map(|timeouts| self.measured.start + self.timeout * timeouts);
+        let calm = starts.map(|start| replies(&(start..start + self.timeout * 7))).fold(0.0, f64::max);
+        let all = replies(&self.measured);
+        findings.check(Check::Goodput, calm >= 0.9 && all >= 0.75, || {
+            format!("replies use {all:.2} of the capacity, and at best {calm:.2}, at {}", self.setup)
+        });
+
+        let is_refused_at_once = |it: &Request| it.is_not_taken() && it.ended <= it.begun + TRANSIT;
+        let taken = self.requests.iter().filter(|it| !is_refused_at_once(it));
+        let taken = self.usage(taken.map(|it| it.begun), &self.measured);
+        findings.check(Check::Shedding, taken <= 1.1, || {
+            format!("{taken:.2} times the capacity isn't refused at once, at {}", self.setup)
+        });
+    }
 }
 
 /// Sends a burst that fits its timeout. Then it sends another, and cancels that or lets the server leave.
@@ -120,31 +181,5 @@ pub fn parallel(mut service: Service, findings: &mut Findings) {
 
     for request in &service.requests {
         findings.check(Check::Burst, request.has_reply(), || format!("{request:?} takes {slow:?}"));
-    }
-}
-
-/// Prints the table of bench/reliability.md.
-#[test]
-#[ignore = "slow"]
-fn a_hidden_queue_costs_replies_when_an_overload_begins() {
-    // The load in tenths of the capacity, for the first three seconds of each ten, and for the rest.
-    for (name, wave, between) in [("2 times", 20, 20), ("10 times", 100, 100), ("waves", 30, 4)] {
-        let [visible, hidden] = [false, true].map(|hides_queue| {
-            let mut service = Service::new(gossip_core::sim::World::new(1).quiet());
-            let [ada, bob] = service.spawn(Duration::ZERO);
-            service.serve(bob, "work", Handler { workers: 1, time: TICK * 5, hides_queue, ..Handler::QUICK });
-            let mut due = 0;
-            for tick in 0..6000 {
-                due += if tick % 1000 < 300 { wave } else { between };
-                for _ in 0..due / 50 {
-                    service.request(ada, &[bob], "work", 0, TICK * 100);
-                }
-                due %= 50;
-                service.run_for(TICK);
-            }
-            service.requests.iter().filter(|request| request.has_reply()).count()
-        });
-        println!("| {name} | {visible} | {hidden} |");
-        assert!(visible >= if wave == between { 1080 } else { 650 } && hidden * 2 >= visible);
     }
 }

@@ -83,6 +83,10 @@ impl Request {
     pub fn is_not_taken(&self) -> bool {
         matches!(self.result, Some(Err(RequestError::NotTaken(_))))
     }
+
+    pub fn is_in_doubt(&self) -> bool {
+        !self.has_reply() && !self.is_not_taken()
+    }
 }
 
 impl Service {
