@@ -63,6 +63,26 @@ fn the_first_request_to_all_reaches_every_server() {
 }
 
 #[test]
+fn nodes_that_start_together_and_are_each_others_seeds_reach_every_server() {
+    for_each_seed(30, |world| {
+        let nodes = service(world, 4, 4);
+        let clients = world.spawn(6, &seeded("seeds"));
+        world.set_dns("seeds", &[&clients, &nodes[..1]].concat());
+
+        for &client in &clients {
+            // Its first process has looked up the name too early.
+            world.kill(client);
+            world.restart(client);
+            world.request_all(client, None, TOPIC, "", 5 * SECOND).unwrap();
+        }
+        world.run_for(SECOND);
+
+        let counts: Vec<_> = nodes.iter().map(|node| world.take_requests(*node).len()).collect();
+        assert_eq!(counts, [6; 4]);
+    });
+}
+
+#[test]
 fn a_dead_member_delays_only_the_first_calls_that_it_would_get() {
     for (dead, replier, limit) in [(1, 0, SECOND / 10), (0, 1, SECOND * 6 / 10)] {
         for_each_seed(3, |world| {

@@ -12,6 +12,11 @@ use super::{SECOND, TOPIC, service, service_with};
 fn leave_beside_a_handler(world: &mut World) -> (Vec<HostId>, RequestId, TaskId) {
     let nodes = service_with(world, 3, 1, &PoolConfig { map_size: 1 << 20, ..PoolConfig::lan(1) });
     world.serve(nodes[0], "inner", 8).unwrap();
+    // This slow request is over, so it must not count against later ones.
+    world.call_service(nodes[0], "inner", None, "", 10 * SECOND).unwrap();
+    world.run_for(5 * SECOND);
+    let slow = world.take_requests(nodes[0])[0].id;
+    world.respond(nodes[0], slow, Ok("".into()));
     begin(world, nodes[1], None);
     world.run_for(SECOND / 10);
     let request = world.take_requests(nodes[0])[0].id;
@@ -35,7 +40,7 @@ fn has_entry(world: &World, host: HostId, key: &str) -> bool {
 #[test]
 fn what_a_handler_sends_during_the_leave_arrives_also_beside_a_frozen_member() {
     for (handling, is_frozen) in
-        [(SECOND / 10, false), (SECOND * 28 / 10, false), (SECOND, true), (SECOND * 28 / 10, true)]
+        [(SECOND / 2, false), (SECOND * 28 / 10, false), (SECOND, true), (SECOND * 28 / 10, true)]
     {
         for_each_seed(5, |world| {
             let (nodes, request, leave) = leave_beside_a_handler(world);
@@ -102,8 +107,8 @@ fn a_program_that_keeps_calling_itself_neither_prolongs_the_leave_nor_breaks_a_h
         let (nodes, request, leave) = leave_beside_a_handler(world);
         let mut running = vec![request];
 
-        for _ in 0..20 {
-            begin(world, nodes[0], None);
+        for topic in [TOPIC, "inner"].repeat(10) {
+            world.call_service(nodes[0], topic, None, "", 5 * SECOND).unwrap();
             let begun = world.take_requests(nodes[0]).iter().map(|request| request.id).collect();
             for request in std::mem::replace(&mut running, begun) {
                 world.put(nodes[0], "order", b"paid", Put::default()).unwrap();

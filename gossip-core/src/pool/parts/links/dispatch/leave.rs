@@ -13,13 +13,16 @@ use crate::pool::parts::links::counting;
 use crate::pool::parts::links::output::Env;
 use crate::pool::parts::links::shares::Shares;
 
-/// When a request was accepted. A leave waits for the first two kinds.
+/// Why a request was accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Accepted {
     BeforeLeave,
     /// The node has called its own topic while a request from before the leave was open.
-    BesideEarlier,
-    Later,
+    ForEarlier,
+    /// The same while only such a call of another topic was open. It justifies no further call.
+    Last,
+    /// The leaving node has named itself in a request. That always works, so the leave can't wait for it.
+    ByName,
 }
 
 impl Dispatch {
@@ -32,20 +35,28 @@ impl Dispatch {
         until: Time,
     ) {
         let (now, source, topic) = (env.context.now(), call.source, call.topic.clone().unwrap_or_default());
-        let has_earlier = self.delaying_leave(now).any(|open| open.accepted == Accepted::BeforeLeave);
-        let may_be_needed =
-            has_earlier || self.delaying_leave(now).any(|open| *open.topic.as_bytes() != *topic);
         let service = str::from_utf8(&topic).ok().and_then(|topic| self.topics.get(topic));
-        if !may_be_needed || service.is_some_and(|service| service.progress.next_finish(now, now) >= until) {
+        // The times of an idle topic may be very old.
+        let is_late = service
+            .is_some_and(|service| service.bytes > 0 && service.progress.next_finish(now, now) >= until);
+        let Some(accepted) = self.need_for(now, &topic).filter(|_| !is_late) else {
             counting::refused(env.context, &topic, Refusal::Leaving);
             return env.output.results.push_back((source, LinkResult::not_taken(Refusal::Leaving)));
-        }
+        };
         self.on_request(env, call, replies);
-        if has_earlier
-            && let Some(request) = self.awaited.get(&source).and_then(|id| self.requests.get_mut(id))
-        {
-            request.accepted = Accepted::BesideEarlier;
+        if let Some(request) = self.awaited.get(&source).and_then(|id| self.requests.get_mut(id)) {
+            request.accepted = accepted;
         }
+    }
+
+    /// `None` if no handler is likely to need a call of `topic`.
+    fn need_for(&self, now: Time, topic: &[u8]) -> Option<Accepted> {
+        if self.delaying_leave(now).any(|open| open.accepted == Accepted::BeforeLeave) {
+            return Some(Accepted::ForEarlier);
+        }
+        let may_call =
+            |open: &OpenRequest| open.accepted == Accepted::ForEarlier && open.topic.as_bytes() != topic;
+        self.delaying_leave(now).any(may_call).then_some(Accepted::Last)
     }
 
     /// Withdraws the requests that a leave can't serve `until` then. Returns whether any caller waits.
@@ -65,7 +76,7 @@ impl Dispatch {
             let finish = finishes
                 .entry(&request.topic)
                 .or_insert_with(|| service.progress.next_finish(now, request.arrived));
-            if request.accepted == Accepted::Later {
+            if request.accepted == Accepted::ByName {
                 continue;
             }
             if *finish >= until.min(request.deadline)
@@ -91,6 +102,6 @@ impl Dispatch {
 
     fn delaying_leave(&self, now: Time) -> impl Iterator<Item = &OpenRequest> {
         let awaited = self.awaited.values().filter_map(|id| self.requests.get(id));
-        awaited.filter(move |request| request.accepted != Accepted::Later && now < request.deadline)
+        awaited.filter(move |request| request.accepted != Accepted::ByName && now < request.deadline)
     }
 }
