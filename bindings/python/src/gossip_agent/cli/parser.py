@@ -86,7 +86,7 @@ def build() -> argparse.ArgumentParser:
     parser = Parser(
         prog="gossip",
         usage="gossip [-h] [--version] COMMAND ...",
-        epilog="gossip COMMAND --help lists the options and exit statuses of a command.",
+        epilog="options and exit statuses: see gossip COMMAND --help",
         formatter_class=_Formatter,
         allow_abbrev=False,
     )
@@ -381,7 +381,7 @@ def _add_keys(commands: Any) -> None:
         help="list and change keys of a running agent",
         description="rotate changes the key of the whole cluster; install, use and remove change one agent.\n"
         "Agents save each change in their key files. See keys.md in the manual.",
-        epilog="gossip keys ACTION --help lists the options and exit statuses of an action.",
+        epilog="options and exit statuses: see gossip keys ACTION --help",
         formatter_class=_Formatter,
     )
     actions = keys.add_subparsers(title="actions", metavar="ACTION", required=True, parser_class=Parser)
