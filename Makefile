@@ -22,7 +22,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
 .PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
-.PHONY: function-order header abi calls-table lifeguard test-compat test-scale crowd capacity licences docs lint lint-rust clean
+.PHONY: function-order header abi calls-table lifeguard test-compat test-upgrade test-scale crowd capacity licences docs lint lint-rust clean
 
 demo: $(OUT)/demo_node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node tests/demo/demo_node.py \
@@ -54,6 +54,7 @@ A release
   make test-release      expensive and fresh seeds, other versions of Python and memberlist, and the following:
   make test-platforms    ARM and musl under emulation, and a compile check for macOS
   make test-compat       programs and nodes of the former RELEASE
+  make test-upgrade      rolling updates under load, also from the former RELEASE
   make test-dist         the packages in clean systems
   make test-ffi          other languages that call the C interface
   make test-hosts        a node in Redis, nginx and PostgreSQL
@@ -202,6 +203,15 @@ test-compat former: built
 	sh tests/abi/former.sh $(RELEASE)
 	$(PYTHON) tests/compat/former.py c --all --release $(RELEASE)
 	sh tests/interop/former/run.sh $(RELEASE)
+
+# Rolling updates of real servers under load, including one from RELEASE to the current library.
+FORMER = $(abspath $(BUILD))/former/release-$(RELEASE)
+test-upgrade: built
+	mkdir -p $(FORMER)
+	git archive $(RELEASE) | tar -x -C $(FORMER)
+	cd $(FORMER) && export CARGO_TARGET_DIR=$(FORMER)/target && \
+		$(CARGO) build --locked --lib $(TOGETHER) && $(PYTHON) bindings/python/dev_build.py
+	$(PYTHON) tests/rollout/run.py $(BUILD)/debug --full --former $(FORMER)
 
 # Checks the manual's guarantees in simulated deployments. It uses the build of the tests, which has the debug assertions.
 # Measure a failure rate on fresh seeds:

@@ -99,10 +99,13 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("project", "lint", ["sh", "tests/lint.sh"], seconds=100)
     for job in _builds():
         yield replace(job, lane="cargo", seconds=100)
-    for job in _static_checks():
-        yield replace(job, background=True)
+    for step in ("types", "reference"):
+        yield Job("python", step, python(step), background=True)
 
-    # The jobs of the second stage mostly wait.
+    # The tests of the second stage mostly wait, which leaves CPU time for cargo. As a background job, it could hold its
+    # locks for minutes.
+    for job in _rust_checks():
+        yield replace(job, command=["nice", "-n", "19", *job.command], stage=1, seconds=100)
     released = (ROOT / (os.environ.get("GOSSIP_RELEASED") or "../shared/released")).resolve()
     if os.environ.get("GOSSIP_RELEASED") or released.exists():
         script = ["sh", "tests/released.sh", str(released)]
@@ -124,21 +127,17 @@ def _builds() -> Iterator[Job]:
     yield Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"])
 
 
-def _static_checks() -> Iterator[Job]:
-    for step in ("types", "reference"):
-        yield Job("python", step, python(step))
-    yield Job("core", "loom", make("loom"))
-    header = [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"]
-    yield Job("c", "gossip.h", [*header, f"--target-dir={TARGET}/header"])
+def _rust_checks() -> Iterator[Job]:
+    yield Job("project", "clippy", make("lint-rust"), lane="cargo")
     documented = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "testing")]
     manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
-    # In the first stage, these would hold cargo's lock while they get no CPU time.
-    for job in (
-        Job("project", "clippy", make("lint-rust")),
-        Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}),
-        Job("core", "without-sockets", [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]),
-    ):
-        yield replace(job, stage=1, lane="cargo")
+    yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}, lane="cargo")
+    bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
+    yield Job("core", "without-sockets", bare, lane="cargo")
+    # These share no dependency with the other builds, so they have their own folders.
+    header = [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"]
+    yield Job("c", "gossip.h", [*header, f"--target-dir={TARGET}/header"], lane="apart")
+    yield Job("core", "loom", make("loom"), lane="apart")
 
 
 def together(quick_jobs: Sequence[Job], ci_jobs: Sequence[Job]) -> list[Job]:
@@ -168,6 +167,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
         Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random")),
         Job("core", "planted", make("planted")),
         Job("compat", "former", make("test-compat")),
+        Job("compat", "upgrade", make("test-upgrade")),
         Job("project", "platforms", [PYTHON, "tests/platforms.py"], may_skip=True),
         Job("core", "extra", make("test-extra")),
         Job("install", "dist", make("dist", "test-dist"), needs=["debootstrap", "systemd-nspawn"]),
