@@ -34,6 +34,10 @@ impl BootIds {
         self.last
     }
 
+    pub(super) fn without_last(self) -> Self {
+        Self { last: 0, ..self }
+    }
+
     pub(super) fn compare(self, boot_id: u64) -> Process {
         match boot_id {
             0 => Process::Unknown,

@@ -24,7 +24,7 @@ pub struct OutgoingPacket {
 }
 
 /// The contents of a datagram. Broadcasts are added unless it says otherwise.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
     /// Only broadcasts.
     Gossip,
@@ -69,11 +69,9 @@ pub enum Body {
         /// The receiver's name.
         node: NodeName,
     },
-    /// The receiver's own announcement, as this node has stored it. If it describes a former process, the receiver
-    /// replaces it.
+    /// The receiver's own announcement, as this node lists or holds it. If it describes a former process, the receiver
+    /// refutes it.
     Listed(NodeName),
-    /// An announcement that this node holds back. If it describes a former process of the receiver, the receiver refutes it.
-    Held(NodeName),
     /// A suspicion for one node alone. If that is its subject, it responds with an announcement.
     Suspect {
         /// The suspect's name.

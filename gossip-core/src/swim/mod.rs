@@ -13,8 +13,8 @@
 //! Lifeguard keeps *slow* nodes from suspecting healthy ones: a node whose own probes fail probes more
 //! slowly ([`awareness`]), and a suspicion lasts long unless several nodes confirm it (`suspicions::timeout`).
 //!
-//! Beyond memberlist:
-//! - A node notifies every member when its record changes (`own_changes`), and when it leaves (`leave`).
+//! `MEMBERSHIP.md` numbers the rules. These go beyond memberlist:
+//! - A node notifies every member when its record changes (`own_changes`, `notifications`), and when it leaves (`leave`).
 //! - A node that gets no answer from any member gossips no suspicions (`contact`).
 //! - A failed probe makes a node ping more members, because they may have failed too (`sweep`).
 //! - A node confirms the suspicion of a member that it doesn't list (`unlisted`).
@@ -22,7 +22,7 @@
 //! - A node that only others report is pinged before it becomes a member (`pending`).
 //! - A name may move to another address once the known one does not answer (`takeover`, `address_check`).
 //! - A node ignores updates that are meant for the former owner of its address (`receivers`).
-//! - A member that restarts before it is missed is reported (`restart`).
+//! - A member that restarts before it is missed is reported (`boot_ids`, `classify`, `restart`).
 //! - The evidence about each member is stored (`evidence`) and explained (`explanation`).
 //!
 //! [`swim`] contains the shared state. Each folder is a part with private state and its rules. All pings are in one
@@ -49,6 +49,7 @@ pub mod diagnosis;
 #[cfg_attr(doc, doc(hidden))]
 pub mod effect;
 pub mod node;
+mod notifications;
 mod own;
 mod pings;
 #[cfg(feature = "sim")]
@@ -75,4 +76,5 @@ pub mod updates;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use arrivals::open_checks::OpenChecks;
 pub(crate) use own::LeaveStage;

@@ -9,6 +9,7 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Question;
 use crate::pool::context::{Context, Timer};
+use crate::swim::OpenChecks;
 use crate::swim::node::{Member, State};
 use crate::swim::updates::alive::alive_from;
 use crate::wire::message::{Alive, NodeRecord, blob_bytes};
@@ -34,15 +35,10 @@ pub(crate) struct Admission {
 struct Arrival {
     task: TaskId,
     addr: SocketAddr,
-    /// The number of the last pending member that the state listed.
-    reported: u64,
+    checks: OpenChecks,
     /// The join stops waiting for the application at this time. If it was called in a callback, no answer can come
     /// before it returns.
     until: Time,
-    /// The join waits no longer for members that this node lists at another address.
-    moves_until: Time,
-    /// The join waits no longer for new processes of members that this node lists as dead or left.
-    successors_until: Time,
 }
 
 impl Admission {
@@ -53,18 +49,7 @@ impl Admission {
     /// A join of this node has brought a state, which is merged.
     pub(crate) fn on_merged(&mut self, context: &Context, task: TaskId, addr: SocketAddr) {
         let until = context.now() + context.config.query_timeout;
-        // The old address gets four pings, and the new one responds to the first. A check that begins later isn't about a
-        // member of this state.
-        let pings = if context.swim.checks_move() { 5 } else { 0 };
-        let moves_until = context.now() + context.config.probe_timeout * pings;
-        self.arrivals.push(Arrival {
-            task,
-            addr,
-            reported: context.swim.pending_reported(),
-            until,
-            moves_until,
-            successors_until: context.now() + context.config.probe_timeout,
-        });
+        self.arrivals.push(Arrival { task, addr, checks: context.swim.open_checks(context.now()), until });
     }
 
     pub(crate) fn has_arrivals(&self) -> bool {
@@ -81,10 +66,7 @@ impl Admission {
         let now = context.now();
         let is_answered = self.waiting() == 0;
         let is_over = |one: &mut Arrival| {
-            let is_complete = context.swim.are_pending_pinged(one.reported)
-                && (is_answered || now >= one.until)
-                && (now >= one.moves_until || !context.swim.checks_move())
-                && (now >= one.successors_until || !context.swim.awaits_successor());
+            let is_complete = context.swim.are_over(now, one.checks) && (is_answered || now >= one.until);
             ending == Some(one.task) || is_complete
         };
         let over = self.arrivals.extract_if(.., is_over).map(|one| (one.task, one.addr)).collect();
@@ -96,9 +78,7 @@ impl Admission {
 
     pub(crate) fn on_record(&mut self, context: &mut Context, record: &NodeRecord<'_>) {
         if State::from_wire(record.state) == Some(State::Alive) {
-            let alive = alive_from(record);
-            context.swim.ask_if_successor(context.now(), &alive);
-            self.on_alive(context, alive);
+            self.on_alive(context, alive_from(record));
         } else {
             let is_leave = State::from_wire(record.state) == Some(State::Left);
             self.on_gone(context, &record.name, record.incarnation, is_leave);
@@ -124,21 +104,14 @@ impl Admission {
 
     /// An alive message in a datagram of `from`.
     pub(crate) fn on_datagram(&mut self, context: &mut Context, from: SocketAddr, alive: Alive<'_>) {
-        if context.swim.show_former_record(from, &alive) {
-            return;
-        }
-        if context.swim.speaks_for_itself(from, &alive) {
-            context.swim.check_announced_boot_id(&alive);
-            context.swim.note_running_process(context.now(), &alive);
+        if context.swim.screen_alive(context.now(), Some(from), &alive) {
             self.consider(context, alive);
-        } else {
-            self.on_alive(context, alive);
         }
     }
 
     /// An alive message that others may have sent. A node that isn't a member is pinged first.
     pub(crate) fn on_alive(&mut self, context: &mut Context, alive: Alive<'_>) {
-        if !context.swim.is_repetition(&alive) && !context.swim.has_to_answer(context.now(), &alive) {
+        if context.swim.screen_alive(context.now(), None, &alive) {
             self.consider(context, alive);
         }
     }

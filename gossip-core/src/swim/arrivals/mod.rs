@@ -2,8 +2,8 @@
 
 pub(super) mod address_check;
 mod claims;
+pub(super) mod open_checks;
 mod pending;
-mod successors;
 pub(super) mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -19,8 +19,6 @@ use crate::wire::message::Alive;
 pub(super) struct Arrivals {
     claims: Claims,
     pending: PendingMembers,
-    /// The former members whose new process was asked to announce itself within the last `probe_timeout`.
-    successors: BTreeSet<NodeName>,
 }
 
 type Claimed = Box<Alive<'static>>;

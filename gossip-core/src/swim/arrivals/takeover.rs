@@ -40,7 +40,6 @@ pub(crate) enum Claim {
     Takeover,
     /// A node at another address has the name.
     Contested,
-    NotAllowed,
 }
 
 impl Swim {
@@ -49,9 +48,6 @@ impl Swim {
         let Node { name, addr: known, .. } = &*record.node;
         if *known == addr {
             return Claim::Same;
-        }
-        if !self.allows(addr.ip) {
-            return Claim::NotAllowed;
         }
         let reclaim = self.tuning.dead_node_reclaim;
         let moved_from = |addr, ago| self.arrivals.claims.is_vacated(now, name.as_bytes(), addr, ago);
@@ -138,7 +134,7 @@ impl Swim {
     }
 
     /// Whether another node that may have moved waits for the check of its addresses.
-    pub(crate) fn checks_move(&self) -> bool {
+    pub(super) fn checks_move(&self) -> bool {
         let mut contested = self.arrivals.claims.contested.iter();
         contested.any(|((name, _), contest)| matches!(contest, Contest::Asked(_)) && *name != self.name)
     }
@@ -146,11 +142,6 @@ impl Swim {
     /// The names that this node knows at another address, with the addresses that claim them.
     pub(crate) fn claimants(&self) -> impl Iterator<Item = &(NodeName, SocketAddr)> {
         self.arrivals.claims.contested.keys()
-    }
-
-    /// The address in an alive message.
-    pub(in crate::swim) fn addr_of(&self, alive: &Alive<'_>) -> Option<SocketAddr> {
-        self.described(alive).map(|node| node.addr.socket_addr())
     }
 
     /// The known address answers to the name, so it keeps the name. The claim may be about a process that has ended.
@@ -274,9 +265,9 @@ impl Swim {
         self.end_contest(claim);
     }
 
-    /// The name of `alive` moves: the application is notified that the member at the old address is gone.
-    pub(crate) fn mark_moved(&mut self, now: Time, alive: &Alive<'_>) {
-        let Some(record) = self.roster.get_mut(&alive.node) else { return };
+    /// If the name moves to `addr`, the application is notified that the member at the old address is gone.
+    pub(crate) fn mark_if_moved(&mut self, now: Time, alive: &Alive<'_>, addr: NodeAddr) {
+        let Some(record) = self.roster.get_mut(&alive.node).filter(|it| it.node.addr != addr) else { return };
         info!(member = %record.node.name, was = %record.node.addr, "member has moved");
         self.counters.takeovers += 1;
         if !record.state.is_live() {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use tracing::debug;
 
-use crate::base::addr::WireIp;
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::swim::boot_ids::BootIds;
@@ -74,10 +73,8 @@ impl Swim {
     /// An unknown node that gossips its own announcement becomes a member without a ping. It may have meant the gossip for
     /// this node's predecessor, so it gets the same greeting as all other members.
     pub(crate) fn greet_if_unknown(&mut self, now: Time, from: SocketAddr, alive: &Alive<'_>) {
-        let is_unknown = alive.boot_id != 0
-            && alive.port == from.port()
-            && WireIp::from_bytes(blob_bytes(&alive.addr)).is_some_and(|ip| ip.ip() == from.ip())
-            && self.roster.get(&alive.node).is_none();
+        let is_unknown =
+            alive.boot_id != 0 && self.addr_of(alive) == Some(from) && self.roster.get(&alive.node).is_none();
         // A datagram with a forged source could otherwise cause hundreds of greetings.
         let is_greeting =
             |packet: &OutgoingPacket| packet.to == from && matches!(packet.body, Body::Greeting { .. });

@@ -4,19 +4,14 @@
 //! again sends it that message, until it is acknowledged. The message has the boot id of the process if the member
 //! knows it. Without that number, a new member can't tell whether it is meant or its predecessor, and ignores the message.
 
+use crate::base::addr::NodeAddr;
 use crate::base::time::Time;
 use crate::swim::boot_ids::Process;
 use crate::swim::diagnosis::evidence::Death;
-use crate::swim::effect::{Body, Effect};
-use crate::swim::pings::{DeathNotice, PingFor};
+use crate::swim::effect::Effect;
+use crate::swim::pings::{Notification, Subject};
 use crate::swim::swim::Swim;
 use crate::wire::message::{Alive, Dead};
-
-/// How often the message is sent to a member that doesn't acknowledge it.
-const TRIES: u32 = 5;
-
-/// The members that are sent it at a time. When more return, each gets it from enough other members.
-const NOTIFIED_MAX: usize = 64;
 
 impl Swim {
     /// Another node is a member.
@@ -69,48 +64,22 @@ impl Swim {
         }
     }
 
-    /// Call this before an announcement is accepted. If the same process was listed as dead, it is notified. A node
-    /// that was cut off itself notifies no member, or one bad host would disturb the whole pool.
-    pub(in crate::swim) fn notify_if_returned(&mut self, now: Time, alive: &Alive<'_>) {
-        let Some(record) = self.roster.last_known(&alive.node) else { return };
-        let was_dead = record.death().is_some_and(|death| death != Death::Isolation);
-        if !was_dead || self.own.deaths.notifying >= NOTIFIED_MAX {
-            return;
-        }
-        let Some(node) = self.described(alive) else { return };
+    /// The notification for a process that is listed as dead, and returns with this announcement. A node that was cut
+    /// off itself notifies no member, or one bad host would disturb the whole pool.
+    pub(in crate::swim) fn death_to_notify(&self, alive: &Alive<'_>, addr: NodeAddr) -> Option<Notification> {
+        let record = self.roster.last_known(&alive.node)?;
         let is_same = match record.boot_ids().compare(alive.boot_id) {
             // The receiver can tell whether it is meant, unless it is a Go node.
             Process::Unknown => {
-                (record.runs_this_library() || record.is_stripped()) && node.addr == record.node.addr
+                (record.runs_this_library() || record.is_stripped()) && addr == record.node.addr
             }
             process => process == Process::Same,
         };
-        if is_same {
-            let notice = DeathNotice {
-                node: node.into(),
-                incarnation: record.incarnation,
-                boot_id: record.boot_id,
-                tries: 0,
-            };
-            self.own.deaths.notifying += 1;
-            let seq = self.fresh_seq();
-            self.send_death_notice(now, seq, notice);
-        }
-    }
-
-    pub(in crate::swim) fn send_death_notice(&mut self, now: Time, seq: u32, mut notice: DeathNotice) {
-        if notice.tries == TRIES {
-            return self.end_death_notice(seq);
-        }
-        notice.tries += 1;
-        let DeathNotice { incarnation, boot_id, .. } = notice;
-        let body = Body::WasDead { seq, node: notice.node.name.clone(), incarnation, boot_id };
-        self.post_to(&notice.node, body);
-        self.pings.insert(seq, PingFor::DeathNotice(notice), Some(now + self.tuning.probe_timeout));
-    }
-
-    pub(in crate::swim) fn end_death_notice(&mut self, seq: u32) {
-        self.pings.remove(seq);
-        self.own.deaths.notifying -= 1;
+        let (incarnation, boot_id) = (record.incarnation, record.boot_id);
+        (is_same && record.death()? != Death::Isolation).then(|| Notification {
+            incarnation,
+            boot_id,
+            ..Notification::new(&record.node, Subject::Death)
+        })
     }
 }

@@ -36,6 +36,4 @@ struct OwnDeaths {
     settled: u32,
     /// The incarnation of the last death that was reported.
     reported: u32,
-    /// The members that haven't acknowledged the message of their death yet.
-    notifying: usize,
 }

@@ -31,9 +31,7 @@ impl Swim {
                 }
                 self.check_answered(now, ack.seq, Some(from));
             }
-            Some(PingFor::Change(_)) => self.change_acked(ack.seq),
-            Some(PingFor::DeathNotice(_)) => self.end_death_notice(ack.seq),
-            Some(PingFor::Forget(_)) => self.forget_acked(now, ack.seq),
+            Some(PingFor::Notification(_)) => self.notification_acked(ack.seq),
             Some(PingFor::Leave(_)) => self.leave_acked(now, ack.seq),
             Some(PingFor::BeforeLeave(..)) => _ = self.pings.remove(ack.seq),
             Some(&PingFor::Member { requester, seq, .. }) => {
@@ -61,11 +59,9 @@ impl Swim {
     pub(in crate::swim) fn ping_timed_out(&mut self, now: Time, seq: u32, purpose: PingFor) {
         match purpose {
             PingFor::Probe => self.probe_due(now),
-            PingFor::Change(ping) => self.send_change(now, seq, ping),
-            PingFor::DeathNotice(notice) => self.send_death_notice(now, seq, notice),
+            PingFor::Notification(notification) => self.notify_again(now, seq, notification),
             PingFor::Report(name) => self.report_due(now, &name),
             PingFor::AddressCheck(check) => self.check_timed_out(now, seq, check),
-            PingFor::Forget(ping) => self.forget_due(now, ping),
             PingFor::Member { requester, seq, nack: true, .. } => {
                 self.post(requester, false, Body::Nack { seq })
             }

@@ -2,14 +2,13 @@
 
 mod contact;
 mod crash;
-mod forget;
 mod reports;
 mod sweep;
 pub mod timeout;
 mod transitions;
 mod unlisted;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +23,6 @@ pub(super) struct Suspicions {
     contact: Contact,
     reports: BTreeMap<NodeName, DeathReport>,
     sweep: Sweep,
-    forgetting: Forgetting,
     /// The unlisted nodes whose suspicion this node has confirmed lately, and when.
     confirmed: BTreeMap<NodeName, Time>,
 }
@@ -85,15 +83,4 @@ struct SweepTarget {
     escalated: Option<Time>,
     /// Its host has refused that connection.
     is_refused: bool,
-}
-
-/// Forgotten nodes of which not all members have been notified.
-#[derive(Debug, Default)]
-struct Forgetting {
-    /// Their names and incarnations.
-    queued: VecDeque<(NodeName, u32)>,
-    /// The members that have not been notified of the first one.
-    unaware: Vec<Arc<Node>>,
-    /// Notifications that await an ack.
-    open: usize,
 }

@@ -1,4 +1,5 @@
-//! Compares the rules with recordings of Go memberlist.
+//! Compares the rules with their table, and with recordings of Go memberlist.
 
+mod announcements;
 mod scenarios;
 pub(super) mod vectors;

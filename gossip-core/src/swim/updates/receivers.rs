@@ -9,6 +9,8 @@
 //! | a datagram with a ping | the ping |
 //! | any other datagram | a message in front of them |
 //! | a push/pull, except a join | the sender's member list |
+//!
+//! Go nodes don't check the name of an update, so this doesn't protect a cluster from them.
 
 use std::net::SocketAddr;
 
