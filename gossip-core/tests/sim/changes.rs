@@ -178,7 +178,7 @@ fn a_change_just_before_a_leave_does_not_bring_the_node_back() {
     });
 }
 
-/// It prints the figures of `docs/operations.md`.
+/// It prints the figures of `bench/capacity.md`.
 #[test]
 #[ignore = "slow"]
 fn three_hundred_members_change_their_metadata_at_once() {

@@ -158,3 +158,30 @@ fn old_members_learn_of_it_among_many_that_never_knew_the_node() {
         });
     }
 }
+
+#[test]
+fn silent_members_and_many_forgotten_ones_delay_no_notification() {
+    for_each_seed(2, |world| {
+        // Only notifications reach all members in time.
+        let config = PoolConfig { gossip_nodes: 0, ..PoolConfig::lan(1) };
+        let nodes = world.spawn(40, &config);
+        world.acquaint(&nodes);
+        world.run_for(Duration::from_secs(2));
+        let (gone, others) = nodes.split_at(15);
+        for &node in gone {
+            world.kill(node);
+            world.run_until(MINUTE, |world| world.all_see(node, State::Dead));
+            world.run_for(Duration::from_secs(1));
+        }
+        let (near, far) = others.split_at(10);
+        let _cut = world.partition(&[near, far]);
+
+        gone.iter().for_each(|&node| forget(world, near[0], node).unwrap());
+        world.update(near[0], "new");
+
+        let has_change = |world: &World, node| world.belief(node, near[0]).unwrap().meta() == b"new";
+        world.run_until(Duration::from_millis(25), |world| near.iter().all(|&node| has_change(world, node)));
+        world.run_until(Duration::from_millis(100), |world| lost(world, near) == 0);
+        assert_eq!(world.machine(near[0]).stats().swim.datagrams_overflowed, 0);
+    });
+}

@@ -1,6 +1,7 @@
 //! Joining; updates and messages between members.
 
 mod silent_seeds;
+mod successors;
 
 use std::sync::Mutex;
 use std::time::Duration;

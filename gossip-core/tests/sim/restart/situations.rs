@@ -1,0 +1,155 @@
+//! The events that `MEMBERSHIP.md` predicts for restarted, moved and paused members.
+
+use gossip_core::pool::config::PoolConfig;
+use gossip_core::sim::app::News;
+use gossip_core::sim::host::HostId;
+use gossip_core::sim::seed::for_each_seed;
+use gossip_core::sim::world::World;
+use gossip_core::swim::node::State;
+
+use super::{SECOND, after_a_restart, pass_on, restarts};
+use crate::cluster;
+
+const DEAD: News = News::Left(State::Dead);
+
+/// Plays a situation with an observer and a subject in a settled pool of five.
+fn play(situation: fn(&mut World, HostId, HostId)) {
+    for_each_seed(20, |world| {
+        let nodes = cluster(world, 5, &PoolConfig::lan(1));
+        world.run_for(10 * SECOND);
+        situation(world, nodes[0], nodes[1]);
+    });
+}
+
+/// The observer's events after the subject's first join, how often it got *restarted*, and how often the subject's
+/// current process got *declared dead*.
+fn events(world: &World, observer: HostId, subject: HostId) -> (Vec<News>, usize, usize) {
+    let news = world.app(observer).news_of(&world.name(subject)).split_off(1);
+    (news, restarts(world, observer, subject), world.app(subject).declared_dead.len())
+}
+
+#[test]
+fn a_killed_member_returns_after_two_seconds() {
+    play(|world, observer, subject| {
+        world.kill(subject);
+        world.run_until(SECOND / 10, |world| world.all_see(subject, State::Dead));
+        world.run_for(2 * SECOND);
+        world.restart(subject);
+        world.join(subject, observer);
+        world.run_for(10 * SECOND);
+
+        assert_eq!(events(world, observer, subject), (vec![DEAD, News::Joined], 1, 0));
+    });
+}
+
+#[test]
+fn a_killed_member_returns_after_ten_seconds_without_seeds() {
+    play(|world, observer, subject| {
+        world.kill(subject);
+        world.run_for(10 * SECOND);
+        world.restart(subject);
+        world.run_for(11 * SECOND);
+
+        assert_eq!(events(world, observer, subject), (vec![DEAD, News::Joined], 0, 0));
+    });
+}
+
+#[test]
+fn a_member_is_replaced_unnoticed_and_has_no_seeds() {
+    play(|world, observer, subject| {
+        world.restart(subject);
+        world.run_for(10 * SECOND);
+
+        assert_eq!(events(world, observer, subject), (vec![], 1, 0));
+        assert!(world.converged());
+    });
+}
+
+#[test]
+fn a_member_leaves_and_returns_at_another_address() {
+    play(|world, observer, subject| {
+        world.leave(subject);
+        world.run_for(5 * SECOND);
+        world.restart_elsewhere(subject);
+        world.join(subject, observer);
+        world.run_for(SECOND / 10);
+
+        assert_eq!(events(world, observer, subject), (vec![News::Left(State::Left), News::Joined], 0, 0));
+    });
+}
+
+#[test]
+fn a_killed_member_returns_at_another_address() {
+    play(|world, observer, subject| {
+        world.kill(subject);
+        world.run_for(SECOND);
+        world.restart_elsewhere(subject);
+        world.join(subject, observer);
+        world.run_for(SECOND * 19 / 10);
+        assert_eq!(events(world, observer, subject), (vec![DEAD], 0, 0));
+
+        world.run_for(SECOND / 5);
+        assert_eq!(events(world, observer, subject), (vec![DEAD, News::Joined], 0, 0));
+    });
+}
+
+#[test]
+fn a_second_node_claims_the_name_of_a_member_that_pauses_for_a_second() {
+    play(|world, observer, subject| {
+        world.pause(subject);
+        let second = world.spawn_as(subject, &PoolConfig::lan(1));
+        world.join(second, observer);
+        world.run_for(SECOND);
+        world.resume(subject);
+        world.run_for(3 * SECOND);
+
+        assert_eq!(events(world, observer, subject), (vec![News::Conflict], 0, 0));
+        assert_eq!(world.belief(observer, subject).unwrap().addr(), world.addr(subject));
+    });
+}
+
+#[test]
+fn a_member_moves_before_it_is_missed() {
+    play(|world, observer, subject| {
+        world.restart_elsewhere(subject);
+        world.join(subject, observer);
+        world.run_for(SECOND * 19 / 10);
+        assert_eq!(events(world, observer, subject), (vec![], 0, 0));
+
+        world.run_for(SECOND / 5);
+        assert_eq!(events(world, observer, subject), (vec![DEAD, News::Joined], 0, 0));
+    });
+}
+
+#[test]
+fn a_member_pauses_for_three_seconds_and_later_for_twenty() {
+    play(|world, observer, subject| {
+        for (seconds, expected) in [(3, (vec![], 0, 0)), (20, (vec![DEAD, News::Joined], 0, 1))] {
+            world.pause(subject);
+            world.run_for(seconds * SECOND);
+            world.resume(subject);
+            world.run_for(20 * SECOND);
+
+            assert_eq!(events(world, observer, subject), expected);
+        }
+    });
+}
+
+#[test]
+fn a_late_announcement_arrives_while_the_restarted_member_is_paused() {
+    for_each_seed(20, |world| {
+        let (nodes, late) = after_a_restart(world);
+        let (subject, observer) = (nodes[0], nodes[1]);
+        world.pause(subject);
+        pass_on(world, observer, &late);
+        world.run_for(SECOND * 4 / 10);
+        assert_eq!(restarts(world, observer, subject), 1);
+        world.run_for(SECOND * 2 / 10);
+        assert_eq!(restarts(world, observer, subject), 2);
+
+        world.resume(subject);
+        world.run_for(3 * SECOND);
+        assert_eq!(restarts(world, observer, subject), 3);
+        assert!(world.agreed());
+    });
+}
