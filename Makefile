@@ -22,7 +22,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
 .PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
-.PHONY: function-order header abi calls-table lifeguard test-compat test-upgrade test-scale crowd capacity licences docs lint lint-rust clean
+.PHONY: function-order header abi calls-table overload-table lifeguard test-compat test-upgrade test-scale crowd capacity licences docs lint lint-rust clean
 
 demo: $(OUT)/demo_node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node tests/demo/demo_node.py \
@@ -77,6 +77,7 @@ Measurements
   make bench-core        the core alone; bench-python for the Python package
   make faults            real processes on hosts with faults; needs root
   make calls-table       real requests beside a bad member, and under overload
+  make overload-table    simulated healthy loads and overloads of one topic
   make capacity          a table from the simulator; also lifeguard and relay-table
 endef
 help:
@@ -255,6 +256,11 @@ capacity:
 # its figures, so it uses the build of the tests.
 calls-table: built
 	$(PYPATH) $(PYTHON) bench/calls.py
+
+# Compares simulated loads with bench/overload.md, in a few minutes. PUBLISH=1 writes the page.
+# Some rows: make overload-table ROWS=waves
+overload-table: built
+	$(PYPATH):bench $(PYTHON) -m overload $(if $(PUBLISH),--publish) $(ROWS)
 
 # The experiments of the Lifeguard paper, for bench/reliability.md.
 lifeguard:

@@ -95,6 +95,8 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "cpp-header", [PYTHON, "tests/compat/cpp_header.py"], seconds=30)
     yield Job("compat", "compat-checks", [PYTHON, "tests/compat/test_checks.py"])
     yield Job("bench", "harness", [PYTHON, "bench/test_harness.py"])
+    rows = "ROWS='retried 1.5' 'late of 30 s, same' 'visible: 3x of 8'"
+    yield Job("bench", "overload", make("--old-file=built", "overload-table", rows))
     # It also compiles the Go packages, which would otherwise delay the second stage.
     yield Job("project", "lint", ["sh", "tests/lint.sh"], seconds=100)
     for job in _builds():
@@ -166,6 +168,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
     for job in (
         Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random")),
         Job("core", "planted", make("planted")),
+        Job("bench", "overload-table", make("overload-table")),
         Job("compat", "former", make("test-compat")),
         Job("compat", "upgrade", make("test-upgrade")),
         Job("project", "platforms", [PYTHON, "tests/platforms.py"], may_skip=True),
