@@ -18,7 +18,10 @@ from pathlib import Path
 from changes import PACKAGE, TESTS, Changes, read, tests_in
 from history import RELEASE, ROOT, TARGET, extract, link_flags, require
 
-PROGRAMS = ("tests/c/*.c", "tests/c/plugins/host.c", "tests/cpp/*.cpp", "tests/loops/*")
+# Every source in these folders and their subfolders runs, except for plugin.c, which host.c loads.
+PROGRAMS = ("tests/c/**/*", "tests/cpp/**/*", "tests/loops/**/*")
+# These need peers or input, so they are only compiled and linked.
+EXAMPLES = ("examples/c/*", "examples/cpp/*", "tests/demo/*", "tests/install/consumer/*", "tests/rollout/*")
 FLAGS = {
     "host.c": ["-rdynamic"],
     "libuv.c": ["-luv"],
@@ -71,19 +74,23 @@ def run_python(tree: Path, excepted: list[str], options: argparse.Namespace) -> 
     return subprocess.call(command, cwd=tree / PACKAGE, env={**os.environ, "CARGO_TARGET_DIR": str(TARGET)})
 
 
-def passes(source: Path, include: Path, library: list[str]) -> bool:
-    """Compiles a program with the headers in `include`, and runs it."""
+def passes(source: Path, include: Path, library: list[str], *, is_test: bool) -> bool:
+    """Compiles a program with the headers in `include`, and runs it if it is a test."""
     program = source.with_suffix("")
     compiler = ["cc", "-std=c11"] if source.suffix == ".c" else ["c++", "-std=c++17"]
     commands: list[list[str | Path]] = []
     arguments: list[str | Path] = []
     if source.name == "loading.c":
         arguments, library = [library[0]], []
+    elif source.name == "empty_root.c":
+        arguments, library = [source.with_suffix(".root")], ["-static", str(TARGET / "debug/libgossip.a"), "-lm"]
+        commands.append(["mkdir", "-p", *arguments])
     elif source.name == "host.c":
         arguments = [source.with_name("plugin.so")]
         commands.append(["cc", "-shared", "-fPIC", source.with_name("plugin.c"), "-o", *arguments])
     commands.append([*compiler, "-I", include, source, "-o", program, *library, "-ldl", *FLAGS.get(source.name, [])])
-    commands.append([program, *arguments])
+    if is_test:
+        commands.append([program, *arguments])
     for command in commands:
         ended = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=600, check=False)
         if ended.returncode:
@@ -92,9 +99,15 @@ def passes(source: Path, include: Path, library: list[str]) -> bool:
     return True
 
 
+def sources(tree: Path, patterns: tuple[str, ...]) -> list[Path]:
+    found = (path.relative_to(tree) for pattern in patterns for path in tree.glob(pattern))
+    return sorted(path for path in found if path.suffix in (".c", ".cpp") and path.name != "plugin.c")
+
+
 def run_c(tree: Path, excepted: list[str], options: argparse.Namespace) -> int:
     changes, chosen = Changes(tree, ROOT), []
-    for source in sorted(path.relative_to(tree) for pattern in PROGRAMS for path in tree.glob(pattern)):
+    tests = sources(tree, PROGRAMS)
+    for source in tests + sources(tree, EXAMPLES):
         files = [source, source.with_name("plugin.c")] if source.name == "host.c" else [source]
         is_wanted = str(source) not in excepted and re.search(options.only, str(source))
         if is_wanted and (options.all or changes.affect(*files)):
@@ -111,7 +124,7 @@ def run_c(tree: Path, excepted: list[str], options: argparse.Namespace) -> int:
     for source in chosen:
         # Users compile their programs again, or only replace the library.
         for headers, root in (("today's", ROOT), ("its own", tree)):
-            results.append(passes(tree / source, root / "include", library))
+            results.append(passes(tree / source, root / "include", library, is_test=source in tests))
             print(f"{'ok' if results[-1] else 'FAILED':<7}{source}, with {headers} headers", flush=True)
     if not all(results):
         print(ADVICE)
