@@ -36,6 +36,8 @@ KEYS = [f"user:{number}" for number in range(50)]
 LANGUAGES = ("c", "cpp", "python")
 # Each caller has eight threads, and each thread has one call in flight.
 IN_FLIGHT = 8 * len(LANGUAGES)
+# A caller with this many open calls skips its turn, so that a busy machine lowers the rate instead of building a queue.
+BACKLOG = 32
 
 Programs = dict[str, list[str]]
 
@@ -65,6 +67,7 @@ class Node:
         self.name = name
         self.calls = calls
         self.taken = 0
+        self.open: set[str] = set()
         self.port = 0
         self.process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         self.reader = threading.Thread(target=self.read)
@@ -85,10 +88,12 @@ class Node:
             else:
                 self.calls[subject].text = " ".join(text)
                 self.calls[subject].outcome = word
+                self.open.remove(subject)
 
     def call(self, call_id: str, key: str) -> None:
         assert self.process.stdin
         self.calls[call_id] = Call(key, time.monotonic())
+        self.open.add(call_id)
         self.process.stdin.write(f"{call_id} {key}\n".encode())
         self.process.stdin.flush()
 
@@ -153,12 +158,13 @@ class Deployment:
         for count, caller in enumerate(itertools.cycle(self.callers)):
             if ending.wait(begun + count / RATE - time.monotonic()):
                 return
-            caller.call(str(next(self.numbers)), KEYS[count // 2 % len(KEYS)] if count % 2 else "")
+            if len(caller.open) < BACKLOG:
+                caller.call(str(next(self.numbers)), KEYS[count // 2 % len(KEYS)] if count % 2 else "")
 
     @contextmanager
     def traffic(self, title: str) -> Iterator[dict[str, Call]]:
         """Makes calls during the block. Afterwards the result has those without a reply."""
-        first = len(self.calls)
+        first, begun = len(self.calls), time.monotonic()
         unanswered: dict[str, Call] = {}
         ending = threading.Event()
         sender = threading.Thread(target=self.send_calls, args=(ending,))
@@ -169,9 +175,10 @@ class Deployment:
             ending.set()
             sender.join()
         calls = dict(itertools.islice(self.calls.items(), first, None))
+        rate = len(calls) / (time.monotonic() - begun)
         wait_until("all calls have ended", lambda: all(call.outcome for call in calls.values()))
         unanswered.update((call_id, call) for call_id, call in calls.items() if call.outcome != "replied")
-        print(f"{title}: {dict(Counter(call.outcome for call in calls.values()))}", flush=True)
+        print(f"{title}: {dict(Counter(call.outcome for call in calls.values()))}, {rate:.0f} a second", flush=True)
 
     def owners(self) -> dict[str, str]:
         """Calls each key once, and returns the servers that reply."""
