@@ -5,7 +5,7 @@ from typing import Any, Protocol
 
 from ._base_pool import BasePool
 from ._types import Message
-from .errors import Declined, Rejected
+from .errors import Declined, ForkedError, Rejected
 
 __all__ = ["CLOSE_TIMEOUT", "RequestSource", "Responder", "TopicHandler"]
 
@@ -77,8 +77,9 @@ class TopicHandler:
             return responder.decline()
         if isinstance(error, Rejected):
             return responder.reject(_text_of(error))
-        # This raises `ForkedError` if the handler has forked and returned in the child, which has nothing to report.
-        responder.time_left()
+        if isinstance(error, ForkedError | SystemExit):
+            # This raises `ForkedError` in a child of the handler, which has returned or exited: nothing to report.
+            responder.time_left()
         from ._logging import delegates, log_safely
 
         self._pool._caller.errors.add()

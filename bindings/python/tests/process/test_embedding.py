@@ -52,6 +52,31 @@ def test_a_child_that_returns_from_a_hook_or_handler_ends_quietly() -> None:
     assert "Traceback" not in ended.stderr
 
 
+RAISES = """
+    import logging, os
+    import gossip
+    from support import DEADLINE, config, pool_config
+
+    def handle(request):
+        if (child := os.fork()) == 0:
+            raise SystemExit if request.data == b"exit" else OSError("no such program")
+        return b"%d" % os.waitpid(child, 0)[1]
+
+    logging.basicConfig()
+    with gossip.Gossip(config("a")) as node:
+        pool = node.register_pool(pool_config())
+        pool.serve("t", handle)
+        print([int(pool.call("t", data, timeout=DEADLINE).data) for data in (b"exit", b"fail")])
+"""
+
+
+def test_an_exception_in_the_child_of_a_handler_is_logged_unless_it_is_an_exit() -> None:
+    ended = run(RAISES, "-W", "ignore::DeprecationWarning")
+
+    assert ended.stdout == "[0, 0]\n", ended.stderr
+    assert ended.stderr.count("Traceback") == 1 and "OSError: no such program" in ended.stderr
+
+
 LIMITED = """
     import asyncio, os, resource
     import gossip, gossip.aio, gossip._hooks, gossip._logging, gossip._request_server
