@@ -48,13 +48,18 @@ public:
             return set_text(fail, key, std::to_string(value));
     }
 
-    /// Sets a duration, whose key ends in `_ms`.
+    /// Sets a duration. Its key may omit the `_ms`.
     ///
     /// Errors: as above.
     Self &set(std::string_view key, milliseconds value, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        const bool key_has_unit = key.size() >= 3 && key.substr(key.size() - 3) == "_ms";
-        return set_text(fail, key, std::to_string(value.count()) + (key_has_unit ? "" : "ms"));
+        // The unit goes into the key, because libraries before 0.1.3 refuse it in the value.
+        const std::string with_unit = std::string(key) + "_ms";
+        for (const config_key &known : keys()) {
+            if (known.name == with_unit)
+                key = known.name;
+        }
+        return set_text(fail, key, std::to_string(value.count()));
     }
 
     /// Reads a setting as a string, in the format of `set`.

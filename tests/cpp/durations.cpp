@@ -10,6 +10,9 @@ int main()
         CHECK(config.get("sniff_timeout_ms") == "2000");
         gossip::pool_config lan(1, gossip::preset::lan);
         lan.set("ready_timeout", 30);
+        // A setting that isn't a duration gets the plain number.
+        CHECK(lan.set("meta", 1500ms).get("meta") == "1500");
+        CHECK(lan.set("probe_interval_ms", 2s).get("probe_interval") == "2000");
 
         gossip::node node(config);
         node.set_log(gossip::log_level::warn, [&logged](const auto &record) { logged += record.fields(); });
