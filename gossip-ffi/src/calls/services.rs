@@ -83,7 +83,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_serve_with(
 
 /// Returns a snapshot of the members that serve `topic`, sorted by name. It may include this node. A
 /// member serves a topic while it has a handler or a queue for it, has been ready, and hasn't begun
-/// to leave. GOSSIP_EVENT_SERVERS reports changes.
+/// to leave. This node is omitted as soon as it stops serving. GOSSIP_EVENT_SERVERS reports changes.
 ///
 /// Memory: free `members` with gossip_members_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED.
@@ -114,7 +114,11 @@ unsafe fn key_of<'a>(key: *const c_void, len: usize) -> Result<Option<&'a [u8]>,
 /// Sends a request to the owner of `key` among the servers of `topic`, and waits for the reply. If
 /// `key` is NULL, the calls are spread over the servers. It moves on to the next owner like
 /// `gossip_pool_request_first`, with the same promises. While the topic has no server, it waits for
-/// one; after the timeout it then returns NOT_TAKEN, with GOSSIP_REFUSAL_NO_SERVER.
+/// one; after the timeout it then returns NOT_TAKEN, with GOSSIP_REFUSAL_NO_SERVER and a text that
+/// names the cause.
+///
+/// On a node that is still joining, a call with a key waits up to half of its timeout for the servers
+/// to be listed. The settings `sticky_keys` and `prefer_idle_servers` change which server gets a call.
 ///
 /// `reply` may be NULL. Otherwise it receives a RESULT event: `gossip_event_data` is the reply, and
 /// `gossip_event_member` the member that has sent it.
@@ -172,7 +176,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_call_async(
 
 /// Sends a request to `count` members at once or, if `members` is NULL, to all servers of `topic`.
 /// It returns OK when each has a result, even if they have all failed. A member that doesn't respond
-/// delays the return until the timeout, but changes no other result.
+/// delays the return until the timeout, but changes no other result. If `members` is NULL, a node that
+/// is still joining waits up to half of the timeout for the servers to be listed.
 ///
 /// `results` receives an event, from which `gossip_event_result_at` reads the result for each member:
 /// in the order of `members`, or else by name. If the topic has no server, there are none. In an event
