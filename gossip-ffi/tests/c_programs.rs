@@ -136,6 +136,11 @@ fn services() {
 }
 
 #[test]
+fn service_settings() {
+    passes("service_settings");
+}
+
+#[test]
 fn handlers_of_topics() {
     passes("handlers");
 }
@@ -254,6 +259,13 @@ fn a_child_that_returns_from_a_callback() {
 #[test]
 fn thread_local_destructors_that_hang() {
     passes("embedding/destructors");
+}
+
+#[test]
+fn thread_local_destructors_without_linux() {
+    if has("cc", "thread-local destructors") {
+        run(Command::new(compile_c("tests/c/embedding/slow_destructor.c")).env("GOSSIP_TEST_PORTABLE", "1"));
+    }
 }
 
 fn is_root(would_show: &str) -> bool {

@@ -40,16 +40,23 @@ impl CallbackThread {
         self.handle.as_ref().is_some_and(|handle| handle.as_pthread_t() == current as RawPthread)
     }
 
-    /// Whether it has ended, including its thread-local destructors. Only Linux can check those without waiting.
+    /// Whether it has ended, including its thread-local destructors. Only Linux can check those without waiting;
+    /// elsewhere, [`await_removal`](Self::await_removal) waits for them.
     pub fn try_join(&mut self) -> bool {
-        if let Some(handle) = self.handle.take_if(|handle| handle.is_finished()) {
-            self.handle = try_join(handle).err();
+        let is_finished = self.handle.as_ref().is_none_or(JoinHandle::is_finished);
+        #[cfg(all(target_os = "linux", not(miri)))]
+        if is_finished && crate::use_linux() {
+            self.handle = self.handle.take().and_then(|handle| try_join(handle).err());
+            return self.handle.is_none();
         }
-        self.handle.is_none()
+        is_finished
     }
 
-    /// See [`TaskId::await_removal`].
-    pub fn await_removal(&self) {
+    /// Joins the thread if `try_join` couldn't, so hold no lock. See also [`TaskId::await_removal`].
+    pub fn await_removal(self) {
+        if let Some(handle) = self.handle {
+            let _ = handle.join();
+        }
         if let Some(task) = self.task.get() {
             task.await_removal();
         }
@@ -64,11 +71,6 @@ fn try_join(handle: JoinHandle<()>) -> Result<(), JoinHandle<()>> {
     }
     // Dropping the handle would detach a thread that no longer exists.
     let _ = handle.into_pthread_t();
-    Ok(())
-}
-
-#[cfg(not(all(target_os = "linux", not(miri))))]
-fn try_join(_: JoinHandle<()>) -> Result<(), JoinHandle<()>> {
     Ok(())
 }
 

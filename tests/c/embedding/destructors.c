@@ -36,20 +36,29 @@ static void on_join(void *unused, const gossip_member_t *member)
     create();
 }
 
-static void a_shutdown_keeps_its_timeout(int in_handler, int in_delegate)
+static void on_record(void *unused, const gossip_record_t *record)
+{
+    (void)unused, (void)record;
+    if (pthread_getspecific(key) == NULL)
+        create();
+}
+
+static void a_shutdown_keeps_its_timeout(int in_handler, int in_delegate, int in_log)
 {
     const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_join = on_join};
     const int open_before = count_entries("/proc/self/fd");
 
     created = destroyed = may_end = 0;
     node = open_node("a");
+    if (in_log)
+        OK(gossip_set_log(node, GOSSIP_LOG_INFO, on_record, NULL, NULL, &err));
     gossip_pool_t *pool = open_pool(node, 1, in_delegate ? &delegate : NULL);
     OK(gossip_start(node, &err));
     OK(gossip_pool_serve_with(pool, "t", 1, handle, NULL, NULL, &err));
     if (in_handler)
         OK(gossip_pool_call(pool, "t", NULL, 0, "", 0, PATIENCE_MS, NULL, &err));
     gossip_pool_free(pool);
-    EVENTUALLY(created == in_handler + in_delegate);
+    EVENTUALLY(created == in_handler + in_delegate + in_log);
 
     EXPECT(GOSSIP_ERR_TIMEOUT, gossip_shutdown(node, 10, NULL));
     /* The port is freed meanwhile. */
@@ -65,8 +74,9 @@ int main(void)
 {
     start_watchdog();
     CHECK(pthread_key_create(&key, destroy) == 0);
-    a_shutdown_keeps_its_timeout(1, 0);
-    a_shutdown_keeps_its_timeout(0, 1);
-    a_shutdown_keeps_its_timeout(1, 1);
+    a_shutdown_keeps_its_timeout(1, 0, 0);
+    a_shutdown_keeps_its_timeout(0, 1, 0);
+    a_shutdown_keeps_its_timeout(0, 0, 1);
+    a_shutdown_keeps_its_timeout(1, 1, 1);
     return 0;
 }

@@ -32,6 +32,7 @@ use crate::runtime::clock::Clock;
 use crate::runtime::error::Error;
 pub use crate::runtime::log::record::{LogLevel, Record};
 use crate::runtime::threads::callers::{CallbackOwner, is_within, within};
+use crate::runtime::threads::group::ThreadGroup;
 use crate::runtime::threads::wait_group::WaitGroup;
 
 /// The limit on queued records.
@@ -67,6 +68,8 @@ pub(crate) struct Log {
     /// The program has not called `set_log`.
     is_default: AtomicBool,
     wait_group: Arc<WaitGroup>,
+    /// The log thread, which may still run the program's thread-local destructors after `close`.
+    pub(crate) thread: ThreadGroup,
 }
 
 /// A function that receives log records, one at a time, on a thread of the node.
@@ -113,6 +116,7 @@ impl Log {
             collector: Mutex::default(),
             is_default: AtomicBool::new(true),
             wait_group: Arc::default(),
+            thread: ThreadGroup::default(),
         };
         log.choose_default();
         log
@@ -187,7 +191,7 @@ impl Log {
                 outlet.run();
                 drop(running);
             };
-            gossip_os::CallbackThread::start("gossip-log", run).map_err(Error::System)?;
+            self.thread.start("gossip-log", run).map_err(Error::System)?;
             state.has_thread = true;
         }
         if sink.is_none() {

@@ -109,7 +109,7 @@ impl NodeInner {
     /// This comes last, so that a thread-local destructor that hangs holds up nothing else.
     fn join_workers(&self, deadline: Time) -> bool {
         let soon = self.clock.now() + LONG;
-        if soon < deadline && !self.workers.join(self.clock, soon) {
+        if soon < deadline && !self.workers.join(&self.log.thread, self.clock, soon) {
             self.log.scope.enter(|| {
                 warn!(
                     target: LOG,
@@ -118,7 +118,7 @@ impl NodeInner {
                 );
             });
         }
-        self.workers.join(self.clock, deadline)
+        self.workers.join(&self.log.thread, self.clock, deadline)
     }
 
     fn free(&self, deadline: Time) -> bool {

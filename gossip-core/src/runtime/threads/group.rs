@@ -44,7 +44,8 @@ impl ThreadGroup {
         lock(&self.0).iter().any(CallbackThread::is_current)
     }
 
-    /// Waits until the threads are gone. Returns false if `timeout` expires first.
+    /// Waits until the threads are gone. Returns false if `timeout` expires first. Only on Linux does the timeout
+    /// cover thread-local destructors.
     pub(crate) fn join(&self, timeout: Duration) -> bool {
         let clock = Clock::start();
         let deadline = clock.now() + timeout;
@@ -54,7 +55,7 @@ impl ThreadGroup {
             let ended: Vec<_> = threads.extract_if(.., CallbackThread::try_join).collect();
             let is_done = threads.is_empty();
             drop(threads);
-            ended.iter().for_each(CallbackThread::await_removal);
+            ended.into_iter().for_each(CallbackThread::await_removal);
             if is_done || clock.now() >= deadline {
                 return is_done;
             }

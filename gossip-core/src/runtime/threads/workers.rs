@@ -87,10 +87,10 @@ impl Workers {
         drop(wait_while(&self.ended, state, Some(timeout), |state| state.running > 0));
     }
 
-    /// Waits until all threads are gone, after `end`. Returns false if `deadline` comes first. One of these threads
-    /// doesn't wait, because two of them would wait for each other.
-    pub(crate) fn join(&self, clock: Clock, deadline: Time) -> bool {
-        let groups = [&self.threads, &self.handlers];
+    /// Waits until all threads and `others` are gone, after `end`. Returns false if `deadline` comes first. One of
+    /// these threads doesn't wait, because two of them would wait for each other.
+    pub(crate) fn join(&self, others: &ThreadGroup, clock: Clock, deadline: Time) -> bool {
+        let groups = [&self.threads, &self.handlers, others];
         groups.iter().any(|group| group.has_current())
             || groups.iter().all(|group| group.join(clock.until(deadline)))
     }
