@@ -263,7 +263,9 @@ impl Machine {
             self.context.swim.roster().prefetch(group.iter().map(|record| &*record.name));
             for record in group.drain(..) {
                 self.admission.on_record(&mut self.context, &record);
-                if State::from_wire(record.state) == Some(State::Left) {
+                if State::from_wire(record.state) == Some(State::Left)
+                    && !self.context.swim.lists_other_process(&record)
+                {
                     self.rejoin.on_leave_message(&mut self.context, &record.name, record.incarnation);
                 }
             }

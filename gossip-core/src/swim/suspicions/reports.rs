@@ -189,6 +189,11 @@ impl Swim {
         }
         match State::from_wire(record.state) {
             Some(State::Alive) => self.handle_alive(now, alive_from(record)),
+            // The listed process hasn't left, but a successor may have replaced it. Any ack shows that it runs.
+            Some(State::Left) if self.lists_other_process(record) => {
+                let own = self.name.clone();
+                self.handle_gone(now, None, &Dead { incarnation, node, from: own.as_bytes().into() });
+            }
             Some(State::Left) => self.handle_gone(now, None, &Dead { incarnation, from: node.clone(), node }),
             Some(State::Suspect | State::Dead) if self.is_name_at_other_address(record) => {
                 debug!(member = %String::from_utf8_lossy(&node), "suspicion of a second node of that name ignored");
@@ -198,6 +203,16 @@ impl Swim {
             Some(State::Suspect | State::Dead) => self.suspect(now, &node, incarnation),
             None => self.counters.facts_invalid += 1,
         }
+    }
+
+    /// Whether another member has the record's name and address, but is a different process.
+    pub(crate) fn lists_other_process(&self, record: &NodeRecord<'_>) -> bool {
+        self.roster.get(&record.name).is_some_and(|known| {
+            known.state.is_live()
+                && known.node.name != self.name
+                && BootIds::of(known.boot_id).compare(record.boot_id).differs()
+                && !self.is_name_at_other_address(record)
+        })
     }
 
     /// Whether the record describes a node that has a member's name, but another address.

@@ -183,6 +183,9 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     }
     if is_about_this_process && member.state == State::Left {
         leaves::on_notice(run, pid, subject);
+        if is_unrefutable(run, pid, subject, member) {
+            expect_correction(run, pid, subject);
+        }
     }
     if is_about_this_process
         && member.state == State::Dead
@@ -222,15 +225,32 @@ fn is_unrefutable(run: &Run, pid: Pid, subject: Pid, member: &Member) -> bool {
     // The four pings of the check are spread over `probe_timeout`. The first may be on its way when a cut begins.
     let pause = run.limits.address_check / 16;
     if member.state == State::Left {
-        // Rule 11: without UDP, a restarted node can be listed as left
+        // Rule 11: without UDP, a restarted node can be listed as left within a minute of a predecessor's leave
         let mut earlier = std::iter::successors(run.predecessor(subject), |&it| run.predecessor(it));
         run.network.lacks_datagrams(&hosts, now - pause)
-            && earlier.any(|old| run.processes[old].left.is_some())
+            && earlier.any(|old| run.processes[old].left >= Some(now - run.limits.aftermath))
     } else {
         // Rule 11: a short outage at the moment of a report
         run.processes[subject].deaths.contains(&member.incarnation)
             && run.network.is_broken_throughout(&hosts, now - pause * 3, now - pause)
     }
+}
+
+/// `pid` may have taken the leave of a predecessor for that of `subject`.
+fn expect_correction(run: &mut Run, pid: Pid, subject: Pid) {
+    let (pair, since) = ([pid, subject], run.now());
+    // Rule 11: the campaign allows 10 s for the correction
+    run.after(run.limits.detection(10), move |run| {
+        if run.have_stayed(&pair, since) && !run.is_cut(&pair, since - run.limits.recovery) {
+            let is_listed = run.processes[pid].knows(&run.processes[subject]);
+            run.check(Promise::HealthyMembersStay, is_listed, |run| {
+                format!(
+                    "{} has listed {} as left since {since:?}",
+                    run.processes[pid], run.processes[subject]
+                )
+            });
+        }
+    });
 }
 
 /// Events name a member, not a process. After two restarts, one may be about the process before `subject`.

@@ -29,6 +29,7 @@ scenarios![
     a_node_leaves_after_a_moving_member_has_failed: 12,
     the_first_notice_of_a_leave_to_a_moving_member_is_lost: 12,
     a_node_leaves_before_its_seed_has_responded: 40,
+    a_leave_is_reported_after_the_restart_without_udp,
     the_only_seed_leaves_and_restarts_without_udp: 40,
     the_last_member_leaves_during_an_outage: 40,
     all_leave_while_packets_are_lost: 40,
@@ -195,6 +196,20 @@ fn the_only_seed_leaves_and_restarts_without_udp(run: &mut Run) {
             start_another(run);
         }
     });
+}
+
+/// New members list the successor, and then meet the only node that remembers the leave.
+fn a_leave_is_reported_after_the_restart_without_udp(run: &mut Run) {
+    let [seed, witness] =
+        settle(run, Mix { seed_list: SeedList::Addresses(1), joining: Joining::Call, ..Mix::plain() });
+    run.leave(seed, |_| {});
+    run.pass(secs(1));
+    restart(run, seed, Ending::Crash, secs(3), false);
+    let new = [(); 4].map(|()| start_another(run));
+    let pause = secs(1) + run.rng.up_to(secs(20));
+    run.pass(pause);
+    run.limit_datagrams(None, 0, secs(120));
+    run.world.join(run.processes[witness].host, run.processes[new[0]].host);
 }
 
 fn a_node_leaves_after_a_moving_member_has_failed(run: &mut Run) {
