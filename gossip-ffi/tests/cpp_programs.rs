@@ -401,3 +401,8 @@ fn grpc_calls_of_any_size_share_the_port_with_gossip() {
     ada.ends();
     bob.ends();
 }
+
+#[test]
+fn durations() {
+    passes("durations", &[]);
+}

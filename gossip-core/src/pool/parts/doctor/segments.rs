@@ -129,7 +129,7 @@ impl SegmentCheck {
         if self.padded == Padded::Ack && self.pings.iter().any(is_unpadded) {
             return check(
                 Unknown,
-                "it cannot be asked for a full tcp segment; run the doctor there too".into(),
+                "it cannot be asked for a full tcp segment; run a doctor of this version on its host".into(),
             );
         }
         if let Some(ping) = self.answered() {
