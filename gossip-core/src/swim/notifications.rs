@@ -73,6 +73,10 @@ impl Swim {
         if let Some(earlier) = self.notifications.open.insert(key, seq) {
             self.pings.remove(earlier);
         }
+        // While the outbox stays full, the numbers of replaced notifications would pile up.
+        if self.notifications.due.len() > 2 * self.notifications.open.len() {
+            self.notifications.due.retain(|&seq| self.pings.get(seq).is_some());
+        }
     }
 
     /// Sends as many as the pace allows. They must not displace probes and acks from the outbox.

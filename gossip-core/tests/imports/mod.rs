@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 
 /// Files that only unit tests compile.
-const TEST_FILES: [&str; 2] = ["swim/tests/scenarios", "swim/tests/vectors"];
+const TEST_FILES: [&str; 3] = ["swim/tests/announcements", "swim/tests/scenarios", "swim/tests/vectors"];
 
 /// Each file with the files that it names.
 pub(crate) struct Imports(BTreeMap<String, BTreeSet<String>>);

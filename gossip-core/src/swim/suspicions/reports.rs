@@ -210,7 +210,7 @@ impl Swim {
         self.roster.get(&record.name).is_some_and(|known| {
             known.state.is_live()
                 && known.node.name != self.name
-                && BootIds::of(known.boot_id).compare(record.boot_id).differs()
+                && known.boot_ids().compare(record.boot_id).differs()
                 && !self.is_name_at_other_address(record)
         })
     }

@@ -57,7 +57,8 @@ impl Swim {
     pub(in crate::swim) fn complete_record(&mut self, alive: &Alive<'_>) {
         let Some(record) = self.roster.get_mut(&alive.node) else { return };
         record.features = alive.features;
-        let has_restarted = alive.boot_id != 0 && record.set_boot_id(alive.boot_id);
+        let brings_boot_id = alive.boot_id != record.boot_id;
+        let has_restarted = brings_boot_id && record.set_boot_id(alive.boot_id);
         let has_new_topics = record.set_topics(alive, !has_restarted);
         let incomplete = (record.lacks_topics() && record.state.is_live()).then(|| Arc::clone(&record.node));
         self.version += 1;
@@ -72,7 +73,9 @@ impl Swim {
         if has_new_topics {
             self.emit(Effect::TopicsChanged, &alive.node);
         }
-        self.close_question(&alive.node);
+        if brings_boot_id {
+            self.close_question(&alive.node);
+        }
         if let Some(node) = incomplete {
             self.ask(&node, None);
         }
@@ -100,6 +103,7 @@ impl Swim {
         let Some(record) = self.roster.get(&alive.node) else { return };
         let node = Arc::clone(&record.node);
         if !is_direct && !record.state.is_live() {
+            // It is asked again, because it may have started since the last question.
             self.close_question(&alive.node);
             if self.questions.open.len() >= ASKED_MAX {
                 return;
@@ -171,7 +175,7 @@ impl Swim {
     /// A program without boot ids has replaced the member.
     pub(super) fn downgrade(&mut self, name: &[u8]) {
         if let Some(record) = self.roster.get_mut(name).filter(|record| record.state.is_live()) {
-            record.history_mut().boot_ids = BootIds::default();
+            record.history_mut().boot_ids = record.boot_ids().without_last();
             record.topics = None;
             self.version += 1;
             self.emit(Effect::Restarted, name);

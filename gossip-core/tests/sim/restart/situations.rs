@@ -153,3 +153,16 @@ fn a_late_announcement_arrives_while_the_restarted_member_is_paused() {
         assert!(world.agreed());
     });
 }
+
+#[test]
+fn an_unnoticed_successor_leaves_without_udp() {
+    play(|world, observer, subject| {
+        let _firewall = world.block_datagrams(&[subject]);
+        world.restart(subject);
+        world.acquaint(&[observer, subject]);
+        world.leave(subject);
+        world.run_for(2 * SECOND);
+
+        assert_eq!(events(world, observer, subject), (vec![News::Left(State::Left)], 0, 0));
+    });
+}
