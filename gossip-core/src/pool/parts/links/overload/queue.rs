@@ -27,7 +27,7 @@ pub(super) struct Queue {
     refused: Option<(Time, Duration)>,
     /// When a handler last returned.
     pub(super) returned: Time,
-    /// When the latest withdrawn request had arrived.
+    /// When the latest withdrawn request had arrived. Zero once the handler of a younger one is late.
     pub(super) unread: Time,
 }
 
@@ -57,6 +57,13 @@ impl Queue {
     pub(super) fn on_refusal(&mut self, now: Time, state: QueueState, place: &Place) {
         if !is_impatient(state, place) {
             self.refused = Some((now, place.timeout));
+        }
+    }
+
+    /// A handler that has begun a younger request than the withdrawn one shows that the queue is still read.
+    pub(super) fn on_late(&mut self, place: &Place) {
+        if place.arrived > self.unread {
+            self.unread = Time::ZERO;
         }
     }
 
