@@ -11,7 +11,8 @@ use gossip_core::sim::HostId;
 use crate::findings::{Check, Findings};
 use crate::load::service::{Handler, Request, Service, TICK, TRANSIT};
 
-/// The part of its capacity that a topic answers although it misses again. The lowest measured part is 0.71.
+/// The part of its capacity that a topic answers although it misses again. No rule gives this figure: it guards
+/// against regressions, and the lowest measured part is 0.71.
 const WITH_MISSES: f64 = 2.0 / 3.0;
 
 /// A caller and a server, whose handler takes between a fifth and a twentieth of the timeout.
@@ -58,7 +59,7 @@ pub fn lasting(mut service: Service, findings: &mut Findings) {
     let overload =
         Overload { requests: &service.requests, measured: measured_from..end, capacity, timeout, setup };
     if handler.hides_queue {
-        overload.judge_cap(findings);
+        overload.judge_cap(findings, handler);
     } else {
         overload.judge_queue(findings, factor < 2.0);
     }
@@ -111,21 +112,48 @@ impl Overload<'_> {
     }
 
     /// Rules 3 to 5. The cap widens until it relapses, and then holds for longer.
-    fn judge_cap(&self, findings: &mut Findings) {
+    fn judge_cap(&self, findings: &mut Findings, handler: Handler) {
         let replies = |period: &Range<Time>| self.usage(self.ends(Request::has_reply), period);
-        let starts = (0..20).map(|timeouts| self.measured.start + self.timeout * timeouts);
-        let calm = starts.map(|start| replies(&(start..start + self.timeout * 7))).fold(0.0, f64::max);
         let all = replies(&self.measured);
-        findings.check(Check::Goodput, calm >= 0.9 && all >= WITH_MISSES, || {
-            format!("replies use {all:.2} of the capacity, and at best {calm:.2}, at {}", self.setup)
-        });
+        findings
+            .require(Check::Goodput, all >= WITH_MISSES, || format!("{all:.2} in all, at {}", self.setup));
 
-        let is_refused_at_once = |it: &Request| it.is_not_taken() && it.ended <= it.begun + TRANSIT;
-        let taken = self.requests.iter().filter(|it| !is_refused_at_once(it));
-        let taken = self.usage(taken.map(|it| it.begun), &self.measured);
-        findings.check(Check::Shedding, taken <= 1.1, || {
-            format!("{taken:.2} times the capacity isn't refused at once, at {}", self.setup)
-        });
+        // Late handlers keep the workers busy for up to a timeout. Over three timeouts, rounding costs less than 10 %.
+        let starts = (0..).map(|timeouts| self.measured.start + self.timeout * timeouts);
+        let periods = starts.map(|start| start..start + self.timeout * 3);
+        for period in periods.take_while(|period| period.end <= self.measured.end) {
+            if !self.ends(Request::is_in_doubt).any(|at| period.start < at + self.timeout && at < period.end)
+            {
+                let part = replies(&period);
+                findings.check(Check::Goodput, part >= 0.9, || {
+                    format!("{part:.2} in {period:?}, at {}", self.setup)
+                });
+            }
+        }
+
+        let (refused, taken): (Vec<_>, Vec<_>) = self.requests.iter().partition(|it| it.is_not_taken());
+        let is_at_once = refused.iter().all(|it| it.ended <= it.begun + TRANSIT);
+        findings.check(Check::Shedding, is_at_once, || format!("a refusal has waited, at {}", self.setup));
+
+        // A reply can be too late for its caller although its handler wasn't late, so the results don't show a relapse.
+        let (mut free_from, mut are_late) = (vec![Time::ZERO; handler.workers], Vec::new());
+        for (index, request) in taken.iter().enumerate() {
+            let free = &mut free_from[index % handler.workers];
+            *free = request.runs[0].1.max(*free) + handler.time;
+            are_late.push(*free > request.deadline);
+        }
+
+        // Six timeouts after a relapse, the cap has widened to 0.5 + 0.7 * 6 / 28 = 0.65 timeouts. Its two further
+        // requests and rounding add at most three ninths, so all that it has admitted until then is answered in time.
+        for (row, are_late) in taken.windows(4).zip(are_late.windows(4)) {
+            if are_late == [false, true, true, true] && self.measured.contains(&row[0].ended) {
+                let calm = row[3].ended + TRANSIT..row[3].ended + self.timeout * 6;
+                let lost = taken.iter().find(|it| calm.contains(&it.begun) && !it.has_reply());
+                findings.check(Check::Shedding, lost.is_none(), || {
+                    format!("{lost:?} after a relapse, at {}", self.setup)
+                });
+            }
+        }
     }
 }
 
