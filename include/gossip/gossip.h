@@ -340,7 +340,7 @@ typedef enum {
     GOSSIP_ERR_NOT_MIGRATED = -36,
     /// The write would make the shared map larger than `map_size`. Retriable.
     GOSSIP_ERR_MAP_FULL = -37,
-    /// The handler refused the request, or dropped it without an answer.
+    /// The handler rejected the request, failed, or dropped it without an answer.
     GOSSIP_ERR_REQUEST_FAILED = -38,
 } gossip_status_code_t;
 
@@ -367,9 +367,9 @@ typedef enum {
 typedef enum {
     /// `true` or `false`.
     GOSSIP_KEY_FLAG = 0,
-    /// A whole number.
+    /// A whole number. Bytes may have a unit, as in `64MiB`.
     GOSSIP_KEY_COUNT = 1,
-    /// A whole number of milliseconds; the name ends in `_ms`.
+    /// A whole number of milliseconds, or a duration such as `5s`; the name ends in `_ms`.
     GOSSIP_KEY_DURATION = 2,
     /// A string.
     GOSSIP_KEY_TEXT = 3,
@@ -488,6 +488,8 @@ typedef enum {
     GOSSIP_FINDING_CALLS_FAIL = 26,
     /// The peer's own calls to some members keep failing.
     GOSSIP_FINDING_ITS_CALLS_FAIL = 27,
+    /// Short TCP messages pass, but full segments don't. The likely cause is the path's MTU.
+    GOSSIP_FINDING_LARGE_SEGMENTS_LOST = 28,
 } gossip_finding_t;
 
 /// The return value of `local_state`.
@@ -521,7 +523,8 @@ typedef enum {
     GOSSIP_READINESS_JOINED = 1,
     /// The node has no sign of another member. It is the first to start, or can't reach its seeds.
     GOSSIP_READINESS_ALONE = 2,
-    /// There are other members, but they refuse the node, or it hasn't loaded their map. Wait again.
+    /// Other members refuse the node, it hasn't loaded their map, or it lists fewer than `min_members`.
+    /// Wait again.
     GOSSIP_READINESS_INCOMPLETE = 3,
 } gossip_readiness_t;
 
@@ -1134,6 +1137,9 @@ GOSSIP_API gossip_status_t gossip_config_new(gossip_config_t **config);
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
 /// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
 ///
+/// Durations and sizes may have a unit: `200ms`, `5s`, `2min`, `1h`, `512KiB`, `64MiB`. A plain
+/// duration is milliseconds; unless `key` ends in `_ms`, the node logs a warning when it starts.
+///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
 GOSSIP_API
@@ -1192,7 +1198,7 @@ gossip_status_t gossip_pool_config_new(int32_t id,
 /// Changes the setting named `key`:
 /// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
 /// docs/configuration.md and `gossip_pool_config_key_at` list the settings. On failure nothing
-/// changes.
+/// changes. Values are written as for `gossip_config_set`. An empty `key_file` logs a warning too.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -1312,7 +1318,8 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 /// `gossip_config_set` and `gossip_pool_config_set`, each once, and three more: `id` (1 by default),
 /// `preset` (`lan`, `wan` or `local`), and `log_level` for standard error (`warn` by default). Here
 /// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
-/// metadata and labels. A NULL value is an error, so an unset variable can't turn encryption off.
+/// metadata and labels. A NULL value is an error, and an empty `key_file` logs a warning, so an unset
+/// variable can't turn encryption off unnoticed.
 ///
 /// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: SERVERS, and the
 /// default types except PING_COMPLETE.
@@ -1380,8 +1387,8 @@ gossip_status_t gossip_leave(const gossip_t *node,
 ///
 /// Memory: `node` and all handles stay valid, and calls return CLOSED. Threads: any; from a
 /// callback of this node it returns DEADLOCK and does nothing. Blocks: up to `timeout_ms`.
-/// Status: NULL_ARG, FORKED, DEADLOCK; AGAIN or TIMEOUT if a callback is still running: call it
-/// again.
+/// Status: NULL_ARG, FORKED, DEADLOCK; AGAIN or TIMEOUT if a callback, or a thread-local destructor
+/// on its thread, is still running: call it again.
 GOSSIP_API
 gossip_status_t gossip_shutdown(const gossip_t *node,
                                 int32_t timeout_ms,
@@ -1534,9 +1541,14 @@ gossip_status_t gossip_pool_protocol_version(const gossip_pool_t *pool,
                                              int32_t *version);
 
 /// Leaves the pool gracefully, so that the other members list this node as left and not as dead. It
-/// sends the queued broadcasts, notifies every member, and waits for their acknowledgements. If a
-/// member doesn't respond, it returns OK after about a second. It refuses new requests, and waits
-/// until callers have the answers to earlier ones. Afterwards you can join again or shut down.
+/// finishes the accepted requests, sends the queued broadcasts, hands over the map, notifies every
+/// member, and waits for their acknowledgements. If a member doesn't respond, it returns OK after
+/// about a second. Afterwards you can join again or shut down.
+///
+/// You needn't stop serving first. New requests are not taken, nor are queued ones that can't finish
+/// in time. Until they respond, handlers can still write, broadcast and call in this pool, and a
+/// successful leave loses none of that. They have until the last quarter of the timeout, or its last
+/// second if that is later.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED; AGAIN or TIMEOUT if
@@ -1711,6 +1723,9 @@ gossip_status_t gossip_pool_add_seeds(const gossip_pool_t *pool,
 /// A timeout is not an error, because the first node of a cluster finds no other member. A pool
 /// without seeds and members is ALONE at once. After JOINED, later calls return that at once, even
 /// during a network partition. Like `gossip_pool_join`, it also waits for `merge_remote_state`.
+///
+/// With `min_members`, the result is INCOMPLETE until the node has listed that many members, even
+/// without seeds.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, CLOSED, FORKED, CANCELLED; INVALID_STATE before the start or after a leave.
@@ -2211,6 +2226,7 @@ gossip_status_t gossip_pool_serve(const gossip_pool_t *pool,
 /// To stop serving, call `gossip_pool_serve` with a NULL queue, which doesn't wait: the threads
 /// still handle the queued requests. A shutdown drops those, and waits for the running handlers. A
 /// leave keeps the handler for a later join. A forked child has no handler, and never calls `destroy`.
+/// If a handler forks and returns in the child, its thread ends there.
 ///
 /// `destroy` may be NULL. Otherwise it is called exactly once with `user_data`, after the last
 /// handler has returned, and before a shutdown returns OK. If this call fails, that happens before
@@ -2232,7 +2248,7 @@ gossip_status_t gossip_pool_serve_with(const gossip_pool_t *pool,
 
 /// Returns a snapshot of the members that serve `topic`, sorted by name. It may include this node. A
 /// member serves a topic while it has a handler or a queue for it, has been ready, and hasn't begun
-/// to leave. GOSSIP_EVENT_SERVERS reports changes.
+/// to leave. This node is omitted as soon as it stops serving. GOSSIP_EVENT_SERVERS reports changes.
 ///
 /// Memory: free `members` with gossip_members_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED.
@@ -2244,7 +2260,11 @@ gossip_status_t gossip_pool_servers(const gossip_pool_t *pool,
 /// Sends a request to the owner of `key` among the servers of `topic`, and waits for the reply. If
 /// `key` is NULL, the calls are spread over the servers. It moves on to the next owner like
 /// `gossip_pool_request_first`, with the same promises. While the topic has no server, it waits for
-/// one; after the timeout it then returns NOT_TAKEN, with GOSSIP_REFUSAL_NO_SERVER.
+/// one; after the timeout it then returns NOT_TAKEN, with GOSSIP_REFUSAL_NO_SERVER and a text that
+/// names the cause.
+///
+/// On a node that is still joining, a call with a key waits up to half of its timeout for the servers
+/// to be listed. The settings `sticky_keys` and `prefer_idle_servers` change which server gets a call.
 ///
 /// `reply` may be NULL. Otherwise it receives a RESULT event: `gossip_event_data` is the reply, and
 /// `gossip_event_member` the member that has sent it.
@@ -2284,7 +2304,8 @@ gossip_status_t gossip_pool_call_async(const gossip_pool_t *pool,
 
 /// Sends a request to `count` members at once or, if `members` is NULL, to all servers of `topic`.
 /// It returns OK when each has a result, even if they have all failed. A member that doesn't respond
-/// delays the return until the timeout, but changes no other result.
+/// delays the return until the timeout, but changes no other result. If `members` is NULL, a node that
+/// is still joining waits up to half of the timeout for the servers to be listed.
 ///
 /// `results` receives an event, from which `gossip_event_result_at` reads the result for each member:
 /// in the order of `members`, or else by name. If the topic has no server, there are none. In an event
@@ -3592,7 +3613,7 @@ gossip_status_t gossip_diagnosis_finding_at(const gossip_diagnosis_t *diagnosis,
 GOSSIP_API size_t gossip_diagnosis_check_count(const gossip_diagnosis_t *diagnosis);
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
-/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `watch`, `topics`, `calls` or `its_calls`),
+/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `mtu_out`, `mtu_in`, `watch`, `topics`, `calls` or `its_calls`),
 /// its `gossip_check_t`, its duration (-1 if it has none), and a description.
 /// Each out-parameter may be NULL.
 ///
