@@ -108,8 +108,9 @@ install: library
 
 # tests/run.py builds everything once and runs the jobs of tests/parts.py in parallel.
 TESTS = PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
+TIERS = quick
 test:
-	@$(TESTS)
+	@$(TESTS) $(TIERS:%=--tier %)
 
 # A missing tool fails it. Only some jobs: make test-release JOBS="miri planted"
 test-release:
