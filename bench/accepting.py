@@ -1,13 +1,14 @@
 """A server in Python that answers a byte of each connection: accepting.py gossip|socket, until its input ends."""
 
 import json
+import os
 import socket
 import sys
 import threading
 from collections.abc import Callable
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
+sys.path.insert(0, os.environ.get("BENCH_PACKAGE") or str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
 
 
 def serve(accept: Callable[[], tuple[socket.socket, object]]) -> None:

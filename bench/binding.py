@@ -20,7 +20,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 from time import perf_counter, process_time
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
+sys.path.insert(0, os.environ.get("BENCH_PACKAGE") or str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
 
 import gossip
 from gossip._events import event

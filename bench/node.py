@@ -1,11 +1,12 @@
 """`node.py node NAME` runs one node in Python until its input ends. cases/processes.py describes the dialogue."""
 
 import json
+import os
 import sys
 from contextlib import suppress
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
+sys.path.insert(0, os.environ.get("BENCH_PACKAGE") or str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
 
 import gossip
 

@@ -7,8 +7,8 @@ SETTINGS is a list of words with commas. Both run until their input ends.
 
     gossip, zenoh, zeromq, grpc the library; this word comes first
     asyncio                     with its API for asyncio, which Zenoh lacks
-    key                         for this library: with a key
-    pipelined                   for ZeroMQ: with `DEALER`, because `REQ` allows only one caller
+    key                         for this library: with a key; for ZeroMQ: with CURVE
+    pipelined                   for ZeroMQ: all callers share a `DEALER`; otherwise each thread has a `REQ`
     tls=FOLDER                  for Zenoh: with TLS, and the files ca.pem, server.pem and server.key of that folder
     direct                      for Zenoh: its network thread calls the handler, instead of a thread of Python
     lowlatency                  for Zenoh: the transport of that name, which writes from the caller's thread
@@ -16,22 +16,25 @@ SETTINGS is a list of words with commas. Both run until their input ends.
 
 import asyncio
 import json
+import os
 import socket
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 from importlib import import_module
 from pathlib import Path
 from random import Random
 from time import perf_counter
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
+sys.path.insert(0, os.environ.get("BENCH_PACKAGE") or str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
 
 DATA = Random(0).randbytes(100)
 TOPIC = "echo"
 TIMEOUT = 10.0
+CURVE_SECRET = b"0123456789" * 4
 GRPC_METHOD = f"/bench/{TOPIC}"
 GRPC_OPTIONS = [("grpc.enable_http_proxy", 0)]
 
@@ -51,8 +54,13 @@ def report(calls: int, begun: float) -> None:
 
 def measure(call: Callable[[], bytes]) -> None:
     """For each line of input, lets so many threads make one call after the other."""
+    measure_each(lambda _: call)
 
-    def run(end: float, counts: list[int]) -> None:
+
+def measure_each(call_of: Callable[[int], Callable[[], bytes]]) -> None:
+    """The same, where each thread has its own function, which `call_of` returns for its number."""
+
+    def run(call: Callable[[], bytes], end: float, counts: list[int]) -> None:
         count = 0
         while perf_counter() < end:
             assert call() == DATA
@@ -62,10 +70,12 @@ def measure(call: Callable[[], bytes]) -> None:
     for line in sys.stdin:
         callers, seconds = line.split()
         counts: list[int] = []
-        # Opens the connection again, if it was idle for long.
-        call()
+        calls = [call_of(number) for number in range(int(callers))]
+        # Opens the connections, if they are new or were idle for long.
+        for call in calls:
+            call()
         begun = perf_counter()
-        threads = [threading.Thread(target=run, args=(begun + float(seconds), counts)) for _ in range(int(callers))]
+        threads = [threading.Thread(target=run, args=(call, begun + float(seconds), counts)) for call in calls]
         for thread in threads:
             thread.start()
         for thread in threads:
@@ -191,29 +201,46 @@ def with_zenoh(settings: Settings, server: str | None) -> None:
             measure(lambda: querier.get(payload=DATA).recv().ok.payload.to_bytes())
 
 
-def zeromq_socket(module: str, kind: str, server: str | None) -> Any:
+def zeromq_socket(module: str, settings: Settings, server: str | None) -> Any:
     """A socket that serves or calls. `REP` handles the caller's address in C, which `ROUTER` would leave to Python."""
     zmq: Any = import_module("zmq")
-    end = import_module(module).Context().socket(getattr(zmq, kind) if server else zmq.REP)
+    kind = zmq.DEALER if "pipelined" in settings else zmq.REQ
+    end = import_module(module).Context.instance().socket(kind if server else zmq.REP)
+    if "key" in settings and server:
+        end.curve_serverkey = zmq.curve_public(CURVE_SECRET)
+        end.curve_publickey, end.curve_secretkey = zmq.curve_keypair()
+    elif "key" in settings:
+        end.curve_secretkey, end.curve_server = CURVE_SECRET, True
     if server:
         end.connect(f"tcp://{server}")
     else:
         end.bind("tcp://127.0.0.1:*")
-    announce("127.0.0.1", int(end.last_endpoint.rpartition(b":")[2]))
     return end
 
 
+def announce_zeromq(end: Any) -> None:
+    """Announces the port of a socket."""
+    announce("127.0.0.1", int(end.last_endpoint.rpartition(b":")[2]))
+
+
 def with_zeromq(settings: Settings, server: str | None) -> None:
-    """Serves, or calls on one socket."""
-    end = zeromq_socket("zmq", "DEALER" if "pipelined" in settings else "REQ", server)
+    """Serves or calls with the blocking API."""
+    end = zeromq_socket("zmq", settings, server)
+    announce_zeromq(end)
 
     def echo() -> None:
         while True:
             end.send(end.recv())
 
-    def call() -> Any:
-        end.send(DATA)
-        return end.recv()
+    @cache
+    def call_of(thread: int) -> Callable[[], bytes]:
+        own = zeromq_socket("zmq", settings, server) if thread else end
+
+        def call() -> Any:
+            own.send(DATA)
+            return own.recv()
+
+        return call
 
     if server is None:
         threading.Thread(target=echo, daemon=True).start()
@@ -221,7 +248,7 @@ def with_zeromq(settings: Settings, server: str | None) -> None:
     elif "pipelined" in settings:
         measure_pipeline(end)
     else:
-        measure(call)
+        measure_each(call_of)
 
 
 def measure_pipeline(dealer: Any) -> None:
@@ -242,7 +269,8 @@ def measure_pipeline(dealer: Any) -> None:
 
 async def with_zeromq_asyncio(settings: Settings, server: str | None) -> None:
     """The tasks share a socket. Replies come in the order of the requests."""
-    end = zeromq_socket("zmq.asyncio", "DEALER" if "pipelined" in settings else "REQ", server)
+    end = zeromq_socket("zmq.asyncio", settings, server)
+    announce_zeromq(end)
 
     async def echo() -> None:
         while True:

@@ -23,7 +23,7 @@ from cases.broadcast import delays
 from cases.join import storm
 from cases.sustained import limit
 from faults import table as fault_table
-from harness import document, pages, plot, store
+from harness import builds, document, pages, plot, store
 from harness.machine import Machine
 from harness.members import Cluster, wait
 from harness.peers import FORMER, GO
@@ -257,6 +257,38 @@ class Tables(unittest.TestCase):
     def test_numbers_have_three_digits(self) -> None:
         shown = [number(each) for each in (0.0, 0.00123, 0.126, 1.234, 12.0, 123.4, 1234567.0)]
         self.assertEqual(shown, ["0", "0.0012", "0.126", "1.23", "12", "123", "1,234,567"])
+
+
+class Builds(unittest.TestCase):
+    def table(self, folder: str) -> Table:
+        times = {"optimised": iter([1.0, 4.0, 5.0]), "plain": iter([2.0, 3.0, 10.0])}
+        with patch("harness.builds.OPTIMISED", builds.optimised(folder)):
+            own = builds.each_build("gossip", lambda build: {"x": next(times[build.name])})
+        samples = interleaved({**own, "peer": lambda: {"x": 1.0}}, 3)
+        table = Table("case", "about")
+        for peer in ("peer", ""):
+            table.add("time", duration(), samples, "x", peer)
+        return table
+
+    def test_the_plain_build_runs_alone_unless_a_folder_is_named(self) -> None:
+        table = self.table(" ")
+        self.assertEqual((table.rows[0].ours, table.rows[0].is_optimised, table.changes), ([2, 3, 10], False, []))
+
+    def test_the_optimised_build_is_paired_with_the_plain_one_in_each_round(self) -> None:
+        table = self.table("folder")
+        self.assertEqual((table.rows[0].ours, table.rows[0].is_optimised), ([1, 4, 5], True))
+        # The ratio of the medians would be 0.75.
+        self.assertEqual(
+            [(row.peer, row.paired()) for row in table.changes], [("the plain build", "2.00 (0.75 to 2.00)")]
+        )
+
+    def test_samples_that_are_missing_zero_or_unfinished_are_not_paired(self) -> None:
+        for theirs in ([], [1.0], [0.0, 1.0], [1.0, 20.0]):
+            self.assertEqual(Row("time", duration(), [1, 2], "peer", theirs, limit=20).paired(), "")
+
+    def test_a_folder_without_the_library_is_named(self) -> None:
+        with self.assertRaisesRegex(Broken, "bench, which has no libgossip.so"):
+            builds.Build("optimised", BENCH).file(builds.LIBRARY)
 
 
 class Documents(unittest.TestCase):

@@ -20,8 +20,14 @@ using std::atomic_llong, std::atomic_long;
 
 enum { TIMEOUT_MS = 30000, DATA_MAX = 1 << 20, REPLY_MAX = 100 };
 
+/* The speed of a long copy depends on the offsets of its source and target within their pages. So data of DATA_MAX bytes
+ * begins SHIFT bytes later in each call, which visits every multiple of 16 in a page.
+ */
+enum { PAGE = 4096, SHIFT = 67 * 16 };
+
 static const char *mode;
-static unsigned char data[DATA_MAX];
+static unsigned char storage[DATA_MAX + PAGE];
+static unsigned char *data = storage;
 static size_t size;
 static long in_flight;
 static double seconds;
@@ -54,10 +60,10 @@ static void read_arguments(int argc, char **argv, const char *modes)
         FILE *file = fopen(argv[2] + 1, "rb");
         if (file == NULL)
             die(argv[2] + 1);
-        size = fread(data, 1, sizeof data, file);
+        size = fread(data, 1, DATA_MAX, file);
         fclose(file);
     } else if (argc == 5) {
-        while (size < strlen(argv[2]) / 2 && size < sizeof data && sscanf(argv[2] + 2 * size, "%2hhx", &data[size]) == 1)
+        while (size < strlen(argv[2]) / 2 && size < DATA_MAX && sscanf(argv[2] + 2 * size, "%2hhx", &data[size]) == 1)
             size++;
     }
     mode = argc == 5 ? argv[1] : "";
@@ -65,6 +71,7 @@ static void read_arguments(int argc, char **argv, const char *modes)
         fprintf(stderr, "usage: %s %s HEX|@FILE IN_FLIGHT SECONDS\n", argv[0], modes);
         exit(2);
     }
+    memcpy(storage + DATA_MAX, storage, PAGE);
     in_flight = atol(argv[3]);
     seconds = atof(argv[4]);
 }
@@ -96,6 +103,8 @@ static long run(void (*call)(void), long (*completed)(void), double duration)
     do {
         for (; sent - done < in_flight; sent++) {
             const double now = seconds_on(CLOCK_MONOTONIC);
+            if (size == DATA_MAX)
+                data = storage + (data - storage + SHIFT) % PAGE;
             memcpy(data, &now, sizeof now);
             call();
         }

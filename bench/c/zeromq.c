@@ -1,5 +1,5 @@
 /* The work of requests.c with ZeroMQ: a DEALER calls a ROUTER over TCP. Each has a context, and so a network thread, of
- * its own. measure.h describes the command line; the mode is `default`.
+ * its own. measure.h describes the command line; the mode is `default`, or `curve` for encryption.
  */
 #include "measure.h"
 
@@ -44,17 +44,34 @@ static long await_reply(void)
     return 1;
 }
 
+static void use_curve(void *router)
+{
+    char public_key[41], secret_key[41];
+    const int yes = 1;
+
+    if (zmq_curve_keypair(public_key, secret_key) < 0 || zmq_setsockopt(router, ZMQ_CURVE_SERVER, &yes, sizeof yes) < 0
+        || zmq_setsockopt(router, ZMQ_CURVE_SECRETKEY, secret_key, sizeof secret_key) < 0
+        || zmq_setsockopt(dealer, ZMQ_CURVE_SERVERKEY, public_key, sizeof public_key) < 0)
+        die("the server's key for CURVE");
+    if (zmq_curve_keypair(public_key, secret_key) < 0
+        || zmq_setsockopt(dealer, ZMQ_CURVE_PUBLICKEY, public_key, sizeof public_key) < 0
+        || zmq_setsockopt(dealer, ZMQ_CURVE_SECRETKEY, secret_key, sizeof secret_key) < 0)
+        die("the caller's key for CURVE");
+}
+
 int main(int argc, char **argv)
 {
     char endpoint[64];
     size_t len = sizeof endpoint;
     pthread_t thread;
 
-    read_arguments(argc, argv, "default");
+    read_arguments(argc, argv, "default|curve");
     void *router = zmq_socket(zmq_ctx_new(), ZMQ_ROUTER);
+    dealer = zmq_socket(zmq_ctx_new(), ZMQ_DEALER);
+    if (mode_is("curve"))
+        use_curve(router);
     if (zmq_bind(router, "tcp://127.0.0.1:*") < 0 || zmq_getsockopt(router, ZMQ_LAST_ENDPOINT, endpoint, &len) < 0)
         die("zmq_bind");
-    dealer = zmq_socket(zmq_ctx_new(), ZMQ_DEALER);
     if (zmq_connect(dealer, endpoint) < 0)
         die("zmq_connect");
     if (pthread_create(&thread, NULL, respond, router) != 0)

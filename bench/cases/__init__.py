@@ -50,7 +50,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "flood": (flood, 27),
     "codec": (codec, 20),
     "python": (python, 55),
-    "pyrequests": (python_requests, 50),
+    "pyrequests": (python_requests, 60),
     "requests": (requests, 30),
     "call": (call, 15),
     "distance": (distance, 15),

@@ -1,9 +1,10 @@
 """Calls by topic, beside requests to a named member."""
 
+from collections.abc import Callable
 from functools import partial
 
+from harness.builds import Build, c_with_library, each_build
 from harness.case import Options
-from harness.programs import c_with_library
 from harness.runs import Figures, interleaved
 from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import duration
@@ -18,12 +19,13 @@ MODES = {"gossip": "call", OWNER: "owner", BY_NAME: "request"}
 
 def call(table: Table, options: Options) -> None:
     """calls by topic, from C"""
-    program = c_with_library("call")
 
-    def sample(mode: str) -> Figures:
-        return calls([program, mode], RANDOM.hex(), 1, options.of(0.3, 0.1))
+    def sample(mode: str, build: Build) -> Figures:
+        return calls([c_with_library("call", build), mode], RANDOM.hex(), 1, options.of(0.3, 0.1))
 
-    contenders = {name: partial(sample, mode) for name, mode in MODES.items()}
+    contenders: dict[str, Callable[[], Figures]] = {}
+    for name, mode in MODES.items():
+        contenders |= each_build(name, partial(sample, mode))
     samples = interleaved(contenders, options.rounds(2 * HEADLINE_SAMPLES))
     table.add("call to any server: round trip", duration(), samples, "round trip", BY_NAME, ratio(1.1))
     table.add("call to a key's owner: round trip", duration(), samples, "round trip", BY_NAME, ratio(1.1), own=OWNER)

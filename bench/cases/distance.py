@@ -3,9 +3,10 @@
 from functools import partial
 from random import Random
 
+from harness.builds import c_with_library, each_build
 from harness.case import Options
 from harness.peers import FORMER, FORMER_COMMIT
-from harness.programs import Missing, c, c_with_former_library, c_with_library
+from harness.programs import Missing, c, c_with_former_library
 from harness.runs import Command, Figures, interleaved, lines
 from harness.tables import SAMPLES, Row, Table
 from harness.units import rate
@@ -27,7 +28,7 @@ def distance(table: Table, options: Options) -> None:
             Row(figure, rate(), [], why=f"the delay needs a TUN device: {why}") for figure in figures.values()
         ]
         return
-    senders = {"gossip": c_with_library("messages")}
+    senders = {name: link() for name, link in each_build("gossip", partial(c_with_library, "messages")).items()}
     if FORMER_COMMIT:
         senders[FORMER] = c_with_former_library("messages", FORMER_COMMIT)
 

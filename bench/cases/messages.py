@@ -2,14 +2,14 @@
 
 import json
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from random import Random
 
+from harness.builds import PLAIN, Build, c_with_library, each_build
 from harness.case import Options
 from harness.peers import GO
-from harness.programs import c_with_library
 from harness.runs import Command, Figures, Samples, interleaved, lines
 from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import cost, duration, rate
@@ -48,17 +48,19 @@ def calls(command: Command, data: str, in_flight: int, seconds: float) -> Figure
 
 def messages(table: Table, options: Options) -> None:
     """reliable messages to one member, from C"""
-    sender = c_with_library("messages")
 
-    def send(name: str, message: bytes, in_flight: int) -> Figures:
+    def send(name: str, message: bytes, in_flight: int, build: Build = PLAIN) -> Figures:
         if name == GO:
             command = [*program(GO), "messages", "uncompressed" if message == RANDOM else "default"]
         else:
-            command = [sender, MODES[name]]
+            command = [c_with_library("messages", build), MODES[name]]
         return calls(command, message.hex(), in_flight, options.of(0.5, 0.1))
 
     def measure(message: bytes, in_flight: int, *peers: str) -> Samples:
-        contenders = {name: partial(send, name, message, in_flight) for name in ("gossip", *peers)}
+        contenders: dict[str, Callable[[], Figures]] = {}
+        for name in ("gossip", *peers):
+            sample = partial(send, name, message, in_flight)
+            contenders |= each_build(name, sample) if name in ("gossip", KEYED) else {name: sample}
         return interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
 
     samples = measure(RANDOM, 1, KEYED, TCP, GO)

@@ -1,11 +1,12 @@
 """One node in each process, as users run it."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from functools import partial
 from statistics import mean, median
 from time import monotonic, sleep
 
+from harness.builds import PLAIN, Build, each_build
 from harness.case import Options
 from harness.peers import AL8N, FOCA, GO
 from harness.programs import Missing
@@ -43,8 +44,11 @@ def process(table: Table, options: Options) -> None:
         window=options.of(WINDOW, 0.3),
         samples=options.count(HEADLINE_SAMPLES, 1),
     )
+    contenders: dict[str, Callable[[], list[Figures]]]
     # The closest contender comes next to this library, because the speed of the machine drifts.
-    contenders = {name: partial(cluster, name) for name in (PINGS, "gossip", GO, FOCA, AL8N, C, PYTHON)}
+    contenders = {name: partial(cluster, name) for name in (PINGS, "gossip", GO, FOCA, AL8N)}
+    contenders |= each_build(C, lambda build: cluster(C, build=build))
+    contenders |= each_build(PYTHON, lambda build: cluster(PYTHON, build=build))
     contenders |= {name + ENCRYPTED: partial(cluster, name, "encrypted") for name in ("gossip", GO)}
     samples = in_series(contenders, options.rounds(1))
     for key, (figure, unit) in FIGURES.items():
@@ -80,14 +84,16 @@ def process(table: Table, options: Options) -> None:
     table.note("The measurement ends before Go's memberlist begins its periodic push/pulls.")
 
 
-def measure(name: str, *node_options: str, count: int, settle: float, window: float, samples: int) -> list[Figures]:
+def measure(
+    name: str, *node_options: str, count: int, settle: float, window: float, samples: int, build: Build = PLAIN
+) -> list[Figures]:
     """Starts a cluster, and after `settle` seconds takes each sample from a period and a group of processes of its own."""
     with ExitStack() as stack:
         starts = []
 
         def start(number: int) -> Server:
             begun = monotonic()
-            node = stack.enter_context(started(name, number, *node_options))
+            node = stack.enter_context(started(name, number, *node_options, build=build))
             starts.append(monotonic() - begun)
             return node
 

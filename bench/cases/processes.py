@@ -4,12 +4,12 @@
 answered with the number of members. All figures are read from the kernel, in the same way for every program.
 """
 
-import sys
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from time import monotonic, sleep
 
-from harness.programs import BENCH, Missing, c_with_library, gossip_bench, python_binding
+from harness.builds import PLAIN, Build, c_with_library, python_with_library
+from harness.programs import Missing, gossip_bench
 from harness.runs import Command, Server, serving
 
 from .clusters import program
@@ -20,16 +20,15 @@ JOIN_LIMIT = 20.0
 """The seconds within which every node must list all members."""
 
 
-def started(name: str, number: int, *options: str) -> AbstractContextManager[Server]:
+def started(name: str, number: int, *options: str, build: Build = PLAIN) -> AbstractContextManager[Server]:
     """Runs a node of the contender `name`."""
     command: Command
     if name == "gossip":
         command = [gossip_bench().with_name("gossip-bench-node")]
     elif name == C:
-        command = [c_with_library("node")]
+        command = [c_with_library("node", build)]
     elif name == PYTHON:
-        python_binding()
-        command = [sys.executable, BENCH / "node.py"]
+        command = python_with_library("node.py", build)
     else:
         command = program(name)
     return serving([*command, "node", f"node-{number:04}", *options])

@@ -1,12 +1,11 @@
 """The Python binding."""
 
-import sys
-from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 
+from harness.builds import PLAIN, Build, each_build, python_with_library
 from harness.case import Options
-from harness.programs import ROOT, python_binding
-from harness.runs import SERVER, Figures, Samples, interleaved, lines, serving
+from harness.runs import SERVER, Command, Figures, Samples, interleaved, lines, serving
 from harness.tables import SAMPLES, Table, value
 from harness.units import cost, duration, rate
 
@@ -18,30 +17,27 @@ SOCKET = "socket.accept"
 
 def accepting(table: Table, options: Options) -> None:
     """Listener.accept beside socket.accept, each on a thread; 16 clients at once."""
+
+    def command(kind: str, build: Build) -> Command:
+        return [*python_with_library("accepting.py", build), kind]
+
+    commands = each_build("gossip", partial(command, "gossip")) | {SOCKET: partial(command, "socket", PLAIN)}
     samples = Samples()
     for _ in range(options.rounds(SAMPLES)):
         with ExitStack() as servers:
-            asked = {
-                name: (
-                    servers.enter_context(serving([sys.executable, ROOT / "bench/accepting.py", kind], SERVER)),
-                    HELLO,
-                )
-                for name, kind in (("gossip", "gossip"), (SOCKET, "socket"))
-            }
+            asked = {name: (servers.enter_context(serving(each(), SERVER)), HELLO) for name, each in commands.items()}
             take_turns(samples, asked, options)
     table.add("Python: CPU time per accepted connection", cost("µs"), samples, "cpu_us", SOCKET)
 
 
 def python(table: Table, options: Options) -> None:
     """the Python package"""
-    python_binding()
 
-    def measure() -> Figures:
-        told = lines([sys.executable, ROOT / "bench/binding.py", "--json", *(["--short"] if options.short else [])])
+    def measure(build: Build) -> Figures:
+        told = lines([*python_with_library("binding.py", build), "--json", *(["--short"] if options.short else [])])
         return {f"{line['figure']}, {key}": figure for line in told for key, figure in line.items() if key != "figure"}
 
-    contenders: dict[str, Callable[[], Figures]] = {"gossip": measure}
-    samples = interleaved(contenders, options.rounds(SAMPLES))
+    samples = interleaved(each_build("gossip", measure), options.rounds(SAMPLES))
     for figure, key, goal in (
         ("events read from a full queue, in batches", "messages out of a full queue, drain(256)", value(200_000)),
         ("messages received, in batches", "messages over the network, in batches", value(150_000)),

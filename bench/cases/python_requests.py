@@ -1,10 +1,11 @@
 """Requests in Python, beside ZeroMQ, gRPC and Zenoh's queries."""
 
-import sys
+from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cache, partial
 from pathlib import Path
 
+from harness.builds import PLAIN, Build, each_build, python_with_library
 from harness.case import Options
 from harness.programs import (
     BENCH,
@@ -13,7 +14,6 @@ from harness.programs import (
     Missing,
     check_wanted,
     last_line,
-    python_binding,
     python_peer,
     run,
 )
@@ -58,32 +58,30 @@ class Pairs:
         self._stack = stack
         self._seconds = seconds
         self.is_encrypted = is_encrypted
-        self._callers: dict[str, Server] = {}
+        self._callers: dict[tuple[str, Build], Server] = {}
 
-    def measure(self, settings: str, callers: int) -> Figures:
+    def measure(self, settings: str, callers: int, build: Build = PLAIN) -> Figures:
         """One sample."""
-        if settings not in self._callers:
-            self._callers[settings] = self._start(settings)
+        if (settings, build) not in self._callers:
+            self._callers[settings, build] = self._start(settings, build)
             # A warm-up.
-            self._callers[settings].ask(f"{callers} {self._seconds / 4}")
-        return self._callers[settings].ask(f"{callers} {self._seconds}")
+            self._callers[settings, build].ask(f"{callers} {self._seconds / 4}")
+        return self._callers[settings, build].ask(f"{callers} {self._seconds}")
 
-    def _start(self, settings: str) -> Server:
+    def _start(self, settings: str, build: Build) -> Server:
         library = settings.partition(",")[0]
         if self.is_encrypted:
             settings += f",tls={certificates()}" if library == "zenoh" else ",key"
-        command: list[str | Path] = [
-            sys.executable if library == "gossip" else python_peer(library),
-            BENCH / "requests_peer.py",
-            settings,
-        ]
+        if library == "gossip":
+            command = [*python_with_library("requests_peer.py", build), settings]
+        else:
+            command = [python_peer(library), BENCH / "requests_peer.py", settings]
         server = self._stack.enter_context(serving(command))
         return self._stack.enter_context(serving([*command, server.address]))
 
 
 def python_requests(table: Table, options: Options) -> None:
     """requests between two Python processes"""
-    python_binding()
     for is_encrypted in (False, True):
         with ExitStack() as stack:
             pairs = Pairs(stack, options.of(0.3, 0.05), is_encrypted)
@@ -100,21 +98,33 @@ def python_requests(table: Table, options: Options) -> None:
         "network thread, and its low-latency transport writes from the program's thread; this library does neither."
     )
     table.note(
-        f"pyzmq serves with `REP`, and calls with `REQ`. For {CALLERS} callers it uses one `DEALER`; without asyncio, a single "
-        "thread then keeps all requests in flight, which saves it the switches between threads. It has no deadlines, and "
-        "doesn't match replies to requests. grpcio makes unary calls with a deadline on one channel, without Protocol Buffers."
+        "pyzmq serves with `REP`, and each calling thread has its own `REQ` socket and connection. Pipelined, it uses one "
+        "`DEALER` instead; without asyncio, a single thread then keeps all requests in flight, which saves it the switches "
+        "between threads. It has no deadlines. grpcio makes unary calls with a deadline on one channel, without Protocol Buffers."
     )
+
+
+def peers_of(api: str, callers: int, is_encrypted: bool) -> dict[str, str]:
+    """The peers of a row except Zenoh, and their words for requests_peer.py."""
+    pyzmq = f"{PYZMQ} with CURVE" if is_encrypted else PYZMQ
+    if callers == 1:
+        peers = {pyzmq: "zeromq"}
+    else:
+        threads = {} if api == ASYNCIO else {f"{pyzmq}, threads": "zeromq"}
+        peers = {**threads, f"{pyzmq}, pipelined": "zeromq,pipelined"}
+    return peers if is_encrypted else {**peers, GRPCIO: "grpc"}
 
 
 def compare(table: Table, pairs: Pairs, callers: int, rounds: int) -> None:
     """Adds the rows for this number of callers."""
     condition, tls = (", with a key", "with TLS, ") if pairs.is_encrypted else ("", "")
-    zeromq = {PYZMQ: "zeromq"} if callers == 1 else {f"{PYZMQ}, pipelined": "zeromq,pipelined"}
-    peers = {} if pairs.is_encrypted else {**zeromq, GRPCIO: "grpc"}
-    settings = {"gossip": "gossip", **peers}
-    settings |= {name + ASYNCIO: f"{words},asyncio" for name, words in settings.items()}
+    peers = {api: peers_of(api, callers, pairs.is_encrypted) for api in ("", ASYNCIO)}
+    contenders: dict[str, Callable[[], Figures]] = {}
+    for api, word in (("", ""), (ASYNCIO, ",asyncio")):
+        contenders |= each_build("gossip" + api, partial(pairs.measure, "gossip" + word, callers))
+        contenders |= {name + api: partial(pairs.measure, words + word, callers) for name, words in peers[api].items()}
     samples, zenoh = with_best(
-        {name: partial(pairs.measure, words, callers) for name, words in settings.items()},
+        contenders,
         {f"{ZENOH} ({tls}{name})": partial(pairs.measure, f"zenoh{words}", callers) for name, words in TUNINGS.items()},
         "rate",
         rounds,
@@ -126,7 +136,7 @@ def compare(table: Table, pairs: Pairs, callers: int, rounds: int) -> None:
         figure, unit, key = f"requests of {callers} callers", rate(), "rate"
         goals = {"": {zenoh: ratio(1.5)}, ASYNCIO: {}}
     for api in ("", ASYNCIO):
-        for peer in (*(name + api for name in peers), zenoh):
+        for peer in (*(name + api for name in peers[api]), zenoh):
             table.add(
                 f"Python{api}: {figure}{condition}", unit, samples, key, peer, goals[api].get(peer), "gossip" + api
             )

@@ -85,26 +85,9 @@ def former(commit: str) -> Path:
 
 
 @cache
-def python_binding() -> Path:
-    """The folder of the Python binding, with the module built in it."""
-    folder = ROOT / "bindings" / "python"
-    module = folder / "src" / "gossip" / "_core.abi3.so"
-    # A running program keeps the file that it has loaded.
-    module.unlink(missing_ok=True)
-    shutil.copy2(gossip_bench().with_name("lib_core.so"), module)
-    return folder
-
-
-@cache
 def c(name: str) -> Path:
     """A program of bench/c without the library."""
     return compile_c(name, [])
-
-
-@cache
-def c_with_library(name: str) -> Path:
-    """A program of bench/c against the library."""
-    return link_c(name, gossip_bench().with_name("libgossip.so"), OUT)
 
 
 @cache

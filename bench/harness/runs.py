@@ -159,6 +159,10 @@ class Samples:
         """The contenders that are missing because of a fault in this repository."""
         self.rounds: dict[str, list[Figures]] = defaultdict(list)
 
+    def has(self, contender: str) -> bool:
+        """Whether it was run, even if it failed."""
+        return contender in self.rounds or contender in self.missing
+
     def of(self, contender: str, figure: str) -> list[float]:
         """A figure of each round; raises `Missing` if the contender did not take part."""
         if contender in self.missing:

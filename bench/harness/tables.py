@@ -4,12 +4,14 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from statistics import median, median_high
 
+from .builds import plain_of
 from .peers import former_of
 from .programs import Missing
 from .runs import Samples
 from .units import Unit
 
 THIS_LIBRARY = "this library"
+PLAIN_BUILD = "the plain build"
 SAME, TOO_FEW = "the same", "too few samples"
 # The samples that each side needs. If both sides are equal, their samples lie apart by chance in 1 of 10 runs with
 # three samples, and in 1 of 126 with five.
@@ -71,6 +73,8 @@ class Row:
     """The time limit of a sample. One that reaches it has not finished."""
     resolution: float = RESOLUTION
     """The factor up to which two figures count as the same."""
+    is_optimised: bool = False
+    """Whether this library's side is the optimised build."""
 
     def is_late(self, values: list[float]) -> bool:
         """Whether the median of these samples is unknown, because too many of them did not finish."""
@@ -112,6 +116,14 @@ class Row:
             return TOO_FEW
         return self.unit.compare(own / theirs) if low > 0 else ""
 
+    def paired(self) -> str:
+        """The median of this library's lead in each round, and its range. A drift of the machine cancels out in it."""
+        samples = [*self.ours, *self.theirs]
+        if not samples or len(self.ours) != len(self.theirs) or min(samples) <= 0 or self.is_late([max(samples)]):
+            return ""
+        leads = [self.unit.lead(own / theirs) for own, theirs in zip(self.ours, self.theirs, strict=True)]
+        return f"{median(leads):.2f} ({min(leads):.2f} to {max(leads):.2f})"
+
     def verdict(self) -> str:
         """`met`, `missed`, `not shown` or `not run`, or nothing where there is no goal."""
         if not self.goal:
@@ -136,7 +148,7 @@ class Table:
     plots: dict[str, str] = field(default_factory=dict)
     """For the name of a picture, the figure that it shows."""
     changes: list[Row] = field(default_factory=list)
-    """The figures beside those of a former commit. They are printed, but never stored."""
+    """The figures beside those of a former commit or of the plain build. They are printed, but never stored."""
 
     def add(
         self,
@@ -159,6 +171,7 @@ class Table:
 
         def compared(peer: str, name: str, goal: Goal | None) -> Row:
             row = Row(figure, unit, [], name, goal=goal, limit=limit, resolution=resolution)
+            row.is_optimised = samples.has(plain_of(own))
             try:
                 row.ours = [sample * unit.scale for sample in samples.of(own, key)]
                 if peer:
@@ -169,11 +182,9 @@ class Table:
             return row
 
         self.rows.append(compared(peer, f"{peer} ({settings})" if settings else peer, goal))
-        former = former_of(own)
-        if (former in samples.rounds or former in samples.missing) and all(
-            row.figure != figure for row in self.changes
-        ):
-            self.changes.append(compared(former, former, None))
+        for other, name in ((former_of(own), former_of(own)), (plain_of(own), PLAIN_BUILD)):
+            if samples.has(other) and all((row.figure, row.peer) != (figure, name) for row in self.changes):
+                self.changes.append(compared(other, name, None))
 
     def headline(self, readme: str = "") -> None:
         """Shows the last row in the manual whatever its result, and in the README if `readme` names its language."""
@@ -185,16 +196,18 @@ class Table:
         self.notes.append(text)
 
     def markdown(self, with_goals: bool = False) -> str:
-        """The table and its notes. Goals are for the terminal, not for pages."""
+        """The table and its notes. Goals and paired leads are for the terminal, not for pages."""
         text = [
-            "| figure | this library | compared with | its figure | this library is |" + " goal | |" * with_goals,
-            "| --- | ---: | --- | ---: | --- |" + " --- | --- |" * with_goals,
+            "| figure | this library | compared with | its figure | this library is |"
+            + " goal | | paired lead |" * with_goals,
+            "| --- | ---: | --- | ---: | --- |" + " --- | --- | ---: |" * with_goals,
         ]
         for row, is_first in grouped([*self.rows, *self.changes]):
             own = [row.figure, row.spread(row.ours)] if is_first else ["", ""]
             cells = [*own, row.peer, row.spread(row.theirs), outcome(row)]
             if with_goals:
                 cells += [row.goal.text(row.unit), row.verdict()] if row.goal else ["", ""]
+                cells.append(row.paired())
             text.append(line(cells))
         if self.notes:
             text += ["", *(f"- {note}" for note in self.notes)]

@@ -1,0 +1,76 @@
+"""The builds of the C library and the Python module that are measured. Rust programs always use the plain one."""
+
+import compileall
+import os
+import shutil
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cache, partial
+from pathlib import Path
+from typing import TypeVar
+
+from .programs import BENCH, OUT, ROOT, Broken, gossip_bench, link_c
+from .runs import Command
+
+T = TypeVar("T")
+LIBRARY, MODULE = "libgossip.so", "lib_core.so"
+
+
+@dataclass(frozen=True)
+class Build:
+    """A build, and the folder that has its files. The plain one needs no folder, because the harness builds it."""
+
+    name: str
+    folder: Path | None = None
+
+    def file(self, name: str) -> Path:
+        """Its `LIBRARY` or `MODULE`."""
+        if self.folder is None:
+            return gossip_bench().with_name(name)
+        if not (self.folder / name).is_file():
+            raise Broken(f"BENCH_OPTIMISED names {self.folder}, which has no {name}")
+        return self.folder / name
+
+
+def optimised(folder: str) -> Build | None:
+    """The build that a value of BENCH_OPTIMISED names."""
+    return Build("optimised", Path(folder.strip()).expanduser().resolve()) if folder.strip() else None
+
+
+PLAIN = Build("plain")
+OPTIMISED = optimised(os.environ.get("BENCH_OPTIMISED", ""))
+
+
+def plain_of(own: str) -> str:
+    """The name of a contender of this library when its plain build runs beside the optimised one."""
+    return f"{own}, plain build"
+
+
+def each_build(own: str, measure: Callable[[Build], T]) -> dict[str, Callable[[], T]]:
+    """A contender of this library. If it is optimised, the plain build takes the next turn."""
+    builds = {own: OPTIMISED, plain_of(own): PLAIN} if OPTIMISED else {own: PLAIN}
+    return {name: partial(measure, build) for name, build in builds.items()}
+
+
+@cache
+def c_with_library(name: str, build: Build) -> Path:
+    """A program of bench/c against the library."""
+    return link_c(name, build.file(LIBRARY), OUT / build.name)
+
+
+def python_with_library(script: str, build: Build) -> Command:
+    """The command that runs a script of bench with the Python package."""
+    return ["env", f"BENCH_PACKAGE={package(build)}", sys.executable, BENCH / script]
+
+
+@cache
+def package(build: Build) -> Path:
+    """A folder with a copy of the Python package, and the module of this build in it."""
+    copy = OUT / build.name / "python" / "gossip"
+    shutil.rmtree(copy, ignore_errors=True)
+    shutil.copytree(ROOT / "bindings/python/src/gossip", copy, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
+    shutil.copy2(build.file(MODULE), copy / "_core.abi3.so")
+    # As in an installed package. A node that has to compile it needs more memory.
+    compileall.compile_dir(copy, quiet=1)
+    return copy.parent
