@@ -20,7 +20,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from cases import CASES, HEADLINES
 from harness import document, store
-from harness.builds import LIBRARY, MODULE, OPTIMISED
+from harness.builds import OPTIMISED
 from harness.case import Options
 from harness.machine import Machine
 from harness.peers import FORMER_COMMIT
@@ -106,9 +106,7 @@ def main(options: argparse.Namespace) -> int:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     if OPTIMISED:
-        # A mistyped folder must not replace stored results with failures.
-        OPTIMISED.file(LIBRARY)
-        OPTIMISED.file(MODULE)
+        OPTIMISED.check()
     print("building; the first time takes several minutes", flush=True)
     gossip_bench()
     if FORMER_COMMIT:

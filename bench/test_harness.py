@@ -260,9 +260,10 @@ class Tables(unittest.TestCase):
 
 
 class Builds(unittest.TestCase):
-    def table(self, folder: str) -> Table:
+    def table(self, file: str) -> Table:
         times = {"optimised": iter([1.0, 4.0, 5.0]), "plain": iter([2.0, 3.0, 10.0])}
-        with patch("harness.builds.OPTIMISED", builds.optimised(folder)):
+        with tempfile.TemporaryDirectory() as folder, patch("harness.builds.OPTIMISED", builds.optimised(folder)):
+            Path(folder, file).touch()
             own = builds.each_build("gossip", lambda build: {"x": next(times[build.name])})
         samples = interleaved({**own, "peer": lambda: {"x": 1.0}}, 3)
         table = Table("case", "about")
@@ -270,12 +271,12 @@ class Builds(unittest.TestCase):
             table.add("time", duration(), samples, "x", peer)
         return table
 
-    def test_the_plain_build_runs_alone_unless_a_folder_is_named(self) -> None:
-        table = self.table(" ")
+    def test_the_plain_build_runs_alone_if_the_optimised_one_lacks_the_file(self) -> None:
+        table = self.table(builds.MODULE)
         self.assertEqual((table.rows[0].ours, table.rows[0].is_optimised, table.changes), ([2, 3, 10], False, []))
 
     def test_the_optimised_build_is_paired_with_the_plain_one_in_each_round(self) -> None:
-        table = self.table("folder")
+        table = self.table(builds.LIBRARY)
         self.assertEqual((table.rows[0].ours, table.rows[0].is_optimised), ([1, 4, 5], True))
         # The ratio of the medians would be 0.75.
         self.assertEqual(
@@ -287,8 +288,8 @@ class Builds(unittest.TestCase):
             self.assertEqual(Row("time", duration(), [1, 2], "peer", theirs, limit=20).paired(), "")
 
     def test_a_folder_without_the_library_is_named(self) -> None:
-        with self.assertRaisesRegex(Broken, "bench, which has no libgossip.so"):
-            builds.Build("optimised", BENCH).file(builds.LIBRARY)
+        with self.assertRaisesRegex(Broken, "bench, which has neither libgossip.so"):
+            builds.Build("optimised", BENCH).check()
 
 
 class Documents(unittest.TestCase):

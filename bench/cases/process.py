@@ -6,7 +6,7 @@ from functools import partial
 from statistics import mean, median
 from time import monotonic, sleep
 
-from harness.builds import PLAIN, Build, each_build
+from harness.builds import MODULE, PLAIN, Build, each_build
 from harness.case import Options
 from harness.peers import AL8N, FOCA, GO
 from harness.programs import Missing
@@ -48,7 +48,7 @@ def process(table: Table, options: Options) -> None:
     # The closest contender comes next to this library, because the speed of the machine drifts.
     contenders = {name: partial(cluster, name) for name in (PINGS, "gossip", GO, FOCA, AL8N)}
     contenders |= each_build(C, lambda build: cluster(C, build=build))
-    contenders |= each_build(PYTHON, lambda build: cluster(PYTHON, build=build))
+    contenders |= each_build(PYTHON, lambda build: cluster(PYTHON, build=build), MODULE)
     contenders |= {name + ENCRYPTED: partial(cluster, name, "encrypted") for name in ("gossip", GO)}
     samples = in_series(contenders, options.rounds(1))
     for key, (figure, unit) in FIGURES.items():

@@ -3,7 +3,7 @@
 from contextlib import ExitStack
 from functools import partial
 
-from harness.builds import PLAIN, Build, each_build, python_with_library
+from harness.builds import MODULE, PLAIN, Build, each_build, python_with_library
 from harness.case import Options
 from harness.runs import SERVER, Command, Figures, Samples, interleaved, lines, serving
 from harness.tables import SAMPLES, Table, value
@@ -21,7 +21,7 @@ def accepting(table: Table, options: Options) -> None:
     def command(kind: str, build: Build) -> Command:
         return [*python_with_library("accepting.py", build), kind]
 
-    commands = each_build("gossip", partial(command, "gossip")) | {SOCKET: partial(command, "socket", PLAIN)}
+    commands = each_build("gossip", partial(command, "gossip"), MODULE) | {SOCKET: partial(command, "socket", PLAIN)}
     samples = Samples()
     for _ in range(options.rounds(SAMPLES)):
         with ExitStack() as servers:
@@ -37,7 +37,7 @@ def python(table: Table, options: Options) -> None:
         told = lines([*python_with_library("binding.py", build), "--json", *(["--short"] if options.short else [])])
         return {f"{line['figure']}, {key}": figure for line in told for key, figure in line.items() if key != "figure"}
 
-    samples = interleaved(each_build("gossip", measure), options.rounds(SAMPLES))
+    samples = interleaved(each_build("gossip", measure, MODULE), options.rounds(SAMPLES))
     for figure, key, goal in (
         ("events read from a full queue, in batches", "messages out of a full queue, drain(256)", value(200_000)),
         ("messages received, in batches", "messages over the network, in batches", value(150_000)),

@@ -5,7 +5,7 @@ from contextlib import ExitStack
 from functools import cache, partial
 from pathlib import Path
 
-from harness.builds import PLAIN, Build, each_build, python_with_library
+from harness.builds import MODULE, PLAIN, Build, each_build, python_with_library
 from harness.case import Options
 from harness.programs import (
     BENCH,
@@ -121,7 +121,7 @@ def compare(table: Table, pairs: Pairs, callers: int, rounds: int) -> None:
     peers = {api: peers_of(api, callers, pairs.is_encrypted) for api in ("", ASYNCIO)}
     contenders: dict[str, Callable[[], Figures]] = {}
     for api, word in (("", ""), (ASYNCIO, ",asyncio")):
-        contenders |= each_build("gossip" + api, partial(pairs.measure, "gossip" + word, callers))
+        contenders |= each_build("gossip" + api, partial(pairs.measure, "gossip" + word, callers), MODULE)
         contenders |= {name + api: partial(pairs.measure, words + word, callers) for name, words in peers[api].items()}
     samples, zenoh = with_best(
         contenders,

@@ -14,7 +14,7 @@ from .programs import BENCH, OUT, ROOT, Broken, gossip_bench, link_c
 from .runs import Command
 
 T = TypeVar("T")
-LIBRARY, MODULE = "libgossip.so", "lib_core.so"
+LIBRARY, MODULE = "libgossip.so", "_core.abi3.so"
 
 
 @dataclass(frozen=True)
@@ -26,11 +26,14 @@ class Build:
 
     def file(self, name: str) -> Path:
         """Its `LIBRARY` or `MODULE`."""
-        if self.folder is None:
-            return gossip_bench().with_name(name)
-        if not (self.folder / name).is_file():
-            raise Broken(f"BENCH_OPTIMISED names {self.folder}, which has no {name}")
-        return self.folder / name
+        if self.folder:
+            return self.folder / name
+        return gossip_bench().with_name("lib_core.so" if name == MODULE else name)
+
+    def check(self) -> None:
+        """Raises `Broken` if it has neither."""
+        if not (self.file(LIBRARY).is_file() or self.file(MODULE).is_file()):
+            raise Broken(f"BENCH_OPTIMISED names {self.folder}, which has neither {LIBRARY} nor {MODULE}")
 
 
 def optimised(folder: str) -> Build | None:
@@ -47,9 +50,9 @@ def plain_of(own: str) -> str:
     return f"{own}, plain build"
 
 
-def each_build(own: str, measure: Callable[[Build], T]) -> dict[str, Callable[[], T]]:
-    """A contender of this library. If it is optimised, the plain build takes the next turn."""
-    builds = {own: OPTIMISED, plain_of(own): PLAIN} if OPTIMISED else {own: PLAIN}
+def each_build(own: str, measure: Callable[[Build], T], file: str = LIBRARY) -> dict[str, Callable[[], T]]:
+    """A contender that needs this file. If the optimised build has it, the plain build takes the next turn."""
+    builds = {own: OPTIMISED, plain_of(own): PLAIN} if OPTIMISED and OPTIMISED.file(file).is_file() else {own: PLAIN}
     return {name: partial(measure, build) for name, build in builds.items()}
 
 
@@ -70,7 +73,7 @@ def package(build: Build) -> Path:
     copy = OUT / build.name / "python" / "gossip"
     shutil.rmtree(copy, ignore_errors=True)
     shutil.copytree(ROOT / "bindings/python/src/gossip", copy, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
-    shutil.copy2(build.file(MODULE), copy / "_core.abi3.so")
+    shutil.copy2(build.file(MODULE), copy / MODULE)
     # As in an installed package. A node that has to compile it needs more memory.
     compileall.compile_dir(copy, quiet=1)
     return copy.parent
