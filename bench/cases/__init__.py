@@ -31,17 +31,17 @@ from .shared_map import shared_map
 from .sustained import sustained
 
 CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
-    "crash": (crash, 45),
+    "crash": (crash, 38),
     "process": (process, 90),
     "idle": (idle, 60),
     "memory": (memory, 45),
     "join": (join, 80),
     "metadata": (metadata, 55),
     "pushpull": (push_pull, 20),
-    "broadcast": (broadcast, 45),
+    "broadcast": (broadcast, 30),
     "sustained": (sustained, 120),
     "map": (shared_map, 45),
-    "mapwrite": (map_write, 90),
+    "mapwrite": (map_write, 120),
     "mapread": (map_read, 15),
     "mapjoin": (map_join, 70),
     "dial": (dial, 2),
@@ -55,7 +55,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "call": (call, 15),
     "distance": (distance, 15),
     # Late, because it leaves thousands of sockets in TIME_WAIT.
-    "messages": (messages, 36),
+    "messages": (messages, 30),
     # The longest comes last, so that a run that is stopped early has all others.
     "outage": (outage, 190),
 }

@@ -4,7 +4,7 @@ from functools import partial
 
 from harness.case import Options
 from harness.peers import OWN
-from harness.runs import Figures, lines, with_best
+from harness.runs import Figures, interleaved, lines, with_best
 from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, ratio
 from harness.units import cost, rate
 
@@ -12,7 +12,8 @@ from .shared_map import every, program
 
 MEMBERS = 10
 BATCH = 100
-BATCHED = "this library with batches"
+BATCHED_ENTRIES = (10_000, 150_000)
+"""Far fewer and far more entries than the members merge in a second. In between, the rate can't be repeated elsewhere."""
 INTERVALS = (0.3, 0.1, 0.03)
 
 
@@ -25,29 +26,34 @@ def map_write(table: Table, options: Options) -> None:
 
     for writers in (1, members):
         own = {name: partial(measure, name, writers, entries, 1) for name in OWN}
-        where = f"map: {entries:,} writes by {writers} of {members} members"
-        rows = [(where, "gossip", ratio(1))]
-        if writers > 1:
-            own[BATCHED] = partial(measure, "gossip", writers, entries, BATCH)
-            rows.append((f"{where}, in batches of {BATCH}", BATCHED, ratio(2)))
         samples, peer = with_best(
             own,
             {every(interval): partial(measure, interval, writers, entries) for interval in INTERVALS},
             "writes",
             options.rounds(HEADLINE_SAMPLES if writers > 1 else SAMPLES),
         )
-        for figure, name, goal in rows:
-            table.add(figure, rate(), samples, "writes", peer, goal, name)
-            if writers > 1:
-                table.headline()
-            table.add(f"{figure}: CPU time for each", cost("µs"), samples, "cpu_us", peer, own=name)
+        figure = f"map: {entries:,} writes by {writers} of {members} members"
+        table.add(figure, rate(), samples, "writes", peer, ratio(1))
+        if writers > 1:
+            table.headline()
+        table.add(f"{figure}: CPU time for each", cost("µs"), samples, "cpu_us", peer)
+    for usual in BATCHED_ENTRIES:
+        count = options.count(usual, usual // 50)
+        samples = interleaved(
+            {"gossip": partial(measure, "gossip", members, count, BATCH)}, options.rounds(HEADLINE_SAMPLES)
+        )
+        figure = f"map: {count:,} writes by {members} of {members} members, in batches of {BATCH}"
+        table.add(figure, rate(), samples, "writes")
+        table.headline()
+        table.add(f"{figure}: CPU time for each", cost("µs"), samples, "cpu_us")
     table.note(
         "The members run in one process, and start with an empty map. Each writer adds own entries as fast as it can, with "
         "one call for each. The time ends when every member has every entry, and CPU time is that of all members."
     )
     table.note(
-        "A batch is one call of `put_many`. chitchat has no such call, so both rows show the same samples of it: its write only "
-        "changes local state under a lock, and it always sends in batches."
+        "A batch is one call of `put_many`; chitchat has no such call. Batches are written faster than the members merge them. "
+        "Entries that have waited a second for a member reach it by a comparison of the maps instead, which costs more CPU "
+        "time. So the smaller load shows a short burst, and the larger one a load that outlasts this second."
     )
     table.note(
         f"chitchat runs with intervals of {', '.join(f'{each * 1e3:g}' for each in INTERVALS)} ms, and each row shows the one with "
