@@ -11,9 +11,11 @@ if(NOT gossip_target_dir)
     set(gossip_target_dir "${PROJECT_BINARY_DIR}/cargo")
 endif()
 get_filename_component(gossip_target_dir "${gossip_target_dir}" ABSOLUTE)
+get_filename_component(gossip_cargo_dir "${GOSSIP_CARGO}" DIRECTORY)
+find_program(GOSSIP_RUSTC NAMES "$ENV{RUSTC}" rustc HINTS "${gossip_cargo_dir}" DOC "The compiler of GOSSIP_CARGO")
 
 set(gossip_flags --manifest-path "${PROJECT_SOURCE_DIR}/Cargo.toml" --package gossip-ffi --lib --locked
-    --profile "${GOSSIP_PROFILE}" --target-dir "${gossip_target_dir}" ${GOSSIP_CARGO_FLAGS})
+    --profile "${GOSSIP_PROFILE}" ${GOSSIP_CARGO_FLAGS})
 # By default Rust links musl statically, and then builds no shared library.
 list(APPEND gossip_flags --config "${CMAKE_CURRENT_LIST_DIR}/musl.toml")
 # A copy of the sources may have lost the permission to run .cargo/rustc. The functions then stay unordered.
@@ -24,7 +26,19 @@ endif()
 if(GOSSIP_OFFLINE)
     list(APPEND gossip_flags --offline)
 endif()
-set(gossip_made "${gossip_target_dir}")
+if(GOSSIP_OPTIMISE)
+    find_program(GOSSIP_PYTHON python3 DOC "Runs the optimised build")
+    if(NOT GOSSIP_PYTHON)
+        message(FATAL_ERROR "GOSSIP_OPTIMISE needs python3: install it, or set GOSSIP_PYTHON")
+    endif()
+    set(gossip_optimiser "${CMAKE_COMMAND}" -E env "RUSTC=${GOSSIP_RUSTC}"
+        "${GOSSIP_PYTHON}" "${PROJECT_SOURCE_DIR}/packaging/optimise.py" "${gossip_target_dir}/optimised")
+    set(gossip_made "${gossip_target_dir}/optimised/final")
+else()
+    set(gossip_optimiser "")
+    list(APPEND gossip_flags --target-dir "${gossip_target_dir}")
+    set(gossip_made "${gossip_target_dir}")
+endif()
 if(GOSSIP_RUST_TARGET)
     list(APPEND gossip_flags --target "${GOSSIP_RUST_TARGET}")
     # cargo zigbuild takes the version of glibc with the target, as in x86_64-unknown-linux-gnu.2.17.
@@ -63,7 +77,7 @@ endif()
 
 # Runs in every build: cargo knows what is stale.
 add_custom_target(gossip-cargo
-    COMMAND ${gossip_environment} "${GOSSIP_CARGO}" ${GOSSIP_CARGO_COMMAND} ${gossip_flags}
+    COMMAND ${gossip_environment} ${gossip_optimiser} "${GOSSIP_CARGO}" ${GOSSIP_CARGO_COMMAND} ${gossip_flags}
     BYPRODUCTS "${gossip_made_shared}" "${gossip_made_static}"
     WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
     COMMENT "Building libgossip ${PROJECT_VERSION} (cargo, ${GOSSIP_PROFILE})"
@@ -135,8 +149,6 @@ if(GOSSIP_STATIC)
     if(GOSSIP_RUST_TARGET)
         set(gossip_target_flag --target "${gossip_triple}")
     endif()
-    get_filename_component(gossip_cargo_dir "${GOSSIP_CARGO}" DIRECTORY)
-    find_program(GOSSIP_RUSTC NAMES "$ENV{RUSTC}" rustc HINTS "${gossip_cargo_dir}" DOC "The compiler of GOSSIP_CARGO")
     file(WRITE "${PROJECT_BINARY_DIR}/empty.rs" "")
     execute_process(
         COMMAND "${GOSSIP_RUSTC}" empty.rs --crate-type staticlib --print native-static-libs ${gossip_target_flag}

@@ -2,7 +2,7 @@
 """Builds the packages of a release: dist.py OUT [--target TRIPLE] [--glibc VERSION]
 
 They are linked by zig, so they run with that glibc or a newer one, whatever this machine has. For musl there are no
-Debian packages. OUT is emptied first.
+Debian packages. optimise.py builds the libraries and the wheel. OUT is emptied first.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import hashlib
 import os
 import shutil
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
@@ -31,26 +32,27 @@ def run(*command: str | Path, folder: Path = ROOT, **environment: str) -> None:
     subprocess.run(words, cwd=folder, env={**os.environ, **environment}, check=True)
 
 
-def python_packages(out: Path, target: str, glibc: str | None) -> Path:
+def python_packages(build: Path, out: Path, target: str, glibc: str | None) -> Path:
     """The source distribution and the wheel, which is returned."""
     with contents.licences_in(PACKAGE, "gossip-python", target):
         run("maturin", "sdist", "--out", out, folder=PACKAGE)
         tag = f"manylinux_{glibc.replace('.', '_')}" if glibc else "musllinux_1_2"
-        words = ["--release", "--locked", "--zig", "--target", target, "--compatibility", tag, "--out", str(out)]
+        words = ["--release", "--locked", "--zig", "--target", target, "--compatibility", tag]
         if glibc:
             # As in cmake/cargo.cmake: at exit, Python ends daemon threads with pthread_exit.
             libgcc = toolchain.output(*toolchain.BY_TRIPLE[target].compiler(), "-print-file-name=libgcc_s.so.1")
             words += ["--", f"-Clink-arg={libgcc}"]
-        # gossip-order needs the wrapper, which pyproject.toml turns off.
-        run("maturin", "build", *words, folder=PACKAGE, RUSTC_WRAPPER=str(ROOT / ".cargo/rustc"))
+        optimise = ROOT / "packaging/optimise.py"
+        run(sys.executable, optimise, "--wheel", out, build, "maturin", "build", *words, folder=PACKAGE)
     return next(out.glob("*.whl"))
 
 
 def c_tree(build: Path, out: Path, target: str, glibc: str | None, libraries: str = "lib") -> None:
-    """What `make install` installs, below `out`."""
+    """What `make install OPTIMISE=1` installs, below `out`."""
     flags = [
         f"-DGOSSIP_RUST_TARGET={target}" + (f".{glibc}" if glibc else ""),
         "-DGOSSIP_CARGO_COMMAND=zigbuild",
+        "-DGOSSIP_OPTIMISE=ON",
         f"-DCMAKE_INSTALL_LIBDIR={libraries}",
     ]
     # Its cache would keep the tools of the previous target.
@@ -93,7 +95,7 @@ def main() -> None:
     version = contents.version()
     builds = out.with_name("dist-build")
     os.environ["CARGO_TARGET_DIR"] = str(builds)
-    wheel = python_packages(out, target, glibc)
+    wheel = python_packages(builds / "optimised-wheel", out, target, glibc)
     c_tree(builds / "tree", work / "tree", target, glibc)
     contents.write_licences(work / "tree/usr/share/doc/gossip/LICENCES.txt", "gossip-ffi", target)
     archive(out, f"gossip-{version}-{target}", work / "tree/usr")

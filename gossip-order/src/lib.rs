@@ -40,7 +40,8 @@ fn script(functions: &str) -> String {
             format!(".text.{name}* .text.unlikely.{name}*\n")
         };
     }
-    script + ")\n} } INSERT BEFORE .text;\n"
+    // A build with a profile gives this prefix to the functions that run most often.
+    script + ")\n*(.text.hot.*)\n} } INSERT BEFORE .text;\n"
 }
 
 /// Links an empty program with this argument. `None` if that fails, or with another linker.

@@ -1,0 +1,124 @@
+"""The workload from which optimise.py records the profile of the wheel. All real nodes are on loopback.
+
+The compiler optimises code that never runs here for size. So each feature whose speed matters needs a share.
+"""
+
+import asyncio
+import json
+import random
+from contextlib import suppress
+
+import gossip
+from gossip import aio
+from gossip.testing import Quality, Simulation, cluster
+
+TIMEOUT = 120
+SERVERS = 4
+CROWD = 100
+LISTENER_ID = 7
+
+chance = random.Random(1)
+NOISE = chance.randbytes(1 << 20)
+TEXT = json.dumps([{"user": chance.randrange(100_000), "zone": f"eu-{i % 4}"} for i in range(40_000)]).encode()
+
+
+def some_data(limit: int = 0) -> bytes:
+    """Most payloads are short, and a few need many frames."""
+    limit = limit or chance.choices((500, 8000, len(NOISE)), (900, 99, 1))[0]
+    return chance.choice((TEXT, NOISE))[: chance.randint(1, limit)]
+
+
+def answer(request: gossip.Message) -> bytes:
+    return request.data[:300] if len(request.data) % 3 else request.data
+
+
+async def answer_in_task(request: gossip.Message) -> bytes:
+    return answer(request)
+
+
+class Reader(gossip.Delegate):
+    def notify_msg(self, message: gossip.Message) -> None:
+        assert message.data
+
+
+def use_map(pool: gossip.Pool) -> None:
+    keys = [f"user/{chance.randrange(5000)}" for _ in range(chance.choices((1, 50), (9, 1))[0])]
+    pool.map.update({key: some_data(200) for key in keys})
+    assert all(pool.map[key] for key in keys)
+    chance.choice((pool.map, pool.map.own))[keys[0]] = some_data(100)
+    pool.map.entries(keys[0])
+
+
+def run_threads(config: gossip.PoolConfig, rounds: int) -> None:
+    with cluster(SERVERS, config, delegate=lambda _: Reader(), timeout=TIMEOUT, check_leaks=False) as nodes:
+        listeners = {node: node.listen(LISTENER_ID) for node in nodes}
+        inboxes = {node: node.pool(1).messages() for node in nodes}
+        for node in nodes:
+            node.pool(1).serve("store", answer, threads=2)
+        for _ in range(rounds):
+            node, other = chance.sample(nodes, 2)
+            pool, to = node.pool(1), other.node_name
+            for _ in range(chance.randrange(12)):
+                pool.request(to, "store", some_data(), timeout=TIMEOUT)
+                pool.call("store", some_data(), key=some_data(20), timeout=TIMEOUT)
+                pool.send(to, some_data(300), timeout=TIMEOUT)
+            pool.send_reliable(to, some_data(), timeout=TIMEOUT)
+            pool.broadcast(some_data(200), timeout=TIMEOUT)
+            with suppress(TimeoutError):
+                while True:
+                    inboxes[other].get(timeout=0)
+            use_map(pool)
+            assert all(member.name for member in pool)
+            with pool.dial(to, LISTENER_ID, timeout=TIMEOUT):
+                listeners[other].accept()[0].close()
+            if chance.random() < 0.01:
+                pool.metrics()
+
+
+async def run_client(pool: aio.Pool, to: str) -> None:
+    for _ in range(chance.randrange(6)):
+        await pool.request(to, "search", some_data(), timeout=TIMEOUT)
+    await pool.call("search", some_data(), timeout=TIMEOUT)
+    await pool.send_reliable(to, some_data(), timeout=TIMEOUT)
+
+
+async def run_tasks(config: gossip.PoolConfig, rounds: int) -> None:
+    async with cluster(SERVERS, config, delegate=lambda _: Reader(), timeout=TIMEOUT, check_leaks=False) as nodes:
+        for node in nodes:
+            node.pool(1).serve("search", answer_in_task)
+        for _ in range(rounds):
+            node, other = chance.sample(nodes, 2)
+            count = chance.choice((1, 1, 4, 40))
+            await asyncio.gather(*(run_client(node.pool(1), other.node_name) for _ in range(count)))
+
+
+def run_crowd(config: gossip.PoolConfig) -> None:
+    """A large pool on a lossy network. The simulator runs the same protocol code as real nodes."""
+    with Simulation(seed=1) as sim:
+        nodes = sim.spawn(CROWD, config)
+        sim.join_all()
+        sim.run_until(sim.converged, limit=600)
+        sim.set_quality(Quality.lan(loss=0.02))
+        nodes[0].power_off()
+        nodes[1].kill()
+        nodes[2].leave()
+        for node in nodes[3:20]:
+            node.update_node(some_data(100))
+            node.broadcast(some_data(200))
+            sim.advance(1)
+
+
+def main() -> None:
+    # Each length of key has its own cipher.
+    for key_len, rounds in ((0, 600), (32, 400), (24, 40), (16, 40)):
+        keys = [NOISE[:key_len]] if key_len else []
+        # A busy build machine must not make members look dead.
+        config = gossip.PoolConfig.lan(1, keys=keys, map_size=64 << 20, suspicion_mult=60, tcp_timeout=60)
+        run_threads(config, rounds)
+        asyncio.run(run_tasks(config, rounds // 2))
+    for keys in ([], [NOISE[:32]]):
+        run_crowd(gossip.PoolConfig.lan(1, keys=keys))
+
+
+if __name__ == "__main__":
+    main()
