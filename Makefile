@@ -33,7 +33,7 @@ Common
   make demo              three local nodes, in C, Python and Rust
   make test              the quick tests of every feature; needs no root
   make install           the library for C and C++, in PREFIX=/usr/local; make library only builds it
-  make wheel             the Python package
+  make wheel             the Python package; OPTIMISE=1 gives it, or the library, the speed of a release
   make check             after an edit: make lint, and the tests without a network
   make clean             removes the build
 
@@ -95,12 +95,16 @@ built:
 	@$(CARGO) build --locked $(TOGETHER)
 	@$(PYTHON) bindings/python/dev_build.py --quiet --locked >/dev/null
 
+# OPTIMISE=1 builds the library or the wheel with fat LTO and a profile, as make dist does.
+OPTIMISED = $(if $(filter-out 0 1,$(OPTIMISE)),$(error OPTIMISE must be 0 or 1),$(filter 1,$(OPTIMISE)))
+
 # libgossip for C and C++. CMAKE_FLAGS are options of CMakeLists.txt, such as -DGOSSIP_STATIC=OFF. To install into a
 # folder that belongs to root, build first: make library PREFIX=/usr/local && sudo cmake --install target/cmake-release
 PREFIX        ?= /usr/local
 INSTALL_BUILD ?= $(BUILD)/cmake-release
 library:
-	cmake -S . -B $(INSTALL_BUILD) -DCMAKE_INSTALL_PREFIX=$(PREFIX) -DGOSSIP_TARGET_DIR=$(abspath $(BUILD)) $(CMAKE_FLAGS)
+	cmake -S . -B $(INSTALL_BUILD) -DCMAKE_INSTALL_PREFIX=$(PREFIX) -DGOSSIP_TARGET_DIR=$(abspath $(BUILD)) \
+		-DGOSSIP_OPTIMISE=$(if $(OPTIMISED),ON,OFF) $(CMAKE_FLAGS)
 	cmake --build $(INSTALL_BUILD)
 
 install: library
@@ -166,11 +170,14 @@ soak:
 # environment. It needs a glibc at least as new as this machine's. The wheel of make dist also runs with older versions.
 # WHEEL_FLAGS are options of maturin build. The wrapper, which pyproject.toml turns off, is for gossip-order.
 MATURIN ?= $(firstword $(wildcard $(abspath $(BUILD))/venv/bin/maturin) maturin)
+WHEEL_BUILD     = $(MATURIN) build --out $(abspath $(BUILD))/wheels
+WHEEL_OPTIMISED = $(PYTHON) $(CURDIR)/packaging/optimise.py --wheel $(abspath $(BUILD))/wheels \
+                  $(abspath $(BUILD))/optimised-wheel $(MATURIN) build
 wheel:
 	rm -rf $(BUILD)/wheels
 	cd bindings/python && $(MATURIN) sdist --out $(abspath $(BUILD))/wheels
 	cd bindings/python && RUSTC_WRAPPER=$${RUSTC_WRAPPER-$$(find $(CURDIR)/.cargo/rustc -perm -u+x)} \
-		$(MATURIN) build --release --locked --out $(abspath $(BUILD))/wheels $(WHEEL_FLAGS)
+		$(if $(OPTIMISED),$(WHEEL_OPTIMISED),$(WHEEL_BUILD)) --release --locked $(WHEEL_FLAGS)
 	$(PYTHON) -m venv --clear $(BUILD)/wheels/venv
 	$(BUILD)/wheels/venv/bin/pip install --quiet --no-index $(BUILD)/wheels/*.whl
 	$(BUILD)/wheels/venv/bin/python -W error bindings/python/tests/installed.py
@@ -184,6 +191,7 @@ dist:
 # It also creates and tries the Conan package. Only one system: make test-dist CHECKS=bookworm
 test-dist:
 	$(PYTHON) packaging/installed.py $(BUILD)/dist $(CHECKS)
+	$(if $(CHECKS)$(TARGET),,sh tests/install/optimised.sh $(BUILD)/dist/gossip-*-linux-*.tar.gz)
 	$(if $(CHECKS)$(TARGET),,$(PYTHON) packaging/service.py $(BUILD)/dist)
 	$(if $(CHECKS)$(TARGET),,$(PYTHON) packaging/conan_package.py)
 

@@ -94,6 +94,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "former-c", [PYTHON, "tests/compat/former.py", "c"], seconds=30)
     yield Job("compat", "cpp-header", [PYTHON, "tests/compat/cpp_header.py"], seconds=30)
     yield Job("compat", "compat-checks", [PYTHON, "tests/compat/test_checks.py"])
+    yield Job("install", "optimise-tools", [PYTHON, "tests/test_optimise.py", "Tools"])
     yield Job("bench", "harness", [PYTHON, "bench/test_harness.py"])
     rows = "ROWS='retried 1.5' 'late of 30 s, same' 'visible: 3x of 8'"
     yield Job("bench", "overload", make("--old-file=built", "overload-table", rows))
@@ -162,6 +163,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("ffi", "languages", [PYTHON, "tests/ffi/ffi.py", TARGET / "debug/libgossip.so"], seconds=40)
     yield Job("ffi", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"])
     yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
+    yield Job("install", "optimise", [PYTHON, "tests/test_optimise.py", "Profiles"])
     yield Job("install", "ctest", ["sh", "tests/install/run.sh", "programs"], lane="cargo")
     yield Job("project", "advisories", make("advisories"), needs=["cargo-deny"])
     # Each of these keeps all cores busy.

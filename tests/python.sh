@@ -156,6 +156,8 @@ package)
             cp -Rp "$target/debug/.fingerprint" "$target/debug/build" "$dist/target/debug" 2>/dev/null || true
             cp -p "$target"/debug/deps/lib*-* "$dist/target/debug/deps" 2>/dev/null || true
         fi
+        # Cargo reuses the copy only with the wrapper that has built it.
+        export RUSTC_WRAPPER="${RUSTC_WRAPPER-$PWD/.cargo/rustc}"
         pip_install_dev "$dist/venv/bin/python" "$dist/target" "$dist/source[cli]"
         "$dist/venv/bin/python" -W error bindings/python/tests/installed.py
     else

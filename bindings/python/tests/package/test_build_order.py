@@ -1,0 +1,22 @@
+"""A library doesn't depend on what was built before it."""
+
+import os
+import subprocess
+from pathlib import Path
+
+from support import ROOT
+
+
+def test_crates_that_were_built_without_the_wrapper_are_not_reused(tmp_path: Path) -> None:
+    (tmp_path / "Cargo.toml").write_text("package.name = 'probe'\nlib.path = 'lib.rs'\n[workspace]")
+    (tmp_path / "lib.rs").write_text("#[inline(never)] pub fn work() {}")
+
+    def build(folder: str, wrapper: str | Path) -> bytes:
+        command = [os.environ.get("CARGO", "cargo"), "build", "--release", f"--target-dir={folder}"]
+        subprocess.run(command, cwd=tmp_path, env=os.environ | {"RUSTC_WRAPPER": str(wrapper)}, check=True)
+        return subprocess.check_output(["nm", "libprobe.rlib"], cwd=tmp_path / folder / "release")
+
+    # pip builds without the wrapper.
+    build("used", "")
+
+    assert build("used", ROOT / ".cargo/rustc") == build("fresh", ROOT / ".cargo/rustc")
