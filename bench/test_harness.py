@@ -311,9 +311,22 @@ class Documents(unittest.TestCase):
             f"| loss | 3 s | {GO} (timeout 4 s) | 1 s | 3 × slower |",
             f"| hasty | 1 s | {GO} (timeout 4 s) | 4 s | too few samples |",
         ]
-        self.assertEqual(document.manual([self.result]).splitlines()[2:], [*rows, "", QUIET.measured()])
+        build = ["", "The table shows the plain build."]
+        self.assertEqual(document.manual([self.result]).splitlines()[2:], [*rows, *build, "", QUIET.measured()])
         with_language = [row.replace(" | 1 s", " (C) | 1 s") for row in rows[::2]]
-        self.assertEqual(document.readme([self.result]).splitlines()[2:], with_language)
+        self.assertEqual(document.readme([self.result]).splitlines()[2:], [*with_language, *build])
+
+    def test_every_page_names_the_build_of_each_row(self) -> None:
+        for count, daggers, sentence in (
+            (0, 0, "shows the plain"),
+            (1, 1, "Rows with †"),
+            (4, 0, "shows the optimised"),
+        ):
+            for row in self.result.table.rows[:count]:
+                row.is_optimised = True
+            for page in (document.readme, document.manual, document.everything):
+                self.assertIn(sentence, page([self.result]))
+                self.assertEqual(page([self.result]).count("† |"), daggers)
 
     def test_pages_have_the_losses_but_no_goals(self) -> None:
         self.assertIn("| 3 × slower |\n", document.everything([self.result]))

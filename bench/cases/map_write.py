@@ -12,6 +12,7 @@ from .shared_map import every, program
 
 MEMBERS = 10
 BATCH = 100
+BATCHED = "this library with batches"
 BATCHED_ENTRIES = (10_000, 150_000)
 """Far fewer and far more entries than the members merge in a second. In between, the rate can't be repeated elsewhere."""
 INTERVALS = (0.3, 0.1, 0.03)
@@ -26,6 +27,8 @@ def map_write(table: Table, options: Options) -> None:
 
     for writers in (1, members):
         own = {name: partial(measure, name, writers, entries, 1) for name in OWN}
+        if writers > 1:
+            own[BATCHED] = partial(measure, "gossip", writers, entries, BATCH)
         samples, peer = with_best(
             own,
             {every(interval): partial(measure, interval, writers, entries) for interval in INTERVALS},
@@ -37,6 +40,8 @@ def map_write(table: Table, options: Options) -> None:
         if writers > 1:
             table.headline()
         table.add(f"{figure}: CPU time for each", cost("µs"), samples, "cpu_us", peer)
+        if writers > 1:
+            table.add(f"{figure}, in batches of {BATCH}", rate(), samples, "writes", peer, ratio(2), BATCHED)
     for usual in BATCHED_ENTRIES:
         count = options.count(usual, usual // 50)
         samples = interleaved(
@@ -53,7 +58,8 @@ def map_write(table: Table, options: Options) -> None:
     table.note(
         "A batch is one call of `put_many`; chitchat has no such call. Batches are written faster than the members merge them. "
         "Entries that have waited a second for a member reach it by a comparison of the maps instead, which costs more CPU "
-        "time. So the smaller load shows a short burst, and the larger one a load that outlasts this second."
+        "time. So the smallest load shows a short burst, and the largest one a load that outlasts this second. The load "
+        "beside chitchat can be either, depending on the machine."
     )
     table.note(
         f"chitchat runs with intervals of {', '.join(f'{each * 1e3:g}' for each in INTERVALS)} ms, and each row shows the one with "

@@ -46,14 +46,32 @@ def picture(table: Table, figure: str) -> str:
 def manual(results: list[Result]) -> str:
     """The headline rows, whatever their results."""
     shown = [result for result in results if any(row.in_manual for row in result.table.rows)]
-    return f"{listing([row for row in rows_of(shown) if row.in_manual])}\n\n{measured(shown)}"
+    rows = [row for row in rows_of(shown) if row.in_manual]
+    return f"{listing(marked(rows))}\n\n{build_of(rows)}\n\n{measured(shown)}"
 
 
 def readme(results: list[Result]) -> str:
     """The headline rows of the README. It leaves dates and machines to the manual, except a busy machine."""
     shown = [result for result in results if any(row.in_readme for row in result.table.rows)]
-    table = listing([with_language(row) for row in rows_of(shown) if row.in_readme])
+    rows = [with_language(row) for row in rows_of(shown) if row.in_readme]
+    table = f"{listing(marked(rows))}\n\n{build_of(rows)}"
     return f"{table}\n\n{NOT_IDLE}" if any(result.machine.is_busy() for result in shown) else table
+
+
+def marked(rows: list[Row]) -> list[Row]:
+    """The rows of a table. If their builds differ, the optimised ones get a dagger."""
+    if all(row.is_optimised for row in rows):
+        return rows
+    return [replace(row, figure=f"{row.figure} †") if row.is_optimised else row for row in rows]
+
+
+def build_of(rows: list[Row]) -> str:
+    """A sentence that names the build of a table."""
+    if not any(row.is_optimised for row in rows):
+        return "The table shows the plain build."
+    if all(row.is_optimised for row in rows):
+        return "The table shows the optimised build."
+    return "Rows with † show the optimised build, and the others the plain build."
 
 
 def with_language(row: Row) -> Row:
@@ -84,7 +102,8 @@ def everything(results: list[Result]) -> str:
     tools = "; ".join(dict.fromkeys(result.machine.tools for result in results))
     parts = ["# Results of `make bench`", INTRO.read_text().strip(), f"Built with {tools}."]
     for result in results:
-        table = result.table
-        parts += [f"## {table.case}: {table.about}", result.machine.measured(), table.markdown()]
+        table = replace(result.table, rows=marked(result.table.rows))
+        conditions = f"{result.machine.measured()} {build_of(table.rows)}"
+        parts += [f"## {table.case}: {table.about}", conditions, table.markdown()]
         parts += [f"![{figure}](results/{name}.svg)" for name, figure in table.plots.items()]
     return "\n\n".join(parts) + "\n"
