@@ -7,7 +7,7 @@ use gossip_core::runtime::dial::dial_checked;
 use pyo3::prelude::*;
 
 use crate::operation::Connection;
-use crate::{convert, errors, wait};
+use crate::{convert, errors, exit, wait};
 
 /// Connects to `to` on this thread, and sends the listener `id`.
 #[pyfunction]
@@ -15,6 +15,7 @@ pub(crate) fn dial(py: Python<'_>, to: &str, id: Option<u16>, timeout: Option<f6
     let (dialled, raised) = wait::detached(py, || {
         let raised = OnceCell::new();
         let check = || {
+            exit::stop_if_finalised();
             if let Some(Err(error)) = Python::try_attach(wait::check_signals_and_interrupt) {
                 let _ = raised.set(error);
             }

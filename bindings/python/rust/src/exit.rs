@@ -2,12 +2,17 @@
 
 use std::cell::Cell;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, ThreadId};
 
 use pyo3::prelude::*;
+use pyo3::types::PyCapsule;
 
 /// The thread that runs `atexit`.
 static EXITING: OnceLock<ThreadId> = OnceLock::new();
+
+/// Python has cleared `sys`, which is one of the last steps of `Py_Finalize`.
+static IS_FINALISED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// This thread calls the hooks of a delegate.
@@ -18,6 +23,32 @@ thread_local! {
 #[pyfunction]
 pub(crate) fn before_exit() {
     EXITING.get_or_init(|| thread::current().id());
+}
+
+/// Keeps an object in `sys` whose destructor sets `IS_FINALISED`.
+pub(crate) fn watch_finalisation(sys: &Bound<'_, PyModule>) -> PyResult<()> {
+    let on_drop = |flag: &AtomicBool, _| flag.store(true, Ordering::Release);
+    let capsule = PyCapsule::new_with_value_and_destructor(sys.py(), &IS_FINALISED, c"gossip.exit", on_drop)?;
+    sys.setattr("_gossip_exit", capsule)
+}
+
+/// Runs `work` without the interpreter. Use this instead of `Python::detach`.
+pub(crate) fn detach<T: Send>(py: Python<'_>, work: impl FnOnce() -> T + Send) -> T {
+    py.detach(|| {
+        let result = work();
+        stop_if_finalised();
+        result
+    })
+}
+
+/// Never returns on a daemon thread that has outlived the interpreter. Python stops such a thread itself, but only until
+/// the host initialises Python again. After that, the thread would resume with a state that has been freed.
+pub(crate) fn stop_if_finalised() {
+    while IS_FINALISED.load(Ordering::Acquire)
+        && EXITING.get().is_some_and(|ending| *ending != thread::current().id())
+    {
+        thread::park();
+    }
 }
 
 /// Marks the calling thread as one that serves a delegate.

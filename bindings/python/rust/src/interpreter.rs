@@ -7,13 +7,17 @@ use pyo3::exceptions::PyImportError;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 
+use crate::exit;
+
 /// The module `sys` of that interpreter. The reference keeps its address from being reused.
 static FIRST: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
 
 /// Raises `ImportError` in any other interpreter. Call it before anything uses a class.
 pub(crate) fn check(py: Python<'_>) -> PyResult<()> {
     let sys = py.import("sys")?;
-    if FIRST.get_or_init(py, || sys.clone().unbind()).is(&sys) {
+    let first =
+        FIRST.get_or_try_init(py, || exit::watch_finalisation(&sys).map(|()| sys.clone().unbind()))?;
+    if first.is(&sys) {
         return Ok(());
     }
     Err(PyImportError::new_err(

@@ -10,6 +10,7 @@ use pyo3::types::PyTuple;
 
 use crate::convert;
 use crate::errors;
+use crate::exit;
 use crate::fork::PerProcess;
 use crate::stats::{QueueRow, numbers};
 use crate::wait;
@@ -80,7 +81,7 @@ impl Listener {
     /// Frees the name, closes the queued connections, and wakes all waiting threads.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         let listener = self.listener.get()?;
-        py.detach(|| listener.close());
+        exit::detach(py, || listener.close());
         Ok(())
     }
 }

@@ -56,7 +56,7 @@ impl Log {
     fn take(&self, py: Python<'_>, limit: usize, timeout: f64) -> PyResult<(Vec<Row>, u64)> {
         let inner = self.inner.get()?;
         let wait = Duration::try_from_secs_f64(timeout).unwrap_or_default();
-        py.detach(|| {
+        exit::detach(py, || {
             // Only waits: a record that this thread took would be lost if it ends then.
             let mut select = Select::new();
             select.recv(&inner.receiver);

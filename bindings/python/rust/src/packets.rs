@@ -8,6 +8,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyTuple};
 
 use crate::convert::{self, Address, Payload};
+use crate::exit;
 use crate::fork::PerProcess;
 use crate::stats::{QueueRow, numbers};
 use crate::wait;
@@ -71,7 +72,7 @@ impl Packets {
     /// Drops the queued datagrams, and wakes all waiting threads.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         let packets = self.packets.get()?;
-        py.detach(|| packets.close());
+        exit::detach(py, || packets.close());
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use gossip_core::{Error, Pool, WaitError};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-use crate::{errors, interrupt, migration, operation};
+use crate::{errors, exit, interrupt, migration, operation};
 
 /// How often a wait checks for signals.
 const SLICE: Duration = Duration::from_millis(50);
@@ -22,7 +22,7 @@ where
     T: Send,
     E: Send + Into<Error>,
 {
-    flatten(py.detach(|| caught(work)))
+    flatten(exit::detach(py, || caught(work)))
 }
 
 /// Runs an operation, and handles signals while it waits. `on_progress` is called on this thread. An interruption or an
@@ -58,7 +58,7 @@ pub(crate) fn for_operation(
             return Ok(result);
         }
         check_signals_and_interrupt(py)?;
-        py.detach(|| slot.park());
+        exit::detach(py, || slot.park());
     }
 }
 
@@ -66,7 +66,7 @@ pub(crate) fn for_operation(
 #[pyfunction]
 pub(crate) fn await_thread_removal(py: Python<'_>, native_id: u64) {
     if let Ok(id) = native_id.try_into() {
-        py.detach(|| gossip_os::TaskId(id).await_removal());
+        exit::detach(py, || gossip_os::TaskId(id).await_removal());
     }
 }
 
@@ -138,7 +138,7 @@ impl<T: Send> ResultSlot<T> {
     /// Waits for the result, and handles signals meanwhile.
     fn wait(&self, py: Python<'_>) -> PyResult<T> {
         loop {
-            py.detach(|| self.park());
+            exit::detach(py, || self.park());
             match self.take() {
                 Some(result) => return Ok(result),
                 None => py.check_signals()?,
@@ -163,7 +163,7 @@ pub(crate) fn for_item<T: Send>(
     loop {
         let left = timeout.map(|timeout| timeout.saturating_sub(begun.elapsed()));
         let wait = if is_sliced { Some(left.map_or(SLICE, |left| left.min(SLICE))) } else { left };
-        match py.detach(|| caught(|| take(wait))).map_err(|panic| errors::internal(&panic))? {
+        match exit::detach(py, || caught(|| take(wait))).map_err(|panic| errors::internal(&panic))? {
             Err(WaitError::Timeout) if left.is_none_or(|left| !left.is_zero()) => {
                 check_signals_and_interrupt(py)?
             }

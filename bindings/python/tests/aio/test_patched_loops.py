@@ -57,7 +57,7 @@ def test_the_loop_creates_the_future_of_a_call_and_resumes_its_task() -> None:
         def create_future(self) -> Future:
             return Future(loop=self)
 
-        def call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:
+        def call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:  # type: ignore[override]
             results.extend(each.result() for each in args if isinstance(each, Future) and not each.cancelled())
             return super().call_soon(callback, *args, context=context)
 

@@ -162,6 +162,20 @@ for _ in range(2):
     for name in [name for name in sys.modules if name.startswith("gossip")]:
         del sys.modules[name]
 """
+# The log thread of the earlier interpreter wakes once a second, unless it has ended. It must not run Python again.
+AWAITS_OLD_THREADS = """
+import glob, os, time
+def has_timeout(task):
+    try:
+        with open(f"{task}/syscall") as file:
+            return file.read().split()[4:5] != ["0x0"]
+    except OSError:
+        return False
+deadline = time.monotonic() + 30
+while any(has_timeout(task) for task in glob.glob("/proc/self/task/*") if not task.endswith(f"/{os.getpid()}")):
+    assert time.monotonic() < deadline, "a thread of the earlier interpreter keeps running"
+    time.sleep(0.01)
+"""
 
 
 @pytest.mark.slow
@@ -176,7 +190,7 @@ def test_only_the_first_interpreter_that_imports_the_package_can_use_it(tmp_path
     subprocess.run(["cc", "-xc", "-", "-o", host, *flags.format(**built).split()], input=HOST, text=True, check=True)
 
     ended = subprocess.run(
-        [host, "pass", *[IMPORTS_TWICE] * 3],
+        [host, "pass", IMPORTS_TWICE, AWAITS_OLD_THREADS, IMPORTS_TWICE, IMPORTS_TWICE],
         env={**ENVIRONMENT, "PYTHONHOME": sys.base_prefix}, capture_output=True, text=True, timeout=60, check=False,
     )  # fmt: skip
 

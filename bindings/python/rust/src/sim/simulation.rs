@@ -15,6 +15,7 @@ use pyo3::types::{PyString, PyTuple};
 
 use crate::convert::{self, Payload};
 use crate::errors;
+use crate::exit;
 use crate::kinds;
 use crate::sim::events::{self, Row};
 use crate::sim::pool::SimulatedPool;
@@ -167,7 +168,7 @@ impl Simulation {
     /// Advances time until there are events or alarms for Python, and returns them. The list is empty at `end`.
     fn run<'py>(&self, py: Python<'py>, end: u64) -> PyResult<Vec<Row<'py>>> {
         loop {
-            let slice = py.detach(|| self.0.attempt(|sim| sim.slice(Time::from_nanos(end))));
+            let slice = exit::detach(py, || self.0.attempt(|sim| sim.slice(Time::from_nanos(end))));
             let (arrived, items) = slice.map_err(world::to_python)?;
             if arrived || !items.is_empty() {
                 return items.into_iter().map(|item| events::to_python(py, item)).collect();
