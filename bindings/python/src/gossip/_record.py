@@ -44,12 +44,20 @@ class _Pending:
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)
 def record(
-    *, kw_only: bool = True, hidden: str | None = None, uncompared: tuple[str, ...] = ()
+    *, kw_only: bool = True, hidden: str | None = None, uncompared: tuple[str, ...] = (), shown_if_set: tuple[str, ...] = ()
 ) -> Callable[[type[T]], type[T]]:
-    """Like `dataclass(frozen=True, slots=True)`. `repr` omits the field `hidden`, and `==` ignores `uncompared`."""
+    """Like `dataclass(frozen=True, slots=True)`.
+
+    `repr` omits the field `hidden`, and those of `shown_if_set` that have their defaults. `==` ignores `uncompared`.
+    """
 
     def decorate(cls: type[T]) -> type[T]:
         body = {name: value for name, value in vars(cls).items() if name not in ("__dict__", "__weakref__")}
+
+        def short_repr(self: Any) -> str:
+            omitted = {hidden, *(name for name in shown_if_set if getattr(self, name) == body[name])}
+            shown = ", ".join(f"{name}={getattr(self, name)!r}" for name in fields if name not in omitted)
+            return f"{type(self).__qualname__}({shown})"
 
         def compile(owner: type) -> None:
             import dataclasses
@@ -60,6 +68,8 @@ def record(
                 written[hidden] = dataclasses.field(default=default, repr=False)
             for name in uncompared:
                 written[name] = dataclasses.field(default=body[name], compare=False)
+            if shown_if_set:
+                written["__repr__"] = short_repr
             # Compiles a copy, because two threads may get here at the same time.
             copy: Any = type(owner.__name__, owner.__bases__, written)
             made = dataclasses.dataclass(frozen=True, slots=True, kw_only=kw_only)(copy)

@@ -144,3 +144,8 @@ def test_presets_and_replace_are_typed_like_the_constructors() -> None:
     assert get_type_hints(ConfigChanges) == get_type_hints(Config)
     for preset in (PoolConfig.lan, PoolConfig.wan, PoolConfig.local):
         assert get_type_hints(preset)["changes"] == Unpack[PresetChanges]
+
+
+def test_repr_names_sticky_keys_only_if_it_is_set() -> None:
+    assert "keys" not in repr(PoolConfig.lan(1, keys=[bytes(32)]))
+    assert ", sticky_keys=True, " in repr(PoolConfig.lan(1, sticky_keys=True))
