@@ -141,8 +141,8 @@ impl NodeInner {
             state.phase = Phase::Freeing;
             state.runtime.take()
         };
+        self.workers.end(self.clock.until(deadline).max(GRACE));
         if let Some(runtime) = runtime {
-            self.workers.end(self.clock.until(deadline).max(GRACE));
             end(runtime, self.clock.until(deadline).max(GRACE));
         }
         self.port.wait_closed(GRACE);
