@@ -60,10 +60,13 @@ fn is_in_reach(
     is_cut: impl Fn(&[HostId]) -> bool,
 ) -> bool {
     let is_linked = |one: Pid, other: Pid| one == other || !is_cut(&run.hosts_of(&[one, other]));
+    let has_run = |member: Pid| run.processes[member].ended.is_none_or(|ended| ended >= broadcast.at);
     // A member that reaches both sides passes the number on.
     knowers(broadcast).any(|(&knower, _)| {
         is_linked(pid, knower)
-            || members.iter().any(|&member| is_linked(pid, member) && is_linked(member, knower))
+            || members
+                .iter()
+                .any(|&member| has_run(member) && is_linked(pid, member) && is_linked(member, knower))
     })
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{restart, settle, start_another};
 use crate::manual::{millis, secs};
-use crate::mix::Mix;
+use crate::mix::{Mix, SeedList};
 use crate::process::Ending;
 use crate::run::Run;
 use crate::traffic;
@@ -20,6 +20,7 @@ scenarios![
     a_member_restarts_during_a_partition_that_is_only_suspected,
     a_visitor_brings_the_number_of_a_broadcast_across_a_partition,
     a_partition_ends_just_after_a_loss_event,
+    a_loss_is_reported_while_its_sender_is_only_suspected: 40,
     the_only_seed_fails_during_a_join,
     a_named_broadcast_outlives_its_sender_in_a_large_pool,
     the_only_seed_has_left_and_returns_much_later,
@@ -89,6 +90,20 @@ fn a_visitor_brings_the_number_of_a_broadcast_across_a_partition(run: &mut Run) 
 fn a_partition_ends_just_after_a_loss_event(run: &mut Run) {
     let length = secs(80) + run.rng.up_to(secs(5));
     visit_a_partition(run, length);
+}
+
+/// The second visitor makes the isolated node list the sender again.
+fn a_loss_is_reported_while_its_sender_is_only_suspected(run: &mut Run) {
+    let [sender, beside, apart] = settle(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
+    run.partition(&[sender, beside], &[apart], secs(150));
+    traffic::broadcast_steadily(run, sender, secs(1), 1);
+    for (pause, stay) in [(secs(20), millis(400)), (secs(30), secs(3))] {
+        let pause = pause + run.rng.up_to(secs(25));
+        run.pass(pause);
+        let visitor = start_another(run);
+        run.pass(stay);
+        run.leave(visitor, move |run| run.stop(visitor, Ending::Crash));
+    }
 }
 
 fn visit_a_partition(run: &mut Run, length: Duration) {
