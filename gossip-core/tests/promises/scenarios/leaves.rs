@@ -22,6 +22,7 @@ scenarios![
     a_push_pull_is_delayed_into_a_leave: 20,
     a_member_leaves_while_another_moves,
     a_writer_leaves_while_members_are_silent,
+    a_writer_leaves_while_a_connected_caller_is_silent,
     a_writer_leaves_just_after_a_death,
     a_sender_leaves_while_a_member_is_silent,
     the_last_member_moves_and_leaves,
@@ -38,6 +39,16 @@ scenarios![
     a_node_joins_during_a_leave_and_is_suspended => LeaveIsQuick,
     a_node_leaves_while_its_acknowledgement_is_lost => LeaveIsQuick,
 ];
+
+fn a_writer_leaves_while_a_connected_caller_is_silent(run: &mut Run) {
+    let [writer, caller, _] = settle(run, Mix { has_map: true, ..Mix::plain() });
+    traffic::send_reliable(run, caller, writer);
+    run.pass(secs(2));
+    run.stop(caller, Ending::Silence);
+    traffic::write_numbered_keys(run, writer, 1);
+    traffic::broadcast(run, writer, "", 0).unwrap();
+    run.leave(writer, move |run| run.stop(writer, Ending::Crash));
+}
 
 fn the_members_that_could_confirm_a_suspicion_leave(run: &mut Run) {
     let [_, failed, one, other] = settle(run, Mix::plain());

@@ -17,7 +17,7 @@ impl Inbound {
     /// A leave begins.
     pub(in crate::pool::parts::links) fn ask_for_confirmations(&mut self) {
         for (id, link) in &mut self.links {
-            link.notified = None;
+            link.blank_due = None;
             if !link.results.is_empty() {
                 self.changed.insert(*id);
             }
@@ -25,12 +25,15 @@ impl Inbound {
     }
 
     /// Sends one blank result to each member that is connected. The leave was `announced` at that time.
+    ///
+    /// A silent member's time runs from the announcement, like its time to acknowledge that. So the leave doesn't wait
+    /// for that member twice.
     pub(in crate::pool::parts::links) fn ask_for_last_calls(&mut self, context: &Context, announced: Time) {
         for (id, link) in &mut self.links {
-            if link.notified.is_some() || link.connections.is_empty() {
+            if link.blank_due.is_some() || link.connections.is_empty() {
                 continue;
             }
-            link.notified = Some(announced);
+            link.blank_due = Some(announced + context.config.probe_timeout.min(CONFIRMED_WITHIN));
             if link.heard.is_none() {
                 link.is_member =
                     context.swim.roster().get(link.caller.as_bytes()).is_some_and(|it| it.state.is_live());
@@ -72,12 +75,11 @@ impl ServedLink {
         }
     }
 
-    /// A silent member's time runs from the announcement, so the leave doesn't wait for that member twice.
     fn may_have_call_in_transit(&self, now: Time) -> bool {
-        let Some(notified) = self.notified else { return false };
+        let Some(due) = self.blank_due else { return false };
         let is_present = self.is_member
             && !self.connections.is_empty()
-            && now < notified.max(self.heard.unwrap_or_default()) + CONFIRMED_WITHIN;
+            && now < due.max(self.heard.unwrap_or_default() + CONFIRMED_WITHIN);
         is_present && (self.may_be_in_record || self.results.iter().any(StoredResult::is_blank))
     }
 }
