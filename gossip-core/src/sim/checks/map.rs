@@ -34,6 +34,8 @@ pub(crate) struct MapObserver {
 #[derive(Debug, Default)]
 pub(crate) struct Expiries {
     entries: BTreeMap<(MapEntry, EntryVersion), Expiry>,
+    /// When each shared entry was written, if an entry with a time to live has had its key and a higher version.
+    rewritten: BTreeMap<(MapEntry, EntryVersion), Time>,
     /// The last stall of a host that passes entries on without events: it is loading the map, or has no observer.
     unobserved_stall: Option<Time>,
 }
@@ -60,6 +62,15 @@ impl Expiries {
         }
     }
 
+    /// A program has just written this shared entry.
+    pub(crate) fn note_write(&mut self, now: Time, entry: &MapEntry) {
+        let written = (entry.clone(), version(entry));
+        if self.entries.range(&written..).next().is_some_and(|((higher, _), _)| higher == entry) {
+            self.rewritten.insert(written, now);
+        }
+        self.note(now, entry, None);
+    }
+
     pub(crate) fn note_unobserved(&mut self, stalled_until: Option<Time>) {
         self.unobserved_stall = self.unobserved_stall.max(stalled_until);
     }
@@ -72,6 +83,11 @@ impl Expiries {
     fn allow(&self, now: Time, entry: &MapEntry, gone: &MapEntry) -> bool {
         // map.md: "their clocks decide, and all members keep the same value until it expires"
         if version(entry).boot_id != version(gone).boot_id && self.expired(now, gone).is_some() {
+            return true;
+        }
+        // `gone` had inherited the stamp of a fast clock. Once it is forgotten, a new write has a lower one.
+        let written = self.rewritten.get(&(entry.clone(), version(entry)));
+        if written.is_some_and(|&written| self.expired(written, gone).is_some()) {
             return true;
         }
         // map.md: "If a member was suspended or a connection stalled, an expired entry can appear again"

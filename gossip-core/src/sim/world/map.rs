@@ -19,7 +19,7 @@ impl World {
         // A write before the host's first event has no event of its own.
         if let Some(entry) = self.machine(host).map()?.get(key).filter(|_| !put.own).cloned() {
             let truth = self.ledgers.entry(self.hosts[host.index()].pool_id()).or_default();
-            truth.expiries.note(self.fabric.now, &entry, None);
+            truth.expiries.note_write(self.fabric.now, &entry);
         }
         Ok(())
     }

@@ -21,6 +21,7 @@ scenarios![
     a_reader_outlives_its_peer,
     a_node_joins_during_numbered_writes,
     an_expired_entry_from_a_fast_clock_meets_a_later_write,
+    a_writer_forgets_the_stamp_that_it_has_inherited_from_a_fast_clock,
     a_write_is_lost_while_its_writer_loads_the_map,
     a_write_is_lost_while_its_reader_loads_the_map,
     a_join_brings_own_entries_of_a_silent_member,
@@ -286,4 +287,14 @@ fn the_first_member_of_a_joining_node_is_joining_too_and_fails(run: &mut Run) {
     let second = start_another(run);
     run.pass(secs(1));
     run.stop(second, Ending::Silence);
+}
+
+fn a_writer_forgets_the_stamp_that_it_has_inherited_from_a_fast_clock(run: &mut Run) {
+    let [fast, writer] = settle(run, with_map());
+    advance_clock(run, fast);
+    map::write(run, fast, "k".to_owned(), expiring(secs(5)));
+    run.pass(secs(1));
+    map::write(run, writer, "k".to_owned(), expiring(secs(5)));
+    run.pass(secs(300));
+    map::write(run, writer, "k".to_owned(), Some(Put::default()));
 }
