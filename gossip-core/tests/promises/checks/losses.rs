@@ -40,6 +40,9 @@ pub fn on_event(run: &mut Run, pid: Pid) {
         let is_reported = is_in_reach(run, broadcast, pid, met, is_cut);
         let visitors = parted.iter().filter(|(_, left)| **left > broadcast.at).map(|(visitor, _)| *visitor);
         let is_reported_early = is_in_reach(run, broadcast, pid, &visitors.collect(), is_cut);
+        // exemptions.md#messages: the event repeats only if its sender had been declared dead
+        let is_reported =
+            is_reported || is_reported_early && run.processes[pid].lists(&run.processes[broadcast.author]);
         // Behind a cut in one direction, the event may be about another broadcast.
         let is_informed = is_in_reach(run, broadcast, pid, met, |hosts| {
             run.network.is_broken_throughout(hosts, broadcast.at, now)

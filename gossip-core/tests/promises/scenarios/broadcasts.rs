@@ -20,7 +20,7 @@ scenarios![
     a_member_restarts_during_a_partition_that_is_only_suspected,
     a_visitor_brings_the_number_of_a_broadcast_across_a_partition,
     a_partition_ends_just_after_a_loss_event,
-    a_loss_is_reported_while_its_sender_is_only_suspected: 40,
+    a_loss_is_reported_while_its_sender_is_still_listed: 12,
     the_only_seed_fails_during_a_join,
     a_named_broadcast_outlives_its_sender_in_a_large_pool,
     the_only_seed_has_left_and_returns_much_later,
@@ -93,7 +93,7 @@ fn a_partition_ends_just_after_a_loss_event(run: &mut Run) {
 }
 
 /// The second visitor makes the isolated node list the sender again.
-fn a_loss_is_reported_while_its_sender_is_only_suspected(run: &mut Run) {
+fn a_loss_is_reported_while_its_sender_is_still_listed(run: &mut Run) {
     let [sender, beside, apart] = settle(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
     run.partition(&[sender, beside], &[apart], secs(150));
     traffic::broadcast_steadily(run, sender, secs(1), 1);

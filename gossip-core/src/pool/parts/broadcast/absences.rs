@@ -34,10 +34,8 @@ pub(super) struct Absences {
 struct Absence {
     pub(super) since: Time,
     pub(super) boot_id: u64,
-    /// Set if this node gave up a broadcast while that process was absent: when it had found the gap.
+    /// Set if this node gave up a broadcast while that process was declared dead: when it had found the gap.
     pub(super) lost: Option<Time>,
-    /// The suspicion has expired. A member that refutes it in time wasn't cut off for long.
-    is_dead: bool,
 }
 
 impl Broadcast {
@@ -45,11 +43,8 @@ impl Broadcast {
     pub(crate) fn on_absent(&mut self, context: &mut Context, member: &Member) {
         let members = &mut self.absences.members;
         let Some(record) = context.swim.roster().last_known(member.name().as_bytes()) else { return };
-        let new =
-            Absence { since: context.now(), boot_id: record.last_boot_id(), lost: None, is_dead: false };
-        let absence = members.entry(member.name().clone()).or_insert(new);
-        absence.is_dead |= member.state == State::Dead;
-        let since = absence.since;
+        let new = Absence { since: context.now(), boot_id: record.last_boot_id(), lost: None };
+        let since = members.entry(member.name().clone()).or_insert(new).since;
         if member.state == State::Left {
             members.remove(member.name());
         } else if members.len() > ABSENT_MAX {
@@ -70,8 +65,7 @@ impl Broadcast {
         }
         self.on_contact(context);
         self.heirs.on_member(&context.swim, context.now(), member);
-        let replaced =
-            has_restarted.then_some(Absence { since: context.now(), boot_id: 0, lost: None, is_dead: false });
+        let replaced = has_restarted.then_some(Absence { since: context.now(), boot_id: 0, lost: None });
         let absence = self.absences.members.remove(member.name()).or(replaced);
         if let Some(absence) = absence {
             self.on_return(context, member.name(), absence);
@@ -96,13 +90,16 @@ impl Broadcast {
     }
 
     /// Broadcasts of these instances have been given up. Their gaps were found at these times.
-    pub(super) fn on_lost_from(&mut self, gaps: &[(u64, Time)]) {
+    pub(super) fn on_lost_from(&mut self, context: &Context, gaps: &[(u64, Time)]) {
         let mut first_found = BTreeMap::new();
         for &(instance, found) in gaps {
             first_found.entry(boot_id_of(instance)).or_insert(found);
         }
-        for absence in self.absences.members.values_mut() {
-            if let Some(&found) = first_found.get(&absence.boot_id) {
+        for (name, absence) in &mut self.absences.members {
+            let is_live = || context.swim.roster().get(name.as_bytes()).is_some_and(|it| it.state.is_live());
+            if let Some(&found) = first_found.get(&absence.boot_id)
+                && !is_live()
+            {
                 absence.lost.get_or_insert(found);
             }
         }
@@ -150,8 +147,7 @@ impl Broadcast {
         let was_isolated = Some(absence.since) <= self.absences.unsure_until;
         let cannot_tell = record.only_relays() && (was_isolated || was_long && is_same_process);
         // When a partition heals, a gap may be found and reported just before the sender is listed.
-        let was_reported_early =
-            absence.is_dead && absence.lost.is_some_and(|found| context.now().since(found) > LOST_PAUSE);
+        let was_reported_early = absence.lost.is_some_and(|found| context.now().since(found) > LOST_PAUSE);
         if cannot_tell || was_reported_early {
             self.lose(context);
         } else if was_isolated && !is_same_process {
