@@ -36,6 +36,8 @@ pub(crate) struct Expiries {
     entries: BTreeMap<(MapEntry, EntryVersion), Expiry>,
     /// When each shared entry was written, if an entry with a time to live has had its key and a higher version.
     rewritten: BTreeMap<(MapEntry, EntryVersion), Time>,
+    /// A program is calling `put`, so an entry that appears is new.
+    pub(crate) is_writing: bool,
     /// The last stall of a host that passes entries on without events: it is loading the map, or has no observer.
     unobserved_stall: Option<Time>,
 }
@@ -52,6 +54,9 @@ struct Expiry {
 impl Expiries {
     /// A host has this copy. `stalled_until` is the last time at which data from or to that host was delayed.
     pub(crate) fn note(&mut self, now: Time, entry: &MapEntry, stalled_until: Option<Time>) {
+        if self.is_writing {
+            self.note_write(now, entry);
+        }
         if let Some(at) = entry.expires().filter(|_| !entry.is_own()) {
             let first = Expiry { first_seen: now, at, delayed: at };
             let known = self.entries.entry((entry.clone(), version(entry))).or_insert(first);
@@ -62,13 +67,11 @@ impl Expiries {
         }
     }
 
-    /// A program has just written this shared entry.
-    pub(crate) fn note_write(&mut self, now: Time, entry: &MapEntry) {
+    fn note_write(&mut self, now: Time, entry: &MapEntry) {
         let written = (entry.clone(), version(entry));
         if self.entries.range(&written..).next().is_some_and(|((higher, _), _)| higher == entry) {
             self.rewritten.insert(written, now);
         }
-        self.note(now, entry, None);
     }
 
     pub(crate) fn note_unobserved(&mut self, stalled_until: Option<Time>) {

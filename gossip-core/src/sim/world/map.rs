@@ -15,11 +15,16 @@ impl World {
     /// Writes an entry of the shared map.
     pub fn put(&mut self, host: HostId, key: &str, value: &[u8], put: Put) -> Result<(), CommandError> {
         let clock = self.clock(host);
-        self.command(host, |machine, now| machine.write_entry(now, clock, key, Some(value), put))?;
+        let pool = self.hosts[host.index()].pool_id();
+        self.ledgers.entry(pool).or_default().expiries.is_writing = true;
+        let written =
+            self.command(host, |machine, now| machine.write_entry(now, clock, key, Some(value), put));
+        self.ledgers.entry(pool).or_default().expiries.is_writing = false;
+        written?;
         // A write before the host's first event has no event of its own.
         if let Some(entry) = self.machine(host).map()?.get(key).filter(|_| !put.own).cloned() {
-            let truth = self.ledgers.entry(self.hosts[host.index()].pool_id()).or_default();
-            truth.expiries.note_write(self.fabric.now, &entry);
+            let truth = self.ledgers.entry(pool).or_default();
+            truth.expiries.note(self.fabric.now, &entry, None);
         }
         Ok(())
     }
