@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, ThreadId};
 
 use pyo3::prelude::*;
@@ -11,8 +10,8 @@ use pyo3::types::PyCapsule;
 /// The thread that runs `atexit`.
 static EXITING: OnceLock<ThreadId> = OnceLock::new();
 
-/// Python has cleared `sys`, which is one of the last steps of `Py_Finalize`.
-static IS_FINALISED: AtomicBool = AtomicBool::new(false);
+/// The thread that has cleared `sys`, which is one of the last steps of `Py_Finalize`.
+static FINALISER: OnceLock<ThreadId> = OnceLock::new();
 
 thread_local! {
     /// This thread calls the hooks of a delegate.
@@ -25,10 +24,15 @@ pub(crate) fn before_exit() {
     EXITING.get_or_init(|| thread::current().id());
 }
 
-/// Keeps an object in `sys` whose destructor sets `IS_FINALISED`.
+/// Keeps an object in `sys` whose destructor sets `FINALISER`.
 pub(crate) fn watch_finalisation(sys: &Bound<'_, PyModule>) -> PyResult<()> {
-    let on_drop = |flag: &AtomicBool, _| flag.store(true, Ordering::Release);
-    let capsule = PyCapsule::new_with_value_and_destructor(sys.py(), &IS_FINALISED, c"gossip.exit", on_drop)?;
+    let on_drop = |finaliser: &OnceLock<ThreadId>, _| {
+        // This fails only during finalisation, and not if the program has deleted the object.
+        if Python::try_attach(|_| ()).is_none() {
+            finaliser.get_or_init(|| thread::current().id());
+        }
+    };
+    let capsule = PyCapsule::new_with_value_and_destructor(sys.py(), &FINALISER, c"gossip.exit", on_drop)?;
     sys.setattr("_gossip_exit", capsule)
 }
 
@@ -44,9 +48,7 @@ pub(crate) fn detach<T: Send>(py: Python<'_>, work: impl FnOnce() -> T + Send) -
 /// Never returns on a daemon thread that has outlived the interpreter. Python stops such a thread itself, but only until
 /// the host initialises Python again. After that, the thread would resume with a state that has been freed.
 pub(crate) fn stop_if_finalised() {
-    while IS_FINALISED.load(Ordering::Acquire)
-        && EXITING.get().is_some_and(|ending| *ending != thread::current().id())
-    {
+    while FINALISER.get().is_some_and(|finaliser| *finaliser != thread::current().id()) {
         thread::park();
     }
 }
