@@ -10,6 +10,9 @@ use crate::pool::parts::links::results::StoredResult;
 /// A leave waits this long for the confirmation of other results than responses, as it does for a silent member.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(1);
 
+/// Covers one retransmission, for which Linux waits at least 200 ms (`TCP_RTO_MIN`).
+const BLANK_WAIT_MIN: Duration = Duration::from_millis(500);
+
 /// A caller that waits for a result sends a frame at least twice in this time.
 const PRESENT_FOR: Duration = Duration::from_secs(3);
 
@@ -33,7 +36,8 @@ impl Inbound {
             if link.blank_due.is_some() || link.connections.is_empty() {
                 continue;
             }
-            link.blank_due = Some(announced + context.config.probe_timeout.min(CONFIRMED_WITHIN));
+            link.blank_due =
+                Some(announced + context.config.probe_timeout.clamp(BLANK_WAIT_MIN, CONFIRMED_WITHIN));
             if link.heard.is_none() {
                 link.is_member =
                     context.swim.roster().get(link.caller.as_bytes()).is_some_and(|it| it.state.is_live());
