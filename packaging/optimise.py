@@ -28,6 +28,10 @@ ROOT = Path(__file__).resolve().parents[1]
 TRAINING = ROOT / "packaging/training"
 TRAINING_SECONDS_MAX = 1200
 
+# These crates choose their code by processor, and the code for other processors would count as cold. Without a profile,
+# they are optimised as usual. In a symbol, a name follows its length.
+WITHOUT_PROFILE = "_(3aes|7aes_gcm|3ctr|5ghash|7polyval|9crc32fast)"
+
 # RUSTFLAGS would replace the flags in the user's configuration. Build scripts and macros have no opt-level.
 WRAPPER = """#!/bin/sh
 case " $* " in *" opt-level="*) set -- "$@" {flags} ;; esac
@@ -166,13 +170,14 @@ def train(build: Build, work: Path) -> list[Path]:
 
 def record_profile(build: Build, profdata: str) -> Path:
     """The profile of an instrumented build. It is kept until the code or the workload changes."""
-    digest = hashlib.sha256(build.code.read_bytes() + build.workload().read_bytes()).hexdigest()
+    inputs = build.code.read_bytes() + build.workload().read_bytes() + WITHOUT_PROFILE.encode()
+    digest = hashlib.sha256(inputs).hexdigest()
     profile = build.folder / f"{digest[:16]}.profdata"
     if not profile.exists():
         with tempfile.TemporaryDirectory(dir=build.folder) as work:
             merged = Path(work, "merged")
             if raw := train(build, Path(work)):
-                output(profdata, "merge", "-o", merged, *raw)
+                output(profdata, "merge", f"--no-function={WITHOUT_PROFILE}", "-o", merged, *raw)
             if not raw or "gossip_core" not in output(profdata, "show", "--covered", merged):
                 sys.exit(f"the profile is empty: {build.workload()} has recorded no function of gossip-core")
             merged.rename(profile)

@@ -241,6 +241,12 @@ static void use_map(gossip_pool_t *pool, size_t count)
     OK(gossip_pool_put(pool, names[0], text, below(100), below(4) ? GOSSIP_PUT_SHARED : GOSSIP_PUT_OWN, 0, &err));
     OK(gossip_pool_entries(pool, names[0], &entries, &err));
     gossip_entries_free(entries);
+    if (below(3) == 0) {
+        snprintf(names[0], sizeof names[0], "session/%d", rand());
+        OK(gossip_pool_put(pool, names[0], text, below(100), GOSSIP_PUT_SHARED, 1000, &err));
+        if (below(2))
+            OK(gossip_pool_put(pool, names[0], NULL, 0, GOSSIP_PUT_SHARED, 0, &err));
+    }
 }
 
 /* The program's own protocols, over TCP and UDP. */

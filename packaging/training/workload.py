@@ -47,6 +47,9 @@ def use_map(pool: gossip.Pool) -> None:
     assert all(pool.map[key] for key in keys)
     chance.choice((pool.map, pool.map.own))[keys[0]] = some_data(100)
     pool.map.entries(keys[0])
+    if chance.random() < 0.3:
+        pool.map.put(f"session/{chance.randrange(50)}", some_data(100), ttl=1)
+        pool.map.pop(f"session/{chance.randrange(50)}", None)
 
 
 def run_threads(config: gossip.PoolConfig, rounds: int) -> None:
@@ -64,6 +67,9 @@ def run_threads(config: gossip.PoolConfig, rounds: int) -> None:
                 pool.send(to, some_data(300), timeout=TIMEOUT)
             pool.send_reliable(to, some_data(), timeout=TIMEOUT)
             pool.broadcast(some_data(200), timeout=TIMEOUT)
+            if chance.random() < 0.3:
+                pool.request_all("store", some_data(), timeout=TIMEOUT)
+                inboxes[other].drain()
             with suppress(TimeoutError):
                 while True:
                     inboxes[other].get(timeout=0)

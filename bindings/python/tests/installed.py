@@ -18,15 +18,17 @@ def config(name: str) -> gossip.Config:
     return gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)
 
 
-# Two nodes meet; one receives a message from the other, and then sees it leave.
+# Two nodes meet; one receives a message and a call from the other, and then sees it leave.
 with gossip.Gossip(config("ada")) as ada:
     at_ada = ada.register_pool(gossip.PoolConfig.local(1))
     left, messages = at_ada.events(gossip.MemberLeft), at_ada.messages()
+    at_ada.serve("shout", lambda request: request.data.upper())
     with gossip.Gossip(config("bob")) as bob:
         at_bob = bob.register_pool(gossip.PoolConfig.local(1))
         at_bob.join([ada.address], timeout=20)
         at_bob.broadcast(b"hello")
         assert messages.get(timeout=20).data == b"hello"
+        assert at_bob.call("shout", b"hello", timeout=20)[1] == b"HELLO"
     assert not left.get(timeout=20).failed
 
 found = importlib.metadata.distribution("gossip-memberlist")
