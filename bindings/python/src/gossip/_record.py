@@ -44,7 +44,11 @@ class _Pending:
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)
 def record(
-    *, kw_only: bool = True, hidden: str | None = None, uncompared: tuple[str, ...] = (), shown_if_set: tuple[str, ...] = ()
+    *,
+    kw_only: bool = True,
+    hidden: str | None = None,
+    uncompared: tuple[str, ...] = (),
+    shown_if_set: tuple[str, ...] = (),
 ) -> Callable[[type[T]], type[T]]:
     """Like `dataclass(frozen=True, slots=True)`.
 
