@@ -34,6 +34,7 @@ def update(seed: int, mistake: str, surge: int, min_members: int) -> str:
         old = [sim.spawn_one(name, right.replace(seeds=OLD)) for name in OLD]
         assert become_ready(sim, old)
         old[0].map["flag"] = b"on"
+        new = old
         for first in range(0, len(NEW), surge):
             new = [sim.spawn_one(name, changed) for name in NEW[first : first + surge]]
             if mistake == "firewall":
