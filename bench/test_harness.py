@@ -181,6 +181,9 @@ class Differences(unittest.TestCase):
         for own, theirs, expected in (
             ([5.9, 6.7, 7.7], [6.8, 7.6, 8.9], "the same"),
             ([1, 2, 3], [3, 3, 4], "the same"),
+            ([1.3, 2.6] * 4, [1, 2] * 4, "1.3 × slower"),
+            ([1.3, 2.6] * 4, [2, 1] * 4, "the same"),
+            ([1.3, 2.6] * 3, [1, 2] * 3, "the same"),
             ([4, 14, 17], [1.2, 1.6, 6], "the samples overlap"),
             ([1, 1, 1], [1.04, 1.04, 1.04], "the same"),
             ([4.5] * 5, [4.2, 4.2, 4.24, 4.3, 4.3], "1.06 × slower"),

@@ -110,6 +110,7 @@ class Build:
             "CARGO_TARGET_DIR": str(self.folder),
             "CARGO_BUILD_BUILD_DIR": str(self.folder),
             "CARGO_INCREMENTAL": "0",
+            # opt-level "s" would save 1.2 MB, but triple the instructions for AES on processors without VAES.
             "CARGO_PROFILE_RELEASE_LTO": "fat",
             "CARGO_PROFILE_RELEASE_CODEGEN_UNITS": "1",
         }

@@ -19,6 +19,8 @@ SAMPLES, HEADLINE_SAMPLES = 3, 5
 # The samples of one run share its conditions, so they can agree more closely than two runs do.
 RESOLUTION = 1.05
 # Up to this factor between two medians, overlapping samples are called the same, and a difference needs five samples.
+PAIRED_ROUNDS = 8
+"""One of two equal sides wins them all in 0.8 % of runs, as often as the ranges of five samples lie apart."""
 CLOSE = 1.5
 
 
@@ -109,12 +111,19 @@ class Row:
         low, high = sorted((own, theirs))
         if high <= low * self.resolution:
             return SAME
-        if min(self.ours) <= max(self.theirs) and min(self.theirs) <= max(self.ours):
+        if min(self.ours) <= max(self.theirs) and min(self.theirs) <= max(self.ours) and not self.has_one_winner():
             # "The same" would hide what may be a large loss.
             return SAME if high <= low * CLOSE else "the samples overlap"
         if taken < HEADLINE_SAMPLES and high <= low * CLOSE:
             return TOO_FEW
         return self.unit.compare(own / theirs) if low > 0 else ""
+
+    def has_one_winner(self) -> bool:
+        """Whether one side is ahead in every round. Their ranges still overlap if the machine's speed drifts."""
+        if not len(self.ours) == len(self.theirs) >= PAIRED_ROUNDS:
+            return False
+        gaps = [own - theirs for own, theirs in zip(self.ours, self.theirs, strict=True)]
+        return min(gaps) > 0 or max(gaps) < 0
 
     def paired(self) -> str:
         """The median of this library's lead in each round, and its range. A drift of the machine cancels out in it."""
