@@ -34,6 +34,7 @@ scenarios![
     a_node_returns_while_it_checks_the_move_of_a_seed: 12,
     a_node_joins_a_seed_whose_load_was_cut_short => OneSeedIsEnough,
     nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut,
+    two_restarted_nodes_lose_the_only_member_with_the_map: 12,
     one_of_several_joining_nodes_fails => SilentSeedDelaysLittle,
     the_first_member_of_a_joining_node_is_joining_too_and_fails,
 ];
@@ -297,4 +298,17 @@ fn a_writer_forgets_the_stamp_that_it_has_inherited_from_a_fast_clock(run: &mut 
     map::write(run, writer, "k".to_owned(), expiring(secs(5)));
     run.pass(secs(300));
     map::write(run, writer, "k".to_owned(), Some(Put::default()));
+}
+
+/// The second never meets that member. Neither may take the other's empty map for the whole.
+fn two_restarted_nodes_lose_the_only_member_with_the_map(run: &mut Run) {
+    let mix = Mix { joining: Joining::Call, seed_list: SeedList::Name, ..with_map() };
+    let [second, holder, first] = settle(run, mix);
+    map::write(run, holder, "flag".to_owned(), Some(Put::default()));
+    run.pass(secs(1));
+    run.stop(second, Ending::Crash);
+    restart(run, first, Ending::Crash, millis(30), false);
+    run.pass(millis(10));
+    run.outage(holder, secs(60));
+    run.start(run.processes[second].host, false);
 }
