@@ -51,7 +51,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "codec": (codec, 20),
     "python": (python, 55),
     "pyrequests": (python_requests, 60),
-    "requests": (requests, 75),
+    "requests": (requests, 30),
     "call": (call, 15),
     "distance": (distance, 15),
     # Late, because it leaves thousands of sockets in TIME_WAIT.

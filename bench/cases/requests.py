@@ -9,7 +9,7 @@ from harness.case import Options
 from harness.peers import FORMER_COMMIT, former_of, installed
 from harness.programs import c_peer, c_with_former_library
 from harness.runs import Command, Figures, Samples, interleaved
-from harness.tables import PAIRED_ROUNDS, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import cost, duration, rate
 
 from .messages import KEYED, MODES, TCP, as_argument, calls
@@ -41,7 +41,7 @@ def requests(table: Table, options: Options) -> None:
             for peer, own in ((zeromq, "gossip"), (curve, KEYED)):
                 contenders |= {peer: partial(sample, peer)} | each_build(own, partial(sample, own))
             contenders |= {name: partial(sample, name) for name in (grpc, *formers, *more)}
-            return interleaved(contenders, options.rounds(PAIRED_ROUNDS + 1))
+            return interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
 
     samples = measure(100, 1, TCP)
     for peer, goal in ((zeromq, ratio(1)), (grpc, None)):

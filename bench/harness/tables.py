@@ -19,9 +19,9 @@ SAMPLES, HEADLINE_SAMPLES = 3, 5
 # The samples of one run share its conditions, so they can agree more closely than two runs do.
 RESOLUTION = 1.05
 # Up to this factor between two medians, overlapping samples are called the same, and a difference needs five samples.
-PAIRED_ROUNDS = 8
-"""One of two equal sides wins them all in 0.8 % of runs, as often as the ranges of five samples lie apart."""
 CLOSE = 1.5
+# One of two equal sides wins so many rounds in 0.8 % of runs, as often as the ranges of five samples lie apart.
+PAIRED_ROUNDS = 8
 
 
 @dataclass(frozen=True)
