@@ -38,8 +38,11 @@ pub fn wait_for_agreement(run: &mut Run) {
 pub fn groups(run: &Run) -> Vec<Vec<Pid>> {
     let seeds = run.seed_addresses();
     let looks_for = |one: Pid, other: Pid| {
-        run.processes[one].met.contains(&other)
-            || run.mix.joining != Joining::Call && seeds.contains(&run.processes[other].addr)
+        let (process, member) = (&run.processes[one], &run.processes[other]);
+        // Members that have missed both a leave and the return get no event, so they don't meet again.
+        process.met.contains(&other)
+            || process.knows(member) && member.knows(process)
+            || run.mix.joining != Joining::Call && seeds.contains(&member.addr)
     };
     let mut groups: Vec<Vec<Pid>> = Vec::new();
     for pid in run.staying() {

@@ -35,7 +35,14 @@ pub fn replace_a_server(run: &mut Run) {
     let client = start_client(run);
     run.world.call_service(client, TOPICS[0], Some(key.as_bytes()), "", TIMEOUT * 3).unwrap();
     let arrival = pass(run, TIMEOUT);
-    run.check(Promise::FirstCallReachesOwner, arrival.is_some_and(|(server, _)| server == owner), |run| {
+    // A member that has become ready meanwhile may have taken over the key.
+    let has_taken_over = |server: HostId| {
+        let (name, later) = (run.world.name(server), run.world.machine(server).servers(TOPICS[0]));
+        servers.iter().all(|former| *former.name() != name)
+            && owners(&key, &later).next().is_some_and(|new| *new.name() == name)
+    };
+    let is_right = arrival.is_some_and(|(server, _)| server == owner || has_taken_over(server));
+    run.check(Promise::FirstCallReachesOwner, is_right, |run| {
         let server = arrival.map(|(server, _)| run.world.name(server));
         format!("the first call has reached {server:?}, not {}", run.world.name(owner))
     });
