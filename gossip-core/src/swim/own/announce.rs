@@ -97,6 +97,9 @@ impl Swim {
 
     /// Handles an alive message about this node, and refutes it if it is wrong.
     pub(in crate::swim) fn handle_own_alive(&mut self, now: Time, alive: &Alive<'_>) {
+        if self.has_announced_leave() {
+            return self.extend_leave(alive.incarnation);
+        }
         let Some(record) = self.local() else { return };
         let is_true = alive.incarnation == record.incarnation
             && blob_bytes(&alive.meta) == record.node.meta.as_bytes()

@@ -42,8 +42,13 @@ impl Swim {
         let Some(addr) = self.announced_addr(alive).filter(|_| self.is_possible(alive)) else {
             return Meaning::Invalid;
         };
+        // Go ignores these too, so it stays listed for as long as it responds.
+        let outranks_leave = is_own
+            && addr == self.addr
+            && alive.incarnation > self.incarnation()
+            && self.tuning.guards.verify_reports;
         match self.roster.get(&alive.node).map(|record| (record, self.claim(now, record, addr))) {
-            _ if is_own && self.has_announced_leave() => Meaning::Nothing,
+            _ if is_own && self.has_announced_leave() && !outranks_leave => Meaning::Nothing,
             Some((_, Claim::Same)) if is_own => Meaning::Own,
             Some((record, Claim::Same)) => record.classify(alive, addr, is_direct),
             _ if !self.allows(addr.ip) => Meaning::NotAllowed(addr),

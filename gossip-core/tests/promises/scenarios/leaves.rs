@@ -36,6 +36,7 @@ scenarios![
     all_leave_while_packets_are_lost: 40,
     a_sender_leaves_many_members_without_udp,
     a_member_misses_a_leave_and_the_return,
+    a_restarted_node_leaves_before_it_meets_a_member,
     a_node_joins_during_a_leave_and_is_suspended => LeaveIsQuick,
     a_node_leaves_while_its_acknowledgement_is_lost => LeaveIsQuick,
 ];
@@ -291,4 +292,15 @@ fn a_node_leaves_while_its_acknowledgement_is_lost(run: &mut Run) {
     traffic::send_reliable(run, sender, leaver);
     run.pass(millis(200));
     run.leave(leaver, |_| {});
+}
+
+/// The member lists the former process with a higher incarnation, and the new one keeps responding to its probes.
+fn a_restarted_node_leaves_before_it_meets_a_member(run: &mut Run) {
+    let [mut seed, _] = settle(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
+    // The first restart raises the incarnation.
+    for pause in [secs(10), Duration::ZERO] {
+        seed = restart(run, seed, Ending::Crash, Duration::ZERO, false);
+        run.pass(pause);
+    }
+    run.leave(seed, |_| {});
 }
