@@ -42,7 +42,7 @@ impl Swim {
         let Some(addr) = self.announced_addr(alive).filter(|_| self.is_possible(alive)) else {
             return Meaning::Invalid;
         };
-        // Go ignores these too, so it stays listed for as long as it responds.
+        // An earlier process may have had a higher incarnation. Unless the leave covers it, members keep listing this node.
         let outranks_leave = is_own
             && addr == self.addr
             && alive.incarnation > self.incarnation()

@@ -1,7 +1,7 @@
 //! A successful leave has lost nothing.
 
 use gossip_core::State;
-use gossip_core::sim::link::Quality;
+use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
 
 use super::*;
@@ -147,6 +147,55 @@ fn large_own_entries_reach_every_member_before_the_notice_of_the_leave() {
             assert!(waiting.iter().all(|&node| world.state(node, nodes[0]) == Some(State::Alive)));
         }
     });
+}
+
+/// A node that has just written more entries than a distant member can fetch in a second, and that member.
+fn writer_and_distant_member(world: &mut World, put: Put) -> (HostId, HostId) {
+    let [writer, near, distant] = pool(world, 3, &config())[..] else { unreachable!() };
+    let latency = Latency::Uniform(SECOND / 5, SECOND / 4);
+    for node in [writer, near] {
+        world.set_quality_between(node, distant, Quality { latency, ..Quality::lan() });
+    }
+    for number in 0..100 {
+        world.put(writer, &number.to_string(), &[7; 100_000], put).unwrap();
+    }
+    (writer, distant)
+}
+
+#[test]
+fn a_leave_waits_for_a_member_that_is_still_receiving_own_entries() {
+    for_each_seed(2, |world| {
+        let (writer, distant) = writer_and_distant_member(world, OWN);
+
+        let leave = leave_within(world, writer, SECOND * 30);
+
+        while map(world, distant).len() < 100 {
+            assert_eq!(world.state(distant, writer), Some(State::Alive));
+            assert!(!world.run_some(world.now() + SECOND, 1));
+        }
+        exit_after(world, vec![(writer, leave)]);
+    });
+}
+
+#[test]
+fn a_slow_member_delays_a_leave_only_for_own_entries_while_it_responds_and_there_is_time() {
+    for (put, freezes, timeout, tenths) in [(SHARED, false, 30, 15), (OWN, true, 30, 30), (OWN, false, 2, 15)]
+    {
+        for_each_seed(2, |world| {
+            let (writer, distant) = writer_and_distant_member(world, put);
+            let begun = world.now();
+
+            let leave = leave_within(world, writer, SECOND * timeout);
+            world.run_for(SECOND * 7 / 10);
+            if freezes {
+                world.pause(distant);
+            }
+
+            exit_after(world, vec![(writer, leave)]);
+            let took = world.now().since(begun);
+            assert!(took < SECOND * tenths / 10, "{put:?}, {timeout} s: {took:?}");
+        });
+    }
 }
 
 #[test]
