@@ -51,6 +51,7 @@ INTERRUPTED = """
         other = subprocess.Popen([sys.executable, "-c", OTHER], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         pool.join([("127.0.0.1", int(other.stdout.readline()))], timeout=20)
         other.send_signal(signal.SIGSTOP)
+        os.waitpid(other.pid, os.WUNTRACED)
     listener, packets = node.listen(0x0101), node.packets()
     main = threading.main_thread().ident
     sent = []
