@@ -90,6 +90,28 @@ fn a_node_that_is_suspected_or_dead_moves_as_well() {
 }
 
 #[test]
+fn a_failed_probe_of_its_former_address_does_not_make_a_member_a_suspect() {
+    for halves in 0..6 {
+        for_each_seed(2, |world| {
+            let nodes = cluster(world, 2, &PoolConfig { probe_interval: 3 * SECOND, ..PoolConfig::lan(1) });
+            let (stays, moved) = (nodes[0], nodes[1]);
+            world.run_for(SECOND * halves / 2);
+
+            world.restart_elsewhere(moved);
+            // In a join with `stays`, it would learn of its predecessor and raise its incarnation.
+            let IpAddr::V4(ip) = world.addr(moved).ip() else { unreachable!() };
+            hear_at(world, stays, &world.name(moved), 1, ip.octets());
+            world.run_until(bound(world, &nodes), |world| all_follow(world, &nodes, moved));
+
+            let end = world.now() + 5 * SECOND;
+            while !world.run_some(end, 1) {
+                assert_eq!(world.state(stays, moved), Some(State::Alive));
+            }
+        });
+    }
+}
+
+#[test]
 fn a_node_may_move_back_and_forth() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 10, &PoolConfig::lan(1));
