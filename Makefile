@@ -340,12 +340,14 @@ header:
 abi:
 	UPDATE_ABI=1 $(CARGO) test --locked -p gossip-ffi --test tools abi::
 
-# Rewrites gossip-order/functions.txt. It needs valgrind. A stale list costs memory, and fails make test-extra.
+# Rewrites gossip-order/functions.txt. It needs valgrind and llvm-profdata. A stale list costs memory, and fails make test-extra.
 function-order:
 	$(CARGO) build --release --locked -p gossip-ffi
 	RUSTFLAGS="-Csymbol-mangling-version=v0 -Cllvm-args=-inline-threshold=0" $(CARGO) build --release --locked -p gossip-ffi --target-dir $(BUILD)/order \
 		--config 'profile.release.lto="off"' --config profile.release.codegen-units=256
-	$(PYTHON) packaging/function_order.py $(BUILD)/release/libgossip.so $(BUILD)/order/release/libgossip.so
+	$(MAKE) library OPTIMISE=1
+	$(PYTHON) packaging/function_order.py $(BUILD)/release/libgossip.so $(BUILD)/order/release/libgossip.so \
+		$(BUILD)/optimised/final/release/libgossip.so
 
 # Rewrites THIRD_PARTY.md from Cargo.lock; the tests fail while it is stale.
 licences:

@@ -32,6 +32,20 @@ TRAINING_SECONDS_MAX = 1200
 # they are optimised as usual. In a symbol, a name follows its length.
 WITHOUT_PROFILE = "_(3aes|7aes_gcm|3ctr|5ghash|7polyval|9crc32fast)"
 
+# The profile is flat, so LLVM takes much of the library for hot, and enlarges it. These options save 2 MB.
+# `rustc -Cllvm-args=--help-list-hidden` explains them.
+SIZE_OPTIONS = {
+    # Don't keep a second copy of hot code for the unlikely branches.
+    "disable-chr": "true",
+    # Inline less than at the default thresholds of 3000 and 45.
+    "hot-callsite-threshold": "500",
+    "inline-cold-callsite-threshold": "10",
+    "inline-enable-cost-benefit-analysis": "false",
+    # Optimise for size outside the hottest code, and take the last 0.1 % of the counts for cold.
+    "pgso-lwss-only": "false",
+    "profile-summary-cutoff-cold": "999000",
+}
+
 # RUSTFLAGS would replace the flags in the user's configuration. Build scripts and macros have no opt-level.
 WRAPPER = """#!/bin/sh
 case " $* " in *" opt-level="*) set -- "$@" {flags} ;; esac
@@ -54,6 +68,12 @@ def runs_here(command: Sequence[str]) -> bool:
     host = rustc("--print", "host-tuple")
     # For zig, the version of glibc follows the target.
     return "-linux-" in host and all(name == host for name in re.findall(r" --target[ =]([\w-]+)", " ".join(command)))
+
+
+def size_flags() -> list[str]:
+    """The options of LLVM aren't stable, and one that it doesn't know would fail the build."""
+    known = re.findall(r"--([\w-]+)", rustc("-Cllvm-args=--help-list-hidden"))
+    return [f"-Cllvm-args=-{name}={value}" for name, value in SIZE_OPTIONS.items() if name in known]
 
 
 def llvm_version(text: str) -> str:
@@ -110,7 +130,7 @@ class Build:
             "CARGO_TARGET_DIR": str(self.folder),
             "CARGO_BUILD_BUILD_DIR": str(self.folder),
             "CARGO_INCREMENTAL": "0",
-            # opt-level "s" would save 1.2 MB, but triple the instructions for AES on processors without VAES.
+            # opt-level "s" would triple the instructions for AES on processors without VAES.
             "CARGO_PROFILE_RELEASE_LTO": "fat",
             "CARGO_PROFILE_RELEASE_CODEGEN_UNITS": "1",
         }
@@ -209,7 +229,7 @@ def optimise(command: Sequence[str], folder: Path, is_wheel: bool) -> Build:
     print("step 2 of 3: training on loopback", flush=True)
     profile = record_profile(instrumented, profdata)
     print("step 3 of 3: building with the profile", flush=True)
-    check_applied(final, final.run(f"-Cprofile-use={profile}"))
+    check_applied(final, final.run(f"-Cprofile-use={profile}", *size_flags()))
     return final
 
 

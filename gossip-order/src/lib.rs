@@ -37,7 +37,7 @@ fn script(functions: &str) -> String {
         script += &if name.is_empty() {
             ")\n*(\n".into()
         } else {
-            format!(".text.{name}* .text.unlikely.{name}*\n")
+            format!(".text.{name}* .text.hot.{name}* .text.unlikely.{name}*\n")
         };
     }
     // A build with a profile gives this prefix to the functions that run most often.
