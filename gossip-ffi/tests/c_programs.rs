@@ -257,6 +257,11 @@ fn a_child_that_returns_from_a_callback() {
 }
 
 #[test]
+fn a_thread_with_a_small_stack() {
+    passes("embedding/small_stack");
+}
+
+#[test]
 fn thread_local_destructors_that_hang() {
     passes("embedding/destructors");
 }
