@@ -3,7 +3,7 @@
 
 Each LIBRARY is a release build of libgossip.so. Any change of the sources or features makes the compiler inline
 other functions, so one of the builds should inline as few as possible. Another should have a profile, because
-that keeps calls in cold code which all other builds inline.
+such a build calls some cold functions that all other builds inline.
 
 The functions that every node needs come first, and then those of requests. With --check it writes nothing, and fails if
 the list has gone stale.

@@ -32,7 +32,7 @@ TRAINING_SECONDS_MAX = 1200
 # they are optimised as usual. In a symbol, a name follows its length.
 WITHOUT_PROFILE = "_(3aes|7aes_gcm|3ctr|5ghash|7polyval|9crc32fast)"
 
-# The profile is flat, so LLVM takes much of the library for hot, and enlarges it. These options save 2 MB.
+# The profile is flat, so LLVM treats much of the library as hot, and enlarges it. These options save 2 MB.
 # `rustc -Cllvm-args=--help-list-hidden` explains them.
 SIZE_OPTIONS = {
     # Don't keep a second copy of hot code for the unlikely branches.
@@ -41,7 +41,7 @@ SIZE_OPTIONS = {
     "hot-callsite-threshold": "500",
     "inline-cold-callsite-threshold": "10",
     "inline-enable-cost-benefit-analysis": "false",
-    # Optimise for size outside the hottest code, and take the last 0.1 % of the counts for cold.
+    # Optimise for size outside the hottest code, and treat the last 0.1 % of the counts as cold.
     "pgso-lwss-only": "false",
     "profile-summary-cutoff-cold": "999000",
 }
