@@ -206,7 +206,7 @@ version:
 	$(MAKE) header
 
 # The tag or commit of the last release. tests/compat reads this line too.
-RELEASE ?= 9dabd25e
+RELEASE ?= dc78c123
 
 # Checks that programs and nodes of a release work with the current library.
 test-compat former: built

@@ -3,7 +3,6 @@
 
 #include <gossip/gossip.h>
 #include <pthread.h>
-#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,23 +41,11 @@ static void work(void *unused, const gossip_event_t *request)
     gossip_error_free(why);
 }
 
-static void post(void *semaphore)
+static void serve(void)
 {
-    sem_post(semaphore);
-}
-
-static void serve(int drains)
-{
-    static sem_t drained;
-
-    sem_init(&drained, 0, 0);
-    check(gossip_pool_serve_with(pool, "work", THREADS, work, &drained, post, &err));
+    check(gossip_pool_serve_with(pool, "work", THREADS, work, NULL, NULL, &err));
     while (getchar() != EOF)
         continue;
-    if (drains) {
-        check(gossip_pool_serve(pool, "work", 0, NULL, 0, &err));
-        sem_wait(&drained);
-    }
 }
 
 static void call(const char *id, const char *key)
@@ -93,7 +80,7 @@ static void *make_calls(void *unused)
 int main(int argc, char **argv)
 {
     if (argc != 4) {
-        fprintf(stderr, "usage: node server|draining-server|caller NAME SEEDS\n");
+        fprintf(stderr, "usage: node server|caller NAME SEEDS\n");
         return 2;
     }
     name = argv[2];
@@ -115,7 +102,7 @@ int main(int argc, char **argv)
     printf("port %d\n", addr.port);
 
     if (is_server) {
-        serve(strcmp(argv[1], "draining-server") == 0);
+        serve();
     } else {
         pthread_t threads[THREADS];
         for (int i = 0; i < THREADS; i++)

@@ -41,10 +41,6 @@ def main(role: str, name: str, seeds: str) -> None:
             with pool.serve("work", work, threads=THREADS):
                 sys.stdin.read()
                 node.leave(timeout=TIMEOUT)
-        elif role == "draining-server":
-            with pool.serve("work", work, threads=THREADS):
-                sys.stdin.read()
-            node.leave(timeout=TIMEOUT)
         elif role == "reader":
             assert pool.wait_ready(TIMEOUT)
             for call_id, server in pool.map.items():

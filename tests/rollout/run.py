@@ -8,7 +8,7 @@ and no leave may lose a write. The first call of a new client must reach the own
 Each program is started with its role, its name and its seeds. It prints `port N`, and leaves at the end of its input.
 A caller reads lines of `ID [KEY]`, and prints `replied ID SERVER`, `lost ID ERROR` or `failed ID ERROR` for each.
 A server prints `took ID`. After 20 ms it stores its name in the map under the ID, and replies with it. It never replies
-to an ID that begins with `h`. It stops with `leave` alone, but a `draining-server` stops serving first, as 0.1.2 must.
+to an ID that begins with `h`. It stops with `leave` alone.
 A reader loads the map, and prints `stored ID SERVER` for each entry.
 """
 
@@ -149,7 +149,7 @@ class Deployment:
         return node
 
     def add_servers(self, *names: str) -> list[Node]:
-        servers = [self.start("draining-server" if name.startswith("former-") else "server", name) for name in names]
+        servers = [self.start("server", name) for name in names]
         expect_calls(servers)
         return servers
 
