@@ -14,12 +14,19 @@ from .._dispatcher import current_hook_runner, waiting_for
 from .._handler import CLOSE_TIMEOUT, RequestSource, Responder, TopicHandler
 from ..errors import ForkedError
 from ._time_limit import time_limit
+from ._waiters import with_waiters
 from ._watch import BATCH
 
 __all__ = ["RequestServer"]
 
 CANCEL_TIMEOUT = 1.0
 """Seconds that handlers get to end after their cancellation."""
+
+LOOK_AGAIN = 0.05
+"""Seconds after which a drain looks whether a handler has begun to await it. No event reports that."""
+
+_draining: list[asyncio.Task[Any] | None] = []
+"""The tasks that are in `drain`, of any server."""
 
 
 class RequestServer:
@@ -78,21 +85,27 @@ class RequestServer:
         """Waits until the server is closed and has answered all requests. Returns false if the timeout expires first.
 
         It closes nothing, so call `close` before it. A handler doesn't wait for itself, nor for requests that need its
-        task.
+        task. A task that a handler starts does wait for those requests, unless the handler awaits it.
         """
         if self._process != os.getpid():
             return True
+        _draining.append(task := asyncio.current_task())
         try:
             async with time_limit(optional_seconds(timeout)):
                 while True:
                     with waiting_for(self._tasks) as tasks:
-                        # If waiting handlers occupy all tasks, the queued requests can begin only after them.
-                        if not tasks and (self._source is None or self.closed and not self._has_free_task()):
+                        is_stuck = not tasks and self.closed and not self._has_free_task()
+                        # If the handlers wait for a drain, the queued requests can begin only after it.
+                        if not tasks and self._source is None or is_stuck and self._are_all_draining():
                             break
                         self._progress.clear()
-                        await self._progress.wait()
+                        with suppress(TimeoutError):
+                            async with asyncio.timeout(LOOK_AGAIN if is_stuck else None):
+                                await self._progress.wait()
         except TimeoutError:
             return False
+        finally:
+            _draining.remove(task)
         return True
 
     async def __aenter__(self) -> Self:
@@ -114,6 +127,11 @@ class RequestServer:
         except BaseException:
             self.close()
             raise
+
+    def _are_all_draining(self) -> bool:
+        """Whether each handler waits for a drain. A task that a handler has merely started doesn't hold it up."""
+        draining = [task for task in _draining.copy() if task and task.get_loop() is self._loop]
+        return with_waiters(draining).issuperset(self._tasks)
 
     async def _end(self, timeout: float) -> None:
         """Closes the server, waits for its handlers, and cancels those that take longer."""
