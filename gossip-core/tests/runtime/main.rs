@@ -20,6 +20,7 @@ mod heal;
 mod interrupts;
 mod joins;
 mod key_file;
+mod leaving;
 mod lifecycle;
 mod manual_migration;
 mod map;

@@ -1,6 +1,8 @@
 //! Waiting until a node has joined and loaded the map.
 
 mod evidence;
+mod names;
+mod parts;
 mod rolling;
 mod seeds;
 

@@ -3,7 +3,9 @@
 mod calls;
 mod choice;
 mod first_calls;
+mod handlers;
 mod leaving;
+mod light_loss;
 mod min_members;
 mod older_nodes;
 mod to_all;

@@ -91,9 +91,10 @@ pub struct RequestSubject {
 }
 
 /// Why a call has found no server, as far as its node knows.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) enum NoServerCause {
     NotJoined,
+    Refused(SocketAddr, String),
     /// The node has a handler for the topic.
     NotReady {
         members_missing: usize,
@@ -109,6 +110,7 @@ impl fmt::Display for NoServerCause {
         const NOT_READY: &str = "this node serves it itself, but is not ready";
         match self {
             Self::NotJoined => f.write_str("this node has not joined another member; check its seeds"),
+            Self::Refused(addr, error) => write!(f, "this node has not joined the node at {addr}: {error}"),
             Self::NotReady { members_missing: 0 } => {
                 write!(f, "{NOT_READY}; check its seeds and ready_timeout")
             }
@@ -130,7 +132,7 @@ impl RequestSubject {
     /// The whole text of the request's `error`.
     #[doc(hidden)]
     pub fn describe(&self, error: &dyn fmt::Display) -> String {
-        match self.no_server {
+        match &self.no_server {
             Some(cause) => format!("{self}: {error} ({cause})"),
             None => format!("{self}: {error}"),
         }

@@ -232,6 +232,9 @@ impl Machine {
             }
         }
         if let Some((task, addr)) = join {
+            if !has_own_name && !self.rejoin.is_ready() {
+                self.on_first_state(&state);
+            }
             self.rejoin.on_state(&self.context, addr, &state);
             if let Some(map) = &mut self.map {
                 map.on_seed(&self.context, task, &state, self.rejoin.is_seed(addr));

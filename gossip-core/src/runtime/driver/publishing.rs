@@ -1,5 +1,6 @@
 //! The part of the driver that publishes the view, and then delivers notices and results.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use crate::base::time::Time;
@@ -47,6 +48,7 @@ impl Driver {
             subscribers.emit(self.shared.id(), &mut self.pending_notices, callbacks);
         }
         if self.calls.are_done() {
+            self.shared.leave_confirmed.store(self.core.machine.leave_confirmed(), Relaxed);
             self.calls.send_outcomes();
         }
         if self.pending_notices.capacity() > PENDING_KEPT && count < self.pending_notices.capacity() / 4 {

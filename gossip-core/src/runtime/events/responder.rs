@@ -1,7 +1,7 @@
 //! The response to a request, which any thread may give.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::request::{MAX_REQUEST_LEN, Rejection, RequestId};
 use crate::pool::exchange::Refusal;
 use crate::runtime::error::Error;
+use crate::runtime::events::handlers::Work;
 
 /// The pool that has received a request.
 pub(crate) trait RequestReceiver: Send + Sync {
@@ -37,6 +38,8 @@ pub struct Responder {
     deadline: Time,
     /// Whether the program has taken it from its queue.
     is_taken: bool,
+    /// Counts its handler, if the library runs one.
+    handlers: Weak<()>,
     /// `None` once the response has been given.
     pool: Option<Arc<dyn RequestReceiver>>,
 }
@@ -46,9 +49,10 @@ impl Responder {
         id: RequestId,
         topic: Arc<str>,
         deadline: Time,
+        handlers: Weak<()>,
         pool: Arc<impl RequestReceiver + 'static>,
     ) -> Self {
-        Self { id, topic, deadline, is_taken: false, pool: Some(pool) }
+        Self { id, topic, deadline, is_taken: false, handlers, pool: Some(pool) }
     }
 
     pub(super) fn mark_taken(&mut self) {
@@ -69,6 +73,12 @@ impl Responder {
         if let Some(pool) = self.pool.take() {
             pool.withdrawn(self.id);
         }
+    }
+
+    /// The library begins to run a handler for the request. A leave waits until the result is dropped.
+    #[doc(hidden)]
+    pub fn begin_handler(&self) -> Work {
+        Work::begin(&self.handlers)
     }
 
     /// The topic of the request.

@@ -106,7 +106,9 @@ impl AsyncGossip {
         let node = self.0.node();
         node.check_open()?;
         let pools = node.all_pools();
+        let together = self.0.leave_together();
         let begun: Vec<_> = pools.iter().map(|pool| pool.run(Task::Leave, timeout)).collect();
+        drop(together);
         let mut result = Ok(());
         for leaving in begun {
             let left = leaving.await;

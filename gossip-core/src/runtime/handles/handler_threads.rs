@@ -8,6 +8,7 @@ use crossbeam_channel::bounded;
 use crate::pool::api::request::DEFAULT_SERVE_LIMIT;
 use crate::runtime::error::Error;
 use crate::runtime::events::event::Event;
+use crate::runtime::events::handlers::Work;
 use crate::runtime::events::queue::Events;
 use crate::runtime::handles::pool::Pool;
 use crate::runtime::node::pool::PoolInner;
@@ -77,7 +78,11 @@ fn handle_requests(pool: &PoolInner, requests: &Events, handler: Handler) {
             Event::Requested { responder, .. } if responder.time_left().is_zero() => {
                 drop(responder.decline())
             }
-            Event::Requested { .. } => pool.callbacks.guarded(|| handler(event)),
+            Event::Requested { ref responder, .. } => {
+                responder.begin_handler().attach();
+                pool.callbacks.guarded(|| handler(event));
+                Work::default().attach();
+            }
             _ => {}
         }
     }

@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
@@ -13,10 +14,13 @@ use crate::pool::api::joined::{Joined, SeedError, family_hint};
 use crate::pool::api::readiness::Readiness;
 use crate::pool::core::{PoolCore, Task};
 use crate::pool::exchange::ExchangeError;
+use crate::pool::machine::links::Accepted;
 use crate::runtime::call::{Call, Response};
 use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
+use crate::runtime::events::handlers::Work;
+use crate::runtime::handles::gossip::Gossip;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
 use crate::runtime::threads::callers::ShutdownWait;
@@ -40,11 +44,12 @@ interruptible!(
 
     /// Finishes the accepted requests, delivers this node's broadcasts, hands over the map, notifies the other members,
     /// and waits for that. After [`Error::Timeout`] the node has left anyway, but its last broadcasts or writes may be
-    /// lost. The pool can join again later.
+    /// lost. After a success, check [`leave_confirmed`](Self::leave_confirmed). The pool can join again later.
     ///
     /// The program needn't stop serving first. New requests are not taken, nor are queued ones that can't finish in time.
-    /// Until they respond, handlers can still write, broadcast and call in this pool, and a successful leave loses none
-    /// of that. They have until the last quarter of the timeout, or its last second if that is later.
+    /// Until you respond to a request, and while its caller waits, you can still write, broadcast and call, also in other
+    /// pools that are leaving. A successful leave loses none of that. Handlers have until the last quarter of the
+    /// timeout, or its last second if that is later.
     pub async fn leave(&self, timeout: Duration) -> Result<(), Error> {
         self.0.run(Task::Leave, timeout).await.map(drop)
     }
@@ -76,7 +81,23 @@ interruptible!(
     }
 );
 
+brief!(
+    /// Why this node isn't [ready](Self::wait_ready), as a text for operators. `None` if it is.
+    pub async fn why_not_ready(&self) -> Result<Option<String>, Error> {
+        self.0.with_machine(|machine, _| Ok(machine.why_not_ready())).await
+    }
+);
+
 immediate!(
+    /// Whether the latest [`leave`](Self::leave) has succeeded and is *confirmed*: during that leave, a member that stays
+    /// has confirmed all shared entries and broadcasts that this node holds, whoever wrote them, or no member may stay.
+    /// A successful leave that isn't confirmed logs a warning, because data may be lost.
+    ///
+    /// It is false before a leave, and again after a join. You can still read it after the shutdown.
+    pub fn leave_confirmed(&self) -> bool {
+        self.0.leave_confirmed.load(Relaxed)
+    }
+
     /// Adds up to 64 seeds, in the format of [`join`](Self::join), and returns at once. Like the configured seeds, they
     /// are retried whenever they aren't members. The pool keeps the last 64 that were added. A pool that has left joins
     /// again.
@@ -106,6 +127,33 @@ immediate!(
         Ok(())
     }
 );
+
+/// Keeps a leave from overtaking the leaves of other pools, whose handlers it must wait for.
+#[derive(Debug)]
+pub struct LeavesTogether(Vec<(Pool, Work)>);
+
+impl Gossip {
+    /// Call it before you leave each pool, and drop the result as soon as all those calls have begun.
+    #[doc(hidden)]
+    pub fn leave_together(&self) -> LeavesTogether {
+        let pools = self.pools();
+        let has_others = pools.len() > 1;
+        let servers = pools.into_iter().filter(|pool| has_others && pool.shared().topics.has_ever_served());
+        let begin =
+            |pool: &Pool| Work::begin(&pool.shared().resources.leaving.of(Some(Accepted::BeforeLeave)));
+        LeavesTogether(servers.map(|pool| (pool.clone(), begin(&pool))).collect())
+    }
+}
+
+impl Drop for LeavesTogether {
+    /// Each driver gets this after its leave. By then it counts its real work.
+    fn drop(&mut self) {
+        for (pool, work) in self.0.drain(..) {
+            let release = Command::Machine(Box::new(move |_, _| drop(work)));
+            let _ = pool.shared().send(Input::Command(CallId(0), release));
+        }
+    }
+}
 
 impl Pool {
     /// Begins [`wait_ready`](Self::wait_ready) and returns at once. `done` is called as by [`call`](Self::call).

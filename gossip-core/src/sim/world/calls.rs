@@ -83,6 +83,11 @@ impl World {
         self.leave_within(host, None)
     }
 
+    /// Whether the host's latest leave is confirmed, like `Pool::leave_confirmed`. The host must be running.
+    pub fn leave_confirmed(&self, host: HostId) -> bool {
+        self.machine(host).leave_confirmed()
+    }
+
     /// Leaves the pool, with a timeout.
     pub fn leave_within(&mut self, host: HostId, timeout: impl Into<Option<Duration>>) -> TaskId {
         match self.begin_task(host, Task::Leave, timeout.into()) {

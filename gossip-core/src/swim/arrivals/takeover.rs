@@ -139,6 +139,13 @@ impl Swim {
         contested.any(|((name, _), contest)| matches!(contest, Contest::Asked(_)) && *name != self.name)
     }
 
+    /// Whether another node has just answered to this node's name at `addr`. False while that is being checked, and
+    /// `None` if it isn't.
+    pub(crate) fn has_namesake_at(&self, addr: SocketAddr) -> Option<bool> {
+        let contest = self.arrivals.claims.contested.get(&(self.name.clone(), addr));
+        contest.map(|contest| matches!(contest, Contest::Answered(_)))
+    }
+
     /// The names that this node knows at another address, with the addresses that claim them.
     pub(crate) fn claimants(&self) -> impl Iterator<Item = &(NodeName, SocketAddr)> {
         self.arrivals.claims.contested.keys()

@@ -3,6 +3,7 @@
 mod bulk;
 mod campaign;
 mod completeness;
+mod confirmed_leaves;
 mod deletions;
 mod entries;
 mod joins;

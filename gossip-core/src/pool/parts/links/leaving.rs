@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
-use crate::pool::context::{Context, LeaveWork, TaskKind};
+use crate::pool::api::request::RequestId;
+use crate::pool::context::{Accepted, Context, LeaveWork, TaskKind};
 use crate::pool::parts::links::arrival::Source;
 use crate::pool::parts::links::dispatch::Dispatch;
 use crate::pool::parts::links::inbound::Inbound;
@@ -24,7 +25,7 @@ pub(super) struct Leaving {
     last_messages: Vec<TaskId>,
     /// The handlers should have finished by then.
     pub(super) serves_until: Time,
-    /// When the node next looks for requests that it can't serve.
+    /// When the node next looks for requests that it can't serve. That also wakes the host, which looks at its handlers.
     next_check: Time,
     announced: Time,
     are_members_notified: bool,
@@ -41,7 +42,11 @@ impl Leaving {
         let now = env.context.now();
         if self.next_check <= now {
             let is_awaited = dispatch.withdraw_unservable(env, self.serves_until);
-            self.next_check = if is_awaited { now + progress::CHECK_INTERVAL } else { Time::FAR };
+            self.next_check = if is_awaited || env.context.is_finishing() {
+                now + progress::CHECK_INTERVAL
+            } else {
+                Time::FAR
+            };
         }
         // A caller may have connected only now.
         if self.are_members_notified {
@@ -73,8 +78,10 @@ impl Links {
     }
 
     pub(crate) fn leave_work(&mut self, context: &Context) -> LeaveWork {
-        if context.is_finishing() || self.is_sending(context) {
+        if context.is_finishing() && self.owes_replies(context.now()) || self.is_sending(context) {
             LeaveWork::Required
+        } else if context.is_finishing() {
+            LeaveWork::WorthWaiting
         } else if !context.swim.has_announced_leave() || !self.owes_results(context.now()) {
             LeaveWork::Done
         } else if self.owes_replies(context.now()) {
@@ -109,10 +116,20 @@ impl Links {
 
     /// Whether a caller is still waiting for the response to a request that the application has.
     pub(crate) fn owes_replies(&self, now: Time) -> bool {
-        self.dispatch.sources_waiting(now).any(|(source, deadline)| match source {
+        self.awaited_work(now).next().is_some()
+    }
+
+    /// Why each of those requests was accepted.
+    pub(crate) fn awaited_work(&self, now: Time) -> impl Iterator<Item = Accepted> {
+        let is_awaited = move |&(source, deadline, _): &(Source, Time, Accepted)| match source {
             Source::Own(task) => self.outbound.is_open(task),
             Source::Link { link, .. } => self.inbound.is_caller_waiting(link, Some(deadline), now),
-        })
+        };
+        self.dispatch.sources_waiting(now).filter(is_awaited).map(|(.., accepted)| accepted)
+    }
+
+    pub(crate) fn accepted(&self, id: RequestId) -> Option<Accepted> {
+        self.dispatch.accepted(id)
     }
 
     /// Whether a caller would lose a result if this process ended now.

@@ -101,11 +101,12 @@ impl SharedMap {
                 LoadState::Joining
             }
             (Some(load), _) if !is_reload => return load.load_state(context, &self.table),
-            _ if !named.is_empty() => return (LoadState::Loading, named),
-            // If no member with more appears, this part is all that is left.
+            // If no member with more appears, this part is all that is left. Until then, naming the sources of a further
+            // load would promise that they have the rest.
             (_, MapLoaded::Partly(at)) if now.since(at) < context.config.tcp_timeout * 3 => {
                 LoadState::Loading
             }
+            _ if !named.is_empty() => return (LoadState::Loading, named),
             _ => LoadState::Whole,
         };
         (load_state, Vec::new())

@@ -25,7 +25,11 @@ impl SharedMap {
             return;
         }
         self.handover.heirs.on_member(&context.swim, now, member);
+        self.handover.newcomers.remove(name);
         if member.state.is_live() {
+            if self.is_loaded() && self.table.usage.shown() > 0 {
+                self.handover.newcomers.insert(name.clone(), now);
+            }
             // It may bring the map of the other side of a partition.
             self.checksums.begin_gossip(now);
             self.checksums.adapt(true);

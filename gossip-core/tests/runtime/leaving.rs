@@ -1,0 +1,91 @@
+//! What a leave waits for on real threads, and what it reports. The simulator tests the rules.
+
+use std::sync::{Mutex, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use gossip_core::{Event, Gossip, Pool, PoolConfig};
+
+use crate::support::{PATIENCE, eventually, join, node, quick};
+
+/// A node with two pools.
+fn start(name: &str) -> (Gossip, [Pool; 2]) {
+    let node = node(name);
+    let register = |id| node.register_pool(PoolConfig { suspicion_mult: 100, ..quick(id) }, None).unwrap();
+    let pools = [1, 2].map(register);
+    node.start().unwrap();
+    (node, pools)
+}
+
+/// The server's node and pools, and those of a caller.
+fn pair() -> [(Gossip, [Pool; 2]); 2] {
+    let nodes = ["server", "caller"].map(start);
+    nodes[1].1.iter().for_each(|pool| _ = join(pool, &nodes[0].0));
+    nodes
+}
+
+/// Runs `work` in a handler of the first pool after that has replied, and then sends its result.
+fn serve<T: Send + 'static>(pool: &Pool, work: impl FnMut() -> T + Send + 'static) -> mpsc::Receiver<T> {
+    let (work, (done, result)) = (Mutex::new(work), mpsc::channel());
+    let handler = move |event| {
+        let Event::Requested { responder, .. } = event else { return };
+        responder.reply("").unwrap();
+        done.send(work.lock().unwrap()()).unwrap();
+    };
+    pool.serve_on_threads("work", 1, handler).unwrap();
+    result
+}
+
+#[test]
+fn a_handler_can_use_all_pools_of_a_leaving_node_until_it_returns() {
+    let [(server, pools), (_caller, theirs)] = pair();
+    let (resume, resumed) = mpsc::channel();
+    let own = pools.clone();
+    let results = serve(&pools[0], move || {
+        resumed.recv().unwrap();
+        own.each_ref().map(|pool| pool.broadcast(b"paid", PATIENCE))
+    });
+    theirs[0].request("server", "work", "", PATIENCE).unwrap();
+
+    thread::scope(|scope| {
+        let leave = scope.spawn(|| server.leave(PATIENCE));
+        eventually("the leave has begun", || {
+            pools.iter().all(|pool| pool.wait_ready(Duration::ZERO).is_err())
+        });
+        resume.send(()).unwrap();
+        leave.join().unwrap().unwrap();
+    });
+
+    assert!(matches!(results.recv().unwrap(), [Ok(()), Ok(())]));
+    server.shutdown(PATIENCE).unwrap();
+    assert!(pools.iter().all(Pool::leave_confirmed));
+}
+
+#[test]
+fn a_pool_does_not_wait_for_the_handlers_of_one_that_stays() {
+    let [(_server, pools), (_caller, theirs)] = pair();
+    let (resume, resumed) = mpsc::channel();
+    let results = serve(&pools[0], move || resumed.recv().unwrap());
+    theirs[0].request("server", "work", "", PATIENCE).unwrap();
+    let begun = Instant::now();
+
+    pools[1].leave(PATIENCE).unwrap();
+
+    assert!(begun.elapsed() < PATIENCE / 2);
+    assert_eq!(pools.each_ref().map(Pool::leave_confirmed), [false, true]);
+    assert_eq!(pools[1].why_not_ready().unwrap().as_deref(), Some("it has left the pool"));
+    resume.send(()).unwrap();
+    results.recv().unwrap();
+}
+
+#[test]
+fn a_handler_that_leaves_after_its_response_does_not_wait_for_itself() {
+    let [(server, pools), (_caller, theirs)] = pair();
+    let node = server.clone();
+    let results = serve(&pools[0], move || node.leave(PATIENCE));
+
+    theirs[0].request("server", "work", "", PATIENCE).unwrap();
+
+    results.recv_timeout(PATIENCE / 2).unwrap().unwrap();
+    server.shutdown(PATIENCE).unwrap();
+}

@@ -1,0 +1,121 @@
+//! A leave that succeeds says whether a member that stays has confirmed the node's data.
+
+use gossip_core::sim::seed::for_each_seed;
+
+use super::*;
+
+/// Writes to the map, or broadcasts.
+const PRODUCERS: [fn(&mut World, HostId); 2] =
+    [|world, node| fill(world, node, "key", 10), |world, node| world.broadcast(node, b"news").unwrap()];
+
+/// Expects a success, and returns whether it is confirmed.
+fn leave(world: &mut World, node: HostId, timeout: Duration) -> bool {
+    let task = world.leave_within(node, timeout);
+    world.run_until(timeout + SECOND, |world| world.outcome(node, task).is_some());
+    assert!(matches!(world.outcome(node, task), Some(Outcome::Left)));
+    world.leave_confirmed(node)
+}
+
+#[test]
+fn healthy_members_leave_confirmed_down_to_the_last_and_a_join_resets_that() {
+    for produce in PRODUCERS {
+        for_each_seed(3, |world| {
+            let nodes = pool(world, 4, &config());
+            produce(world, nodes[0]);
+            world.run_for(SECOND);
+            assert!(!world.leave_confirmed(nodes[0]));
+
+            assert!(leave(world, nodes[0], SECOND * 5));
+            world.join(nodes[0], nodes[1]);
+            assert!(!world.leave_confirmed(nodes[0]));
+            world.run_for(SECOND);
+
+            assert!(nodes.iter().all(|&node| leave(world, node, SECOND * 5)));
+        });
+    }
+}
+
+#[test]
+fn the_last_node_of_one_side_of_a_partition_is_unconfirmed_however_long_that_has_lasted() {
+    for produce in PRODUCERS {
+        for seconds in [0, 600] {
+            for_each_seed(2, |world| {
+                let nodes = pool(world, 4, &config());
+                let _cut = world.partition(&[&nodes[..2], &nodes[2..]]);
+                world.run_for(SECOND * seconds);
+                produce(world, nodes[0]);
+
+                assert!(leave(world, nodes[0], SECOND * 10));
+                world.crash(nodes[0]);
+                assert!(!leave(world, nodes[1], SECOND * 10));
+                world.run_for(SECOND * 2);
+                assert!(!leave(world, nodes[1], SECOND * 10), "a second call knows no more");
+            });
+        }
+    }
+}
+
+#[test]
+fn a_member_without_a_map_confirms_no_entries() {
+    for count in [0, 1] {
+        for_each_seed(2, |world| {
+            let [holder, client] = [config(), PoolConfig::lan(1)].map(|config| world.spawn(1, &config)[0]);
+            world.join(client, holder);
+            fill(world, holder, "key", count);
+            world.run_for(SECOND);
+
+            assert_eq!(leave(world, holder, SECOND * 5), count == 0);
+        });
+    }
+}
+
+/// The only member with the entries of a writer that has left, and a new member that is frozen before it has them.
+fn holder_and_frozen_successor(world: &mut World) -> [HostId; 2] {
+    let [writer, holder] = pool(world, 2, &config())[..] else { unreachable!() };
+    fill(world, writer, "key", 1000);
+    assert!(leave(world, writer, SECOND * 5));
+    world.crash(writer);
+    let new = world.spawn(1, &config())[0];
+    world.join(new, holder);
+    world.run_until(SECOND, |world| world.state(holder, new).is_some());
+    world.pause(new);
+    [holder, new]
+}
+
+#[test]
+fn the_last_holder_waits_for_a_member_that_is_loading() {
+    for_each_seed(5, |world| {
+        let [holder, new] = holder_and_frozen_successor(world);
+        world.after(SECOND * 3, move |world| world.resume(new));
+
+        assert!(leave(world, holder, SECOND * 5));
+
+        assert_eq!(map(world, new).len(), 1000);
+    });
+}
+
+#[test]
+fn that_wait_does_not_make_the_leave_fail() {
+    for seconds in [2, 3, 30] {
+        for_each_seed(3, |world| {
+            let [holder, _] = holder_and_frozen_successor(world);
+
+            assert!(!leave(world, holder, SECOND * seconds));
+        });
+    }
+}
+
+#[test]
+fn a_leave_does_not_wait_for_a_new_member_that_has_loaded_the_map() {
+    for_each_seed(5, |world| {
+        let [holder, new] = holder_and_frozen_successor(world);
+        world.resume(new);
+        world.run_for(SECOND * 2);
+        world.pause(new);
+        let begun = world.now();
+
+        assert!(!leave(world, holder, SECOND * 30));
+
+        assert!(world.now().since(begun) < SECOND * 2);
+    });
+}

@@ -1,0 +1,78 @@
+//! A node whose name the members list at another address.
+
+use super::*;
+
+fn three_pods(world: &mut World) -> Vec<HostId> {
+    let mut pods = vec![old_pod(world)];
+    pods.extend(world.spawn(2, &pod()));
+    world.run_for(SECOND * 15);
+    pods
+}
+
+#[test]
+fn it_is_not_ready_until_the_holder_of_the_name_is_gone() {
+    let ends: [fn(&mut World, HostId); 3] =
+        [|world, host| _ = world.leave(host), World::kill, World::power_off];
+    for (end, seeds) in ends.into_iter().zip([&[0, 1, 2][..], &[0], &[1]]) {
+        for_each_seed(5, |world| {
+            let pods = three_pods(world);
+            world.set_dns("service", &seeds.iter().map(|&index| pods[index]).collect::<Vec<_>>());
+            let clone = world.spawn_as(pods[1], &pod());
+            world.serve(clone, "topic", 1).unwrap();
+
+            assert_eq!(wait(world, clone, DEADLINE), Readiness::Incomplete);
+            let why = world.machine(clone).why_not_ready().unwrap();
+            assert!(why.contains("name") && why.contains(&world.addr(pods[1]).to_string()), "{why}");
+            assert!(world.machine(clone).servers("topic").is_empty());
+
+            world.set_dns("service", &pods);
+            end(world, pods[1]);
+            assert_eq!(wait(world, clone, SECOND * 15), Readiness::Joined);
+            assert!(has_flag(world, clone));
+            assert_eq!(world.machine(clone).why_not_ready(), None);
+            world.run_until(SECOND * 3, |world| {
+                world.belief(pods[0], clone).is_some_and(|member| member.addr() == world.addr(clone))
+            });
+        });
+    }
+}
+
+#[test]
+fn of_two_that_start_together_the_one_that_the_members_accept_is_ready() {
+    for_each_seed(10, |world| {
+        let old = old_pod(world);
+        let first = world.spawn(1, &pod())[0];
+        let clones = [first, world.spawn_as(first, &pod())];
+        world.set_dns("service", &[old, clones[0], clones[1]]);
+
+        let waits = clones.map(|clone| begin(world, clone, DEADLINE));
+
+        for wait in waits {
+            let is_joined = finish(world, wait, DEADLINE + SECOND) == Readiness::Joined;
+            assert_eq!(is_joined, world.belief(old, first).unwrap().addr() == world.addr(wait.0));
+        }
+    });
+}
+
+#[test]
+fn a_restart_waits_only_for_the_check_of_a_former_address() {
+    for (has_left, moves, limit) in [(false, false, 2), (true, true, 2), (false, true, 22)] {
+        for_each_seed(5, |world| {
+            let pod = three_pods(world)[1];
+            if has_left {
+                world.leave(pod);
+                world.run_for(SECOND);
+            }
+            world.crash(pod);
+            if moves {
+                world.restart_elsewhere(pod)
+            } else {
+                world.restart(pod)
+            }
+
+            let wait = begin(world, pod, DEADLINE);
+
+            assert_eq!(finish(world, wait, SECOND * limit / 10), Readiness::Joined);
+        });
+    }
+}
