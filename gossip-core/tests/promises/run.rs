@@ -100,8 +100,11 @@ pub fn play(seed: u64, is_replay: bool, script: fn(&mut Run)) -> Findings {
         script(&mut run);
         run.finish_agenda();
         checks::ending::wait_for_agreement(&mut run);
-        if run.mix.has_services {
-            checks::replacement::replace_a_server(&mut run);
+        if let Some(members) = checks::replacement::calm_members(&run) {
+            if run.mix.has_services {
+                checks::replacement::replace_a_server(&mut run, members.clone());
+            }
+            checks::succession::play(&mut run, members);
         }
     });
     run.check(Promise::SimulatorInvariants, result.is_ok(), |_| result.unwrap_err().what);

@@ -2,6 +2,7 @@
 
 use gossip_core::{CommandError, Put, State, Time};
 
+use crate::checks::writes::WriteId;
 use crate::checks::{losses, map, reliable};
 use crate::manual::{millis, secs};
 use crate::process::Pid;
@@ -20,6 +21,10 @@ pub struct Leave {
     has_lost: bool,
     /// The broadcasts in its queue.
     queued: usize,
+    /// The processes that it had met, even if it had lost them since.
+    pub known: Vec<Pid>,
+    /// The entries in its map.
+    pub held: Vec<WriteId>,
 }
 
 pub fn begin(run: &Run, leaver: Pid) -> Leave {
@@ -32,6 +37,8 @@ pub fn begin(run: &Run, leaver: Pid) -> Leave {
         all_respond: process.listed.len() == members.len(),
         has_lost: !process.lost.is_empty() && process.last_death >= Some(run.now() - secs(180)),
         queued: run.world.machine(process.host).broadcasts_waiting(),
+        known: process.met.iter().copied().collect(),
+        held: if run.mix.has_map { run.read_all(leaver) } else { Vec::new() },
         members,
     }
 }
@@ -42,6 +49,9 @@ pub fn on_return(run: &mut Run, leave: &Leave, returned: &Returned) {
     check_duration(run, leave, returned);
     if has_succeeded {
         map::on_left(run, leave);
+        if run.world.leave_confirmed(run.processes[leave.leaver].host) {
+            map::on_confirmed_leave(run, leave);
+        }
         losses::on_left(run, leave);
         check_notified(run, leave);
     }

@@ -229,6 +229,28 @@ pub fn on_left(run: &mut Run, leave: &Leave) {
     }
 }
 
+/// `leave_confirmed` is true. Unlike the success of a leave, that covers the entries of other writers.
+pub fn on_confirmed_leave(run: &mut Run, leave: &Leave) {
+    let one_stays = leave.known.iter().any(|&other| run.processes[other].has_stayed_since(leave.begun));
+    // The member that has confirmed the entries may have ended since.
+    let one_has_ended = run.processes.iter().any(|other| other.ended >= Some(leave.begun));
+    let shared: Vec<_> = leave.held.iter().filter(|&&id| run.writes.all[id].slot.1.is_none()).collect();
+    if !one_stays || one_has_ended || shared.is_empty() {
+        return;
+    }
+    let is_kept = (0..run.processes.len()).any(|pid| {
+        let other = &run.processes[pid];
+        let could_confirm = other.is_running() && other.left.is_none_or(|left| left >= leave.begun);
+        pid != leave.leaver && could_confirm && shared.iter().all(|&&id| run.has(pid, id))
+    });
+    run.check(Promise::ConfirmedLeaveKeepsTheMap, is_kept, |run| {
+        format!(
+            "the leave of {} is confirmed, but no member has all its entries",
+            run.processes[leave.leaver]
+        )
+    });
+}
+
 /// The recipe for large messages needs the own entries of a member that leaves at once.
 pub fn on_notice_of_leave(run: &mut Run, pid: Pid, leaver: Pid) {
     if !run.writes.copies.get(&pid).is_some_and(|copy| copy.has_first_event) {

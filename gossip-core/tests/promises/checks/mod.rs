@@ -16,6 +16,7 @@ pub mod reliable;
 pub mod replacement;
 pub mod reunions;
 pub mod servers;
+pub mod succession;
 pub mod writes;
 
 use gossip_core::{MapChange, Notice, UserMessage};

@@ -1,4 +1,4 @@
-//! The last step of a run with services: a new node makes its first call, and the server leaves while it handles that call.
+//! A step after a run with services: a new node makes its first call, and the server leaves while it handles that call.
 //!
 //! The pool has its whole history behind it, and is calm. The other checks have ended, so this step drives the world itself.
 
@@ -16,17 +16,19 @@ use crate::run::{Run, TIMEOUT};
 use crate::services::TOPICS;
 use crate::table::Promise;
 
-pub fn replace_a_server(run: &mut Run) {
-    let [group] = &groups(run)[..] else { return };
-    let mut members = run.hosts_of(group);
+/// The hosts of the pool, if it has a seed and nothing but members that list each other as alive.
+pub fn calm_members(run: &Run) -> Option<Vec<HostId>> {
+    let [group] = &groups(run)[..] else { return None };
+    let members = run.hosts_of(group);
     let has_seed = members.iter().any(|host| run.hosts[host.index()].is_seed);
     let is_calm = members
         .iter()
         .all(|one| members.iter().all(|other| run.world.state(*one, *other) == Some(State::Alive)));
     let has_only_members = run.processes.iter().all(|process| process.is_staying() || !process.is_running());
-    if !has_seed || !is_calm || !has_only_members {
-        return;
-    }
+    (has_seed && is_calm && has_only_members).then_some(members)
+}
+
+pub fn replace_a_server(run: &mut Run, mut members: Vec<HostId>) {
     let key = run.rng.below(1000).to_string();
     let servers = run.world.machine(members[0]).servers(TOPICS[0]);
     let Some(owner) = owners(&key, &servers).next().map(|owner| run.names[owner.name()]) else { return };
