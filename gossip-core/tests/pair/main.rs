@@ -3,6 +3,7 @@
 
 mod bounds;
 mod capture;
+mod clocks;
 mod garbage;
 mod hosts;
 mod member_log;

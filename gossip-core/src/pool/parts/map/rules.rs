@@ -18,6 +18,10 @@ use crate::pool::api::map_entry::{DELETION_COMPARED, EntryFields, MapEntry, own_
 /// are ignored, or two members would prolong a tombstone in turns.
 const TRAVEL: Duration = Duration::from_secs(1);
 
+/// A stamp that is at most so many microseconds above the replaced one is taken as inherited. Each write adds one, and
+/// this node may have missed some writes.
+const INHERITED: u64 = 1000;
+
 /// What became of another member's entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum EntryFate {
@@ -65,7 +69,16 @@ impl MapTable {
     }
 
     /// Merges an entry that another member sent. `is_live`: the owner of an own entry is a live member.
-    pub(super) fn merge(&mut self, now: Time, entry: &MapEntry, is_live: bool) -> EntryFate {
+    ///
+    /// `newest` keeps the merged entry with the highest stamp. Inherited stamps don't count, because they say nothing
+    /// about their writer's clock.
+    pub(super) fn merge(
+        &mut self,
+        now: Time,
+        entry: &MapEntry,
+        is_live: bool,
+        newest: &mut Option<MapEntry>,
+    ) -> EntryFate {
         let received = entry.fields();
         let mut old = self.find(entry.id(), &received);
         // After a suspension, entries arrive before the timer fires.
@@ -110,6 +123,10 @@ impl MapTable {
         let held = |entry: &MapEntry| if entry.fields().is_retired { 0 } else { entry.cost() };
         if !self.make_room(held(&entry).saturating_sub(old.as_ref().map_or(0, held)), &new) {
             return EntryFate::NoRoom;
+        }
+        let stamp = |entry: Option<&MapEntry>| entry.map_or(0, |entry| entry.fields().version.stamp);
+        if new.version.stamp > stamp(newest.as_ref()).max(stamp(old.as_ref()).saturating_add(INHERITED)) {
+            *newest = Some(entry.clone());
         }
         self.store(now, old, entry, is_live);
         EntryFate::New
