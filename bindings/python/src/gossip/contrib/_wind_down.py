@@ -4,7 +4,8 @@ Members and clients connect to the same port, so the port can't refuse clients a
 keeps serving until its clients have gone, and closes only its listener. If they keep coming, their load balancer is
 waiting for a refused connection, and the port has to close before the last requests have ended.
 
-Health checks go on for as long as the process runs, so they don't count as clients.
+Health checks go on for as long as the process runs, so they don't count as clients. A WebSocket may never end
+either, so it counts only until the load balancers have noticed. Its client then reconnects to another server.
 """
 
 from collections.abc import Collection, Hashable
@@ -80,7 +81,7 @@ class WindDown:
         self._closing = now + min(EARLIER_REQUESTS, (self._deadline - now) / 2)
         self._is_quiet = False
 
-    def is_over(self, oldest: float, latest: float, *, has_queued: bool = False) -> bool:
+    def is_over(self, oldest: float, latest: float, *, has_queued: bool = False, has_websockets: bool = False) -> bool:
         """Whether to close the listener now. The times are those of `Requests`; a queued connection may be a probe."""
         now = monotonic()
         has_clients = now - latest < QUIET
@@ -88,7 +89,7 @@ class WindDown:
         if now >= self._deadline:
             return True
         if self._is_quiet:
-            return oldest == inf
+            return oldest == inf and not (has_websockets and now < self._noticed)
         return has_clients and min(now, oldest) > self._noticed or now > self._closing
 
     def left(self) -> float:

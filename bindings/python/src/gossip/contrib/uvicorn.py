@@ -13,6 +13,7 @@ from typing import Any
 import uvicorn
 
 from .._listener import Listener as SyncListener
+from .._wait import monotonic
 from ..aio import AnyListener, Listener, Server, create_server
 from ..aio._queues import socket_without_tls
 from ..aio._shield import shielded
@@ -55,6 +56,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         self._probes = probes
         self._ending = False
         self._requests = Requests()
+        self._websockets = 0
         self._wind_down: WindDown | None = None
         self._is_draining = False
         self.serving = asyncio.ensure_future(self.serve())
@@ -79,7 +81,9 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             return True
         if self._wind_down is None:
             self._wind_down = WindDown(listener, self.config.timeout_graceful_shutdown)
-        return self._wind_down.is_over(self._requests.oldest, self._requests.latest)
+        return self._wind_down.is_over(
+            self._requests.oldest, self._requests.latest, has_websockets=self._websockets > 0
+        )
 
     def drain(self) -> None:
         """Accepts no more connections. The server ends when it has served the accepted ones."""
@@ -137,9 +141,17 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         await super().shutdown(sockets)
 
     def _counted(self, application: Any) -> Any:
-        """Wraps the application to record its requests. WebSockets don't count, because uvicorn closes them."""
+        """Wraps the application to record its requests and WebSockets."""
 
         async def counted(scope: Any, receive: Any, send: Any) -> Any:
+            if scope["type"] == "websocket":
+                # Its client has just arrived, but the stop doesn't wait for its end.
+                self._requests.latest = monotonic()
+                self._websockets += 1
+                try:
+                    return await application(scope, receive, send)
+                finally:
+                    self._websockets -= 1
             if scope["type"] != "http":
                 return await application(scope, receive, send)
             request = object()
@@ -196,6 +208,10 @@ async def serve(
     If the program has no handler for SIGTERM, that signal starts a graceful shutdown. The server goes on until its
     clients have gone, while the node stays a reachable member. Then `serve` raises `SystemExit(0)`, so that the node
     leaves. With several servers, all wait for the last one, which raises it. Further SIGTERMs change nothing.
+
+    Open WebSockets delay the shutdown only by the time that load balancers get to notice it: 3 s, or half of
+    `timeout_graceful_shutdown` if that is less. uvicorn then closes them with code 1012, and their clients should
+    reconnect.
 
     Health checks don't count as clients. They are known by `probe_paths`, or by user agents such as the kubelet's.
 
