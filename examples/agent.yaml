@@ -25,8 +25,10 @@ spec:
           image: YOUR-IMAGE              # with the Python package
           command: [gossip, agent]       # the first process, so that it leaves on SIGTERM
           # A new pod that can't find the others stays unready, so a mistaken update halts and the old pods keep running.
-          # Keep the number above maxSurge, and at most replicas. A StatefulSet needs podManagementPolicy: Parallel.
-          args: [--pool, "1,min_members=2"]
+          # Keep the number above twice maxSurge, which doesn't count terminating pods, and at most replicas.
+          # The price: a pod that starts stays unready until three are running. Don't scale up while an update is
+          # unfinished. A StatefulSet needs podManagementPolicy: Parallel.
+          args: [--pool, "1,min_members=3"]
           env:
             - {name: GOSSIP_SEEDS, value: gossip}
             - {name: GOSSIP_KEY_FILE, value: /run/secrets/gossip/key}

@@ -58,8 +58,10 @@ spec:
           # Without a shell, so that the program receives SIGTERM. For C: [/app/service]
           command: [python, /app/service.py]
           # A new pod that can't find the others stays unready, so a mistaken update halts and the old pods keep the map.
-          # Keep the number above maxSurge, and at most replicas. A StatefulSet needs podManagementPolicy: Parallel.
-          args: [--min-members, "2"]
+          # Keep the number above twice maxSurge, which doesn't count terminating pods, and at most replicas.
+          # The price: a pod that starts stays unready until three are running. Don't scale up while an update is
+          # unfinished. A StatefulSet needs podManagementPolicy: Parallel.
+          args: [--min-members, "3"]
           env:
             # Unique among the running copies. The default is the host name.
             - name: NODE_NAME

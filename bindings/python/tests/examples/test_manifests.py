@@ -9,6 +9,7 @@ from pathlib import Path
 import gossip
 import pytest
 from cli import StartAgent, get
+from conftest import MakeNode
 from support import DEADLINE, ROOT, eventually
 
 from examples.test_examples import ENVIRONMENT
@@ -27,11 +28,11 @@ def arguments_of(name: str) -> list[str]:
 
 def test_the_agent(agent: StartAgent) -> None:
     alone = agent("a", *arguments_of("agent.yaml"), pool="")
-    assert b"is missing 1 of 2 members" in get(alone.endpoint, "/readyz")[2]
+    assert b"is missing 2 of 3 members" in get(alone.endpoint, "/readyz")[2]
 
 
 @pytest.mark.parametrize("language", ["python", "c"])
-def test_the_service(programs: Programs, language: str, node: gossip.Gossip, tmp_path: Path) -> None:
+def test_the_service(programs: Programs, language: str, make_node: MakeNode, tmp_path: Path) -> None:
     (key_file := tmp_path / "key").write_bytes(base64.b64encode(KEY))
     variables = {"KEY_FILE": str(key_file), "NODE_ADDR": "127.0.0.1", "NODE_PORT": "0", "READY_TIMEOUT": "1"}
     command = [*programs[language], *arguments_of("service.yaml")]
@@ -44,5 +45,7 @@ def test_the_service(programs: Programs, language: str, node: gossip.Gossip, tmp
         assert process.stderr and "min_members" in next(line for line in process.stderr if "not ready" in line)
         assert request(address, READINESS)[0] == 503
 
-        node.register_pool(gossip.PoolConfig.lan(1, keys=[KEY], map_size=64 << 20)).join([address], timeout=DEADLINE)
+        for name in "ab":
+            pool = make_node(name).register_pool(gossip.PoolConfig.lan(1, keys=[KEY], map_size=64 << 20))
+            pool.join([address], timeout=DEADLINE)
         eventually(lambda: request(address, READINESS)[0] == 200)
