@@ -18,7 +18,7 @@ from .clusters import program
 
 TCP = "a kept TCP connection"
 RANDOM = Random(0).randbytes(100)
-KEYED = "this library with a key"
+KEYED = "this library, encrypted"
 MODES = {"gossip": "default", KEYED: "key", TCP: "tcp"}
 """The first argument of bench/c/calls.h for each contender."""
 
@@ -68,7 +68,7 @@ def messages(table: Table, options: Options) -> None:
     table.headline()
     table.add("reliable message: round trip", duration(), samples, "round trip", TCP)
     table.headline()
-    table.add("reliable message with a key: round trip", duration(), samples, "round trip", TCP, own=KEYED)
+    table.add("encrypted reliable message: round trip", duration(), samples, "round trip", TCP, own=KEYED)
     for peer in (GO, TCP):
         table.add("reliable message: CPU time", cost("µs"), samples, "cpu_us", peer)
 
@@ -79,7 +79,7 @@ def messages(table: Table, options: Options) -> None:
     samples = measure(RANDOM, 64, KEYED, TCP, GO)
     for peer, goal in ((GO, None), (TCP, ratio(1))):
         table.add("reliable messages, 64 in flight", rate(), samples, "rate", peer, goal)
-    table.add("reliable messages with a key, 64 in flight", rate(), samples, "rate", TCP, ratio(1), own=KEYED)
+    table.add("reliable messages, 64 in flight, encrypted", rate(), samples, "rate", TCP, ratio(1), own=KEYED)
     for peer, goal in ((GO, None), (TCP, ratio(2.5))):
         table.add("reliable messages, 64 in flight: CPU time", cost("µs"), samples, "cpu_us", peer, goal)
     table.note(

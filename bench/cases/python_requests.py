@@ -117,7 +117,7 @@ def peers_of(api: str, callers: int, is_encrypted: bool) -> dict[str, str]:
 
 def compare(table: Table, pairs: Pairs, callers: int, rounds: int) -> None:
     """Adds the rows for this number of callers."""
-    condition, tls = (", with a key", "with TLS, ") if pairs.is_encrypted else ("", "")
+    condition, tls = (", encrypted", "with TLS, ") if pairs.is_encrypted else ("", "")
     peers = {api: peers_of(api, callers, pairs.is_encrypted) for api in ("", ASYNCIO)}
     contenders: dict[str, Callable[[], Figures]] = {}
     for api, word in (("", ""), (ASYNCIO, ",asyncio")):

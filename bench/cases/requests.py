@@ -48,9 +48,9 @@ def requests(table: Table, options: Options) -> None:
         table.add("request: round trip", duration(), samples, "round trip", peer, goal)
         table.headline()
     table.add("request: round trip", duration(), samples, "round trip", TCP)
-    table.add("request with a key: round trip", duration(), samples, "round trip", curve, ratio(1 / 1.1), KEYED)
+    table.add("encrypted request: round trip", duration(), samples, "round trip", curve, ratio(1 / 1.1), KEYED)
     table.headline()
-    table.add("request with a key: round trip", duration(), samples, "round trip", zeromq, own=KEYED)
+    table.add("encrypted request: round trip", duration(), samples, "round trip", zeromq, own=KEYED)
 
     for figure, size, in_flight, lead in (
         ("requests, 64 in flight", 100, 64, 1.1),
@@ -60,9 +60,9 @@ def requests(table: Table, options: Options) -> None:
         table.add(figure, rate(), samples, "rate", zeromq, ratio(0.8))
         table.headline(readme="C" if in_flight > 1 else "")
         table.add(figure, rate(), samples, "rate", grpc)
-        table.add(f"{figure}, with a key", rate(), samples, "rate", curve, ratio(lead), KEYED)
+        table.add(f"{figure}, encrypted", rate(), samples, "rate", curve, ratio(lead), KEYED)
         table.headline()
-        table.add(f"{figure}, with a key", rate(), samples, "rate", zeromq, own=KEYED)
+        table.add(f"{figure}, encrypted", rate(), samples, "rate", zeromq, own=KEYED)
         for peer in (zeromq, grpc):
             table.add(f"{figure}: CPU time", cost("µs"), samples, "cpu_us", peer)
     table.note(
@@ -72,7 +72,7 @@ def requests(table: Table, options: Options) -> None:
         "because the speed of a copy depends on its alignment."
     )
     table.note(
-        "With a key, this library uses AES-256-GCM, for which most CPUs have instructions. CURVE uses XSalsa20 and Poly1305; "
+        "This library encrypts with AES-256-GCM, for which most CPUs have instructions. CURVE uses XSalsa20 and Poly1305; "
         "its handshake isn't measured. The other peers are unencrypted."
     )
     table.note(
