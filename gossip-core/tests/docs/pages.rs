@@ -1,33 +1,46 @@
 //! Links, file names and tables in the pages are intact.
 
 use std::fs;
+use std::path::Path;
 
 use crate::text::{between, prose, quoted, read, root, sources};
 
-/// The pages of the manual, by their paths from the root.
+/// Every page of the project, by its path from the root.
 fn pages() -> Vec<String> {
-    let docs = fs::read_dir(root().join("docs")).unwrap();
-    let names = docs.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let pages = names.filter(|name| name.ends_with(".md")).map(|name| format!("docs/{name}"));
-    let readmes = [
-        "README.md",
-        "ARCHITECTURE.md",
-        "CHANGELOG.md",
-        "CONTRIBUTING.md",
-        "SECURITY.md",
-        "bench/README.md",
-        "bench/capacity.md",
-        "bench/reliability.md",
-        "bench/results.md",
-        "examples/README.md",
-        "gossip-core/MEMBERSHIP.md",
-        "gossip-core/PORTING.md",
-        "gossip-core/WIRE.md",
-        "bindings/python/README.md",
-        "tests/interop/README.md",
-    ]
-    .map(str::to_owned);
-    pages.chain(readmes).collect()
+    let mut found = Vec::new();
+    find_pages("", &mut found);
+    found
+}
+
+/// Adds the pages in `folder`, which is empty or ends with a slash, and below it. A source archive has no git to list them.
+fn find_pages(folder: &str, found: &mut Vec<String>) {
+    for entry in fs::read_dir(root().join(folder)).unwrap() {
+        let entry = entry.unwrap();
+        let name = entry.file_name().to_string_lossy().into_owned();
+        // Links are neither: the Python package has one to the manual.
+        let kind = entry.file_type().unwrap();
+        if kind.is_dir() && !is_foreign(&name, &entry.path()) {
+            find_pages(&format!("{folder}{name}/"), found);
+        } else if kind.is_file() && name.ends_with(".md") {
+            found.push(format!("{folder}{name}"));
+        }
+    }
+}
+
+/// Whether a tool has filled the folder: a cache, a build, or installed packages.
+fn is_foreign(name: &str, folder: &Path) -> bool {
+    let marks = ["CACHEDIR.TAG", "CMakeCache.txt", "pyvenv.cfg"];
+    name.starts_with('.')
+        || ["target", "node_modules"].contains(&name)
+        || marks.iter().any(|mark| folder.join(mark).exists())
+}
+
+#[test]
+fn the_pages_of_all_folders_are_found() {
+    let pages = pages();
+    for page in ["README.md", "docs/map.md", "gossip-core/LINKS.md", "gossip-core/tests/vectors/README.md"] {
+        assert!(pages.iter().any(|found| found == page), "{page} is not in {pages:#?}");
+    }
 }
 
 /// The anchor that a heading gets.
@@ -159,6 +172,16 @@ fn every_row_of_a_table_has_as_many_cells_as_its_head() {
                 assert_eq!(cells(row), cells(table[0]), "{file}: {row}");
             }
         }
+    }
+}
+
+/// Readers copy from the installed manual, which is plain text. There, the escape of a bar in a table is a part of the code.
+#[test]
+fn code_has_no_escapes_of_markdown() {
+    for file in pages().iter().filter(|file| file.starts_with("docs/")) {
+        let prose = prose(&read(file));
+        let escaped: Vec<_> = quoted(&prose, '`').filter(|code| code.contains("\\|")).collect();
+        assert!(escaped.is_empty(), "{file}: move {escaped:?} out of the table");
     }
 }
 
