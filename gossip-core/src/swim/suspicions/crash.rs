@@ -53,10 +53,10 @@ impl Swim {
     /// crash. Programs that wait for the event *restarted* then get it with and without crash detection.
     pub(in crate::swim) fn is_quick_restart(&self, now: Time, alive: &Alive<'_>, addr: NodeAddr) -> bool {
         let Some(record) = self.roster.get(&alive.node) else { return false };
+        // The known process has ended, so an unknown id is that of another.
         record.death() == Some(Death::Crash)
             && addr == record.node.addr
-            // The known process has ended, so an unknown id is that of another.
-&& record.boot_ids().compare(alive.boot_id) != Process::Same
+            && record.boot_ids().compare(alive.boot_id) != Process::Same
             && now.since(record.since) <= self.suspicion_terms().min + self.tuning.probe_interval
     }
 }
