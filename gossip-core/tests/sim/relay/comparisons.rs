@@ -172,6 +172,25 @@ fn without_udp_or_with_a_small_mtu_a_broadcast_reaches_all_within_ten_seconds() 
 }
 
 #[test]
+fn a_member_that_reaches_only_one_other_fetches_long_broadcasts_from_that_one() {
+    for_each_seed(5, |world| {
+        let nodes = pool(world, 6, 0.0, &PoolConfig { enable_compression: false, ..PoolConfig::lan(1) });
+        let (reader, unreachable) = (nodes[0], &nodes[2..]);
+        let _mtu = limit_datagrams(world, 1280);
+        // Their digests still arrive, and list the message.
+        let _cut = world.cut_one_way(&[reader], unreachable);
+        for number in 0..5 {
+            let message = [number; 1300];
+
+            world.broadcast(unreachable[0], &message).unwrap();
+
+            world.run_until(10 * SECOND, |world| world.app(nodes[1]).got(&message));
+            world.run_until(4 * SECOND, |world| world.app(reader).got(&message));
+        }
+    });
+}
+
+#[test]
 fn a_resumed_member_brings_no_old_value_back() {
     for_each_seed(10, |world| {
         let nodes = cluster(world, 3, &PoolConfig::lan(1));

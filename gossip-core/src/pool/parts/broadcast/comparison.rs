@@ -171,6 +171,7 @@ impl Broadcast {
     ) {
         let Some(from) = context.streams.get(&id).map(|stream| stream.peer) else { return };
         let Some(response) = RowsMessage::decode(bytes) else { return on_invalid(context, from) };
+        self.repair.is_unanswered = false;
         self.on_handed_over(context, id, from, !response.will_forget);
         if context.swim.has_announced_leave() {
             return;

@@ -29,6 +29,10 @@ pub(super) struct Repair {
     /// When to compare the rows that have gaps or stored messages, and the member to prefer.
     pub(super) due: Option<Time>,
     source: Option<SocketAddr>,
+    /// The member whose ack came last, which shows that packets pass in both directions.
+    reachable: Option<SocketAddr>,
+    /// The last such comparison has had no response, so the next one goes to that member.
+    pub(super) is_unanswered: bool,
     /// The earliest time for a comparison of all rows: with a settled table, and with a changing one.
     next_settled: Time,
     next_changing: Time,
@@ -81,6 +85,7 @@ impl Broadcast {
     /// An ack has arrived by datagram, with the checksum of its sender's table.
     pub(crate) fn on_ack(&mut self, context: &mut Context, from: SocketAddr, checksum: u64) {
         self.repair.tcp_acks = 0;
+        self.repair.reachable = Some(from);
         self.on_contact(context);
         if checksum == self.table.checksum() {
             self.on_number_known(context, from);
@@ -94,6 +99,7 @@ impl Broadcast {
     /// A member has answered a probe over TCP, so datagrams may not pass. Such acks have no checksum.
     pub(crate) fn on_tcp_ack(&mut self, context: &mut Context, from: SocketAddr) {
         self.repair.tcp_acks = self.repair.tcp_acks.saturating_add(1);
+        self.repair.reachable = Some(from);
         self.on_contact(context);
         if self.table.checksum() != 0 && context.now().since(self.table.changed()) <= stored_for(context) {
             self.compare_all(context, from);
@@ -124,10 +130,14 @@ impl Broadcast {
         self.expire(context);
         let has_gaps = self.table.gaps().next().is_some();
         let replaces_gossip = self.repair.lacks_udp() && self.repair.listings > 0;
-        let source = self.repair.source.take().filter(|_| has_gaps);
+        let is_retry = std::mem::take(&mut self.repair.is_unanswered);
+        let reachable = self.repair.reachable.filter(|_| is_retry);
+        let source = reachable.or(self.repair.source.take()).filter(|_| has_gaps);
         if !has_gaps && !replaces_gossip {
             return;
         }
+        // That member may have failed since its ack, so it never gets two turns in a row.
+        self.repair.is_unanswered = has_gaps && !is_retry;
         if let Some(member) =
             source.and_then(|addr| comparing_at(context, addr)).or_else(|| self.any_comparing(context))
         {
