@@ -4,7 +4,7 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Process {
     Same,
-    /// The process that the last restart replaced.
+    /// The process that the last restart replaced, or one that is only reported and may be as old.
     Former,
     /// Boot ids have no order, so it may be an earlier process or a later one.
     Other,
@@ -36,6 +36,10 @@ impl BootIds {
 
     pub(super) fn without_last(self) -> Self {
         Self { last: 0, ..self }
+    }
+
+    pub(super) fn with_former(self, former: u64) -> Self {
+        Self { former, ..self }
     }
 
     pub(super) fn compare(self, boot_id: u64) -> Process {

@@ -366,14 +366,33 @@ fn restart_twice(world: &mut World, subject: HostId, seed: HostId) -> Alive<'sta
 }
 
 #[test]
+fn a_late_announcement_of_an_unknown_process_does_not_replace_the_running_one() {
+    for_each_seed(20, |world| {
+        let nodes = cluster(world, 4, &PoolConfig::lan(1));
+        let (&subject, others) = nodes.split_first().unwrap();
+        let late = restart_twice(world, subject, others[0]);
+
+        pass_on(world, others[0], &late);
+        world.run_for(3 * SECOND);
+
+        for &other in others {
+            assert_eq!(restarts(world, other, subject), 1);
+            assert!(world.belief(other, subject).unwrap().incarnation > late.incarnation);
+        }
+    });
+}
+
+#[test]
 fn a_running_process_that_was_mistaken_for_the_former_one_is_listed_again_as_soon_as_it_says_so() {
     for_each_seed(50, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
         let (subject, observer) = (nodes[0], nodes[1]);
         let late = restart_twice(world, subject, observer);
 
+        let outage = world.isolate(subject);
         pass_on(world, observer, &late);
-        assert_eq!(boot_id(world, observer, subject), late.boot_id);
+        world.run_until(SECOND, |world| boot_id(world, observer, subject) == late.boot_id);
+        drop(outage);
         world.run_until(SECOND, |world| {
             world.belief(subject, subject).unwrap().incarnation > late.incarnation
         });

@@ -113,6 +113,16 @@ impl Swim {
         self.ask(&node, Some(alive.boot_id));
     }
 
+    /// Others report another process in place of a live member. It may be a predecessor that this node has never known,
+    /// so it counts as the former process until the member has been asked.
+    pub(super) fn doubt_reported_process(&mut self, alive: &Alive<'_>) {
+        if let Some(record) = self.roster.get_mut(&alive.node).filter(|record| record.state.is_live())
+            && record.boot_ids().compare(alive.boot_id) == Process::Other
+        {
+            record.history_mut().boot_ids = record.boot_ids().with_former(alive.boot_id);
+        }
+    }
+
     /// Holds back an announcement of the member's former process. If it were gossiped, all members would report two more
     /// restarts, and would remove the entries that the running process owns.
     pub(super) fn hold(&mut self, now: Time, alive: Alive<'_>) {
@@ -142,9 +152,10 @@ impl Swim {
 
     /// The member hasn't refuted a held announcement, so that may be of the running process.
     pub(in crate::swim) fn question_timed_out(&mut self, now: Time, name: &NodeName) {
-        if let Some(alive) = self.close_question(name.as_bytes())
-            && self.classify(now, &alive, false) == Meaning::Late
-        {
+        let Some(alive) = self.close_question(name.as_bytes()) else { return };
+        // A report of yet another process may have displaced its id.
+        self.doubt_reported_process(&alive);
+        if self.classify(now, &alive, false) == Meaning::Late {
             self.forget_former_process(&alive.node);
             self.handle_alive(now, alive);
         }

@@ -191,6 +191,33 @@ fn a_member_that_reaches_only_one_other_fetches_long_broadcasts_from_that_one() 
 }
 
 #[test]
+fn a_resumed_member_that_lists_an_unknown_predecessor_brings_no_old_value_back() {
+    for_each_seed(10, |world| {
+        let nodes = cluster(world, 3, &PoolConfig::lan(1));
+        let [author, reader, sleeper] = [nodes[0], nodes[1], nodes[2]];
+        // The sleeper's record outranks that of the next process, and the next reader never sees it.
+        (0..5).for_each(|round| _ = world.update(author, format!("round {round}")));
+        world.run_for(3 * SECOND);
+        world.pause(sleeper);
+        world.broadcast_named(author, b"setting", b"old").unwrap();
+        world.run_for(SECOND / 10);
+        world.restart(author);
+        world.restart(reader);
+        world.join(reader, author);
+        world.run_for(3 * SECOND);
+        world.broadcast_named(author, b"setting", b"new").unwrap();
+        world.join(reader, sleeper);
+        world.run_for(SECOND);
+
+        world.resume(sleeper);
+        world.run_for(5 * SECOND);
+
+        assert_eq!(world.app(reader).messages.last().unwrap().bytes, "new");
+        assert_eq!(world.app(reader).restarted, []);
+    });
+}
+
+#[test]
 fn a_resumed_member_brings_no_old_value_back() {
     for_each_seed(10, |world| {
         let nodes = cluster(world, 3, &PoolConfig::lan(1));
