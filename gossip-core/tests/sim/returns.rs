@@ -52,6 +52,28 @@ fn many_members_that_return_together_are_all_found() {
 }
 
 #[test]
+fn a_member_that_gossip_has_found_fetches_the_member_list() {
+    for_each_seed(10, |world| {
+        // No member reconnects, so no join brings the list.
+        let config = PoolConfig { reconnect_timeout: Duration::ZERO, ..PoolConfig::lan(1) };
+        let nodes = cluster(world, 3, &config);
+        world.run_for(MINUTE);
+        world.kill(nodes[0]);
+        world.run_for(SECOND);
+        let newcomer = world.spawn(1, &config)[0];
+        world.join(newcomer, nodes[1]);
+        world.run_for(5 * SECOND);
+        world.restart(nodes[0]);
+
+        // The older members also gossip this to the dead one, but say nothing about themselves.
+        world.update(newcomer, "new");
+
+        world.run_until(SECOND, |world| world.state(nodes[0], newcomer) == Some(State::Alive));
+        world.run_until(SECOND, |world| world.converged());
+    });
+}
+
+#[test]
 fn members_that_came_after_the_loss_are_not_relied_on() {
     for_each_seed(5, |world| {
         let nodes = cluster(world, 8, &PoolConfig::lan(1));

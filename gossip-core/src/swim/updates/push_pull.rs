@@ -5,9 +5,9 @@
 //! unreliable while the pool is still small for its senders. With memberlist, one in six starts of fifty nodes
 //! therefore waits half a minute for the periodic push/pulls.
 //!
-//! So a node that has joined, or has learnt something from a joining node, catches up: it waits until its member list
-//! stops growing, and exchanges states after growing pauses until that brings nothing new. It begins again if a state
-//! brings updates within a push/pull period after the join.
+//! So a node that has found its first member, or has learnt something from a join, catches up: it waits until its member
+//! list stops growing, and exchanges states after growing pauses until that brings nothing new. It begins again if a
+//! state brings updates within a push/pull period after the join.
 //!
 //! An exchange costs as much as the pool is large, and in a pool of thousands something is always new. Gossip is
 //! reliable there, so updates about a few members don't count.
