@@ -1137,8 +1137,9 @@ GOSSIP_API gossip_status_t gossip_config_new(gossip_config_t **config);
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
 /// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
 ///
-/// Durations and sizes may have a unit: `200ms`, `5s`, `2min`, `1h`, `512KiB`, `64MiB`. A plain
-/// duration is milliseconds; unless `key` ends in `_ms`, the node logs a warning when it starts.
+/// Durations and sizes may have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. Instead of
+/// `5m` alone, write `5min` or `5m0s`. A plain duration is milliseconds; unless `key` ends in `_ms`,
+/// the node logs a warning when it starts.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.

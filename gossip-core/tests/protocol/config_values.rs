@@ -32,15 +32,39 @@ fn all_spellings_of_a_value_mean_the_same() {
     }
 }
 
+/// The milliseconds are those of Go's `time.ParseDuration`.
+#[test]
+fn durations_are_read_as_in_go() {
+    for (text, millis) in [
+        ("0s", "0"),
+        ("-0s", "0"),
+        ("1m", "60000"),
+        ("1m0s", "60000"),
+        ("+1m30s", "90000"),
+        ("1h0m0s", "3600000"),
+        ("2h45m30.5s", "9930500"),
+        (".5m", "30000"),
+        ("1.m1ms", "60001"),
+        ("30s1m1m", "150000"),
+        ("1000000ns", "1"),
+        ("2000us", "2"),
+        ("1s2000\u{b5}s", "1002"),
+        ("2000\u{3bc}s", "2"),
+    ] {
+        assert_eq!(read("push_pull_interval", text).unwrap(), millis, "{text}");
+    }
+    assert_eq!(read("push_pull_interval", "3 min 12 s").unwrap(), "192000", "as the logs write it");
+}
+
 #[test]
 fn an_unclear_value_is_refused_with_its_rule() {
     for (key, rule, texts) in [
         (
             "probe_interval",
             "such as 200ms",
-            &["", "s", "1.5", "1e3", "5m", "1,5s", "-1s", "nan s", "5µs", "1h30min"][..],
+            &["", "s", "1.5", "1e3", "5M", "1,5s", "-1s", "nan s", "1d", "1h30", "1hm", "1h-5m", "-1h5m"][..],
         ),
-        ("probe_interval", "at least 1 ms", &["0.4ms"]),
+        ("probe_interval", "at least 1 ms", &["0.4ms", "5µs", "1ns"]),
         ("probe_interval", "to 24 h", &["25h", "1e300h", "inf s"]),
         ("map_size", "such as 512KiB", &["64MB", "64M", "1.5MiB", "MiB", "5s"]),
         ("map_size", "to 1073741824", &["2GiB", "17179869184GiB"]),

@@ -4,11 +4,12 @@ use std::ffi::{CString, c_char};
 use std::mem::MaybeUninit;
 use std::sync::OnceLock;
 
-use gossip_core::{CONFIG_KEYS as KEYS, Config, config_keys as keys};
+use gossip_core::{CONFIG_KEYS as KEYS, Config, ConfigError, config_keys as keys};
 
 use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text, gossip_error_t};
 use crate::boundary::pointers::{fill_text, required, text, write_handle, write_optional};
+use crate::boundary::status::Status::GOSSIP_ERR_NULL_ARG;
 use crate::boundary::status::gossip_status_t;
 
 /// The configuration of a node: name, address, port and limits. It isn't thread-safe. `gossip_new`
@@ -49,8 +50,9 @@ pub extern "C-unwind" fn gossip_config_new(
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
 /// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
 ///
-/// Durations and sizes may have a unit: `200ms`, `5s`, `2min`, `1h`, `512KiB`, `64MiB`. A plain
-/// duration is milliseconds; unless `key` ends in `_ms`, the node logs a warning when it starts.
+/// Durations and sizes may have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. Instead of
+/// `5m` alone, write `5min` or `5m0s`. A plain duration is milliseconds; unless `key` ends in `_ms`,
+/// the node logs a warning when it starts.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -64,8 +66,41 @@ pub unsafe extern "C-unwind" fn gossip_config_set(
     cancellable(err, || {
         let config = required(config, "config")?;
         // SAFETY: the header's rule for texts.
-        let (key, value) = unsafe { (text(key, "key")?, text(value, "value")?) };
-        Ok(keys::set_quietly(KEYS, &mut config.config, &[(key, value)], &mut config.warnings)?)
+        unsafe { set(KEYS, &mut config.config, key, value, &mut config.warnings) }
+    })
+}
+
+/// Changes a setting of a node or of a pool.
+///
+/// # Safety
+/// `key` and `value` are C strings, or NULL.
+pub(crate) unsafe fn set<C: Clone>(
+    table: &'static [keys::Key<C>],
+    config: &mut C,
+    key: *const c_char,
+    value: *const c_char,
+    warnings: &mut keys::Warnings,
+) -> Result<(), Failure> {
+    // SAFETY: this function's contract.
+    let key = unsafe { text(key, "key") }?;
+    if value.is_null() {
+        let rule = format!("of {key:?} must not be NULL; check for an unset variable");
+        return Err(Failure::argument(GOSSIP_ERR_NULL_ARG, "value", rule));
+    }
+    // SAFETY: this function's contract.
+    let value = unsafe { text(value, "value") }?;
+    refuse_lone_minutes(table, key, value)?;
+    Ok(keys::set_quietly(table, config, &[(key, value)], warnings)?)
+}
+
+/// Released programs expect the setters to refuse `5m`, which may be a mistyped `5ms`. Go prints `5m0s`.
+fn refuse_lone_minutes<C>(table: &[keys::Key<C>], key: &str, value: &str) -> Result<(), ConfigError> {
+    let minutes = keys::trim(value).strip_suffix('m').map(str::trim_end);
+    let Some(minutes) = minutes.filter(|number| number.parse::<f64>().is_ok()) else { return Ok(()) };
+    let name = key.strip_suffix("_ms").unwrap_or(key);
+    table.iter().find(|row| row.kind == keys::Kind::Duration && row.name == name).map_or(Ok(()), |row| {
+        let rule = format!("must be written as {minutes}min or {minutes}m0s for minutes");
+        Err(ConfigError::new(row.name, format!("{value:?}"), rule))
     })
 }
 

@@ -13,7 +13,7 @@ use crate::boundary::failure::{Failure, gossip_error_t};
 use crate::boundary::pointers::{DATAGRAM_MAX, bytes, bytes_up_to, fill_text, required, text, write_handle};
 use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
 use crate::boundary::status::gossip_status_t;
-use crate::calls::config::{KeyText, describe, write_key};
+use crate::calls::config::{KeyText, describe, set, write_key};
 use crate::calls::queue::{Attachment, gossip_queue_t};
 use crate::values::addr::gossip_size_t::GOSSIP_LABEL_MAX;
 use crate::values::event_type::{DEFAULT_TYPES, kinds_of};
@@ -88,8 +88,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_set(
     cancellable(err, || {
         let config = required(config, "config")?;
         // SAFETY: the header's rule for texts.
-        let (key, value) = unsafe { (text(key, "key")?, text(value, "value")?) };
-        Ok(keys::set_quietly(KEYS, &mut config.config, &[(key, value)], &mut config.warnings)?)
+        unsafe { set(KEYS, &mut config.config, key, value, &mut config.warnings) }
     })
 }
 

@@ -22,7 +22,7 @@ pub enum Kind {
     Flag,
     /// A whole number. Bytes may have a unit: `512KiB`, `64MiB`, `1GiB`.
     Count,
-    /// A duration such as `200ms`, `5s`, `2min` or `1h`, or a whole number of milliseconds.
+    /// A duration such as `200ms`, `5s`, `2min` or `1h30m`, or a whole number of milliseconds.
     Duration,
     /// Literal text.
     Text,

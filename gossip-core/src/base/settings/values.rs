@@ -4,8 +4,18 @@
 use std::fmt;
 use std::time::Duration;
 
-/// In seconds.
-const TIME_UNITS: [(&str, f64); 4] = [("ms", 0.001), ("s", 1.0), ("min", 60.0), ("h", 3600.0)];
+/// In nanoseconds: the units of Go's `time.ParseDuration`, and `min`.
+const TIME_UNITS: [(&str, f64); 9] = [
+    ("ns", 1.0),
+    ("us", 1e3),
+    ("\u{b5}s", 1e3),
+    ("\u{3bc}s", 1e3),
+    ("ms", 1e6),
+    ("s", 1e9),
+    ("m", 60e9),
+    ("min", 60e9),
+    ("h", 3600e9),
+];
 
 /// In bytes. `MB` is refused, because people use it for two different sizes.
 const SIZE_UNITS: [(&str, u64); 3] = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
@@ -25,8 +35,10 @@ pub fn word(text: &str) -> String {
 /// The number, and the factor of its unit if the text ends with one of `units`.
 fn split_unit<'a, T: Copy>(text: &'a str, units: &[(&str, T)]) -> (&'a str, Option<T>) {
     let text = trim(text);
-    let number = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    match units.iter().find(|(name, _)| name.eq_ignore_ascii_case(&text[number.len()..])) {
+    let number = text.trim_end_matches(char::is_alphabetic);
+    let unit = &text[number.len()..];
+    // `M` may mean months.
+    match units.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit) && unit != "M") {
         Some((_, factor)) => (number.trim_end(), Some(*factor)),
         None => (text, None),
     }
@@ -59,14 +71,40 @@ pub fn parse_amount<N: TryFrom<u64>>(text: &str, unit: &str, min: u64, max: u64)
     amount.and_then(|amount| N::try_from(amount).ok()).ok_or_else(rule)
 }
 
-/// Reads the seconds of a duration such as `200ms` or `1.5 h`. A plain number is seconds, as in the agent. The caller
-/// checks the range.
+/// Reads the seconds of a duration such as `200ms`, `1.5 h` or `1m30s`. A plain number is seconds, as in the agent. The
+/// caller checks the range.
 #[doc(hidden)]
 pub fn parse_seconds(text: &str) -> Option<f64> {
-    let (number, factor) = split_unit(text, &TIME_UNITS);
+    parse_number(trim(text)).or_else(|| Some(parse_nanos(text)? / 1e9))
+}
+
+fn parse_number(text: &str) -> Option<f64> {
     // Digits may be grouped as in TOML: 10_000.
-    let number: f64 = number.replace('_', "").parse().ok()?;
-    Some(number * factor.unwrap_or(1.0))
+    text.replace('_', "").parse().ok()
+}
+
+/// Reads a number with a unit, or several of them with one sign for all, as Go does.
+fn parse_nanos(text: &str) -> Option<f64> {
+    let text = trim(text);
+    let part = |text| {
+        let (number, factor) = split_unit(text, &TIME_UNITS);
+        Some(factor? * parse_number(number)?)
+    };
+    if let Some(nanos) = part(text) {
+        return Some(nanos);
+    }
+    let sign = if text.starts_with('-') { -1.0 } else { 1.0 };
+    let (mut rest, mut nanos) = (text.strip_prefix(['-', '+']).unwrap_or(text), 0.0);
+    loop {
+        let unit =
+            rest.trim_start_matches(|letter: char| letter.is_ascii_digit() || matches!(letter, '.' | '_'));
+        let next = unit.trim_start().trim_start_matches(char::is_alphabetic).trim_start();
+        nanos += part(&rest[..rest.len() - next.len()])?;
+        if next.is_empty() {
+            return Some(sign * nanos);
+        }
+        rest = next;
+    }
 }
 
 /// The number, if a duration is only a whole number.
@@ -74,16 +112,15 @@ pub(super) fn plain_number(text: &str) -> Option<u64> {
     trim(text).parse().ok()
 }
 
-/// Reads a duration such as `200ms`, `1.5s`, `2min` or `1h`, rounded to milliseconds. A whole number without a unit is
-/// milliseconds.
+/// Reads a duration such as `200ms`, `1.5s`, `2min` or `1h30m`, rounded to milliseconds. A whole number without a unit
+/// is milliseconds.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     if let Some(millis) = plain_number(text) {
         return Ok(Duration::from_millis(millis));
     }
-    let has_unit = split_unit(text, &TIME_UNITS).1.is_some();
-    let seconds = parse_seconds(text).filter(|seconds| has_unit && *seconds >= 0.0);
+    let nanos = parse_nanos(text).filter(|nanos| *nanos >= 0.0);
     let rule = "must be a whole number of milliseconds, 0 or more, or a duration such as 200ms, 5s, 2min";
-    let millis = seconds.ok_or(rule)? * 1000.0;
+    let millis = nanos.ok_or(rule)? / 1e6;
     if millis > 0.0 && millis < 1.0 {
         // It must not be rounded to 0, which turns an interval off.
         return Err("must be at least 1 ms, or 0".to_owned());
