@@ -21,6 +21,7 @@ static void opens_with(const char *const *settings, const char *key, const char 
     memset(logged, 0, sizeof logged);
     CHECK(pread(fileno(file), logged, sizeof logged - 1, 0) >= 0 && fclose(file) == 0);
     EXPECT(GOSSIP_OK, status);
+    OK(gossip_set_log(node, GOSSIP_LOG_OFF, NULL, NULL, NULL, &err));
     EXPECT(GOSSIP_OK, gossip_pool_get_config(pool, &config));
     EXPECT(GOSSIP_OK, gossip_pool_config_get(config, key, value, sizeof value, NULL));
     CHECK(strcmp(value, expected) == 0);
@@ -50,6 +51,34 @@ static void open_warns_only_about_unclear_values(void)
 
     opens_with(SETTINGS("ready_timeout", "30", "log_level", "off"), "ready_timeout_ms", "30");
     CHECK(logged[0] == 0);
+}
+
+static void every_log_level_has_an_effect(void)
+{
+    const char *const levels[] = {"off", "error", "warn", "info", "debug", "trace"};
+
+    for (int level = GOSSIP_LOG_OFF; level <= GOSSIP_LOG_TRACE; level++) {
+        opens_with(SETTINGS("log_level", levels[level], "key_file", ""), "key_file", "");
+        CHECK(times_logged("key_file is empty") == (level >= GOSSIP_LOG_WARN));
+        CHECK(times_logged("node started") == (level >= GOSSIP_LOG_INFO));
+    }
+}
+
+static void durations_are_read_as_in_go(void)
+{
+    gossip_pool_config_t *config = fast_pool(1);
+    gossip_error_t *why;
+    char value[16];
+
+    opens_with(SETTINGS("push_pull_interval", "1m"), "push_pull_interval", "60000");
+    EXPECT(GOSSIP_OK, gossip_pool_config_set(config, "tcp_timeout", "1h0m1.5s", NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "tcp_timeout", value, sizeof value, NULL));
+    CHECK(strcmp(value, "3601500") == 0);
+    EXPECT(GOSSIP_OK, gossip_pool_config_set(config, "name", "5m", NULL));
+    EXPECT(GOSSIP_ERR_CONFIG, gossip_pool_config_set(config, "tcp_timeout", "5m", &why));
+    CHECK(strstr(gossip_error_message(why), "5min or 5m0s") != NULL);
+    gossip_error_free(why);
+    gossip_pool_config_free(config);
 }
 
 static void keep(void *unused, const gossip_record_t *record)
@@ -95,6 +124,8 @@ int main(void)
 {
     start_watchdog();
     open_warns_only_about_unclear_values();
+    every_log_level_has_an_effect();
+    durations_are_read_as_in_go();
     the_warnings_of_setters_reach_a_log_that_is_set_later();
     return 0;
 }

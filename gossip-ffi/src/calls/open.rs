@@ -5,6 +5,7 @@ use std::mem::MaybeUninit;
 use std::time::Duration;
 
 use gossip_core::config_keys::{self as keys, Kind, Warnings, trim};
+use gossip_core::runtime::log::stderr_sink;
 use gossip_core::{
     CONFIG_KEYS, CommandError, Config, ConfigError, Error, EventKind, Gossip, LogLevel, POOL_KEYS, Pool,
     PoolConfig,
@@ -177,7 +178,7 @@ fn start(
     queue: Option<Attachment>,
 ) -> Result<Pool, Failure> {
     if let Some(level) = log_level {
-        node.set_log(level, None)?;
+        node.set_log(level, Some(stderr_sink()))?;
     }
     let wants = kinds_of(DEFAULT_TYPES).without(EventKind::Pinged).with(EventKind::Servers);
     let delegate = queue.map(|queue| queue.delegate(wants)).transpose()?;

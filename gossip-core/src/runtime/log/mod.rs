@@ -75,6 +75,15 @@ pub(crate) struct Log {
 /// A function that receives log records, one at a time, on a thread of the node.
 pub type LogSink = Arc<dyn Fn(&Record) + Send + Sync>;
 
+/// The sink that writes to stderr. `set_log` without a sink writes only warnings and errors there.
+#[doc(hidden)]
+pub fn stderr_sink() -> LogSink {
+    Arc::clone(&STDERR)
+}
+
+static STDERR: LazyLock<LogSink> =
+    LazyLock::new(|| Arc::new(|record: &Record| write_to_stderr(&record.to_string())));
+
 /// Carries records from the threads that log to the sink.
 struct Outlet {
     place: CallbackOwner,
@@ -134,6 +143,8 @@ impl Log {
     pub(crate) fn set(&self, level: LogLevel, mut sink: Option<LogSink>) -> Result<(), Error> {
         // The lock is released before an old or refused sink is dropped, which runs application code.
         let mut collector = lock(&self.collector);
+        // Like the fallback, it needs no thread, and loses no queued records when the process exits.
+        let is_stderr = sink.take_if(|sink| Arc::ptr_eq(sink, &STDERR)).is_some();
         let has_sink = sink.is_some();
         self.put(if has_sink { level } else { LogLevel::Off }, &mut sink)?;
         self.is_default.store(false, Relaxed);
@@ -146,7 +157,7 @@ impl Log {
             }
         } else {
             self.forget(collector.take());
-            self.scope.set_fallback(fallback(level));
+            self.scope.set_fallback(fallback(if is_stderr { level } else { level.min(LogLevel::Warn) }));
         }
         Ok(())
     }
@@ -323,13 +334,15 @@ fn fallback(level: LogLevel) -> Option<Dispatch> {
     static ERRORS: LazyLock<Dispatch> = LazyLock::new(|| to_stderr(LogLevel::Error));
     static WARNINGS: LazyLock<Dispatch> = LazyLock::new(|| to_stderr(LogLevel::Warn));
 
-    let stderr = match level {
+    let shared = match level {
         LogLevel::Off => return None,
-        LogLevel::Error => &ERRORS,
-        _ => &WARNINGS,
+        LogLevel::Error => Some(&ERRORS),
+        LogLevel::Warn => Some(&WARNINGS),
+        // A static one would keep the call sites of these levels enabled for ever.
+        _ => None,
     };
     ((has_logger() || has_stderr()) && dispatcher::get_default(Dispatch::is::<NoSubscriber>))
-        .then(|| Dispatch::clone(stderr))
+        .then(|| shared.map_or_else(|| to_stderr(level), |shared| Dispatch::clone(shared)))
 }
 
 fn to_stderr(level: LogLevel) -> Dispatch {
