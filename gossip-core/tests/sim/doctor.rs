@@ -487,6 +487,21 @@ fn lost_segments_are_found_in_each_direction() {
 }
 
 #[test]
+fn healthy_names_the_checks_without_a_result() {
+    for_each_seed(1, |world| {
+        let nodes = world.spawn(2, &quiet());
+        world.set_quality(delayed(400));
+        let _rule = world.rule(|packet: &Packet<'_>| drop_if(is_large_segment(packet)));
+
+        let diagnosis = diagnose(world, nodes[0], nodes[1]);
+
+        found(&diagnosis, &[Finding::Healthy]);
+        let end = "these checks gave no result: tcp_in, helpers, version, listed, mtu_out, mtu_in";
+        assert!(diagnosis.to_string().ends_with(end), "{diagnosis}");
+    });
+}
+
+#[test]
 fn lost_segments_are_found_while_the_doctor_waits_for_lost_datagrams() {
     for_each_seed(2, |world| {
         let nodes = world.spawn(2, &PoolConfig::wan(1));

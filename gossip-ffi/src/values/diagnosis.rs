@@ -120,7 +120,7 @@ impl From<Diagnosis> for gossip_diagnosis_t {
         let findings = diagnosis.findings.iter().map(|finding| FindingText {
             code: *finding as i32,
             name: c_text(finding.name()),
-            sentence: c_text(finding.to_string()),
+            sentence: c_text(diagnosis.sentence(*finding)),
         });
         Self {
             text: c_text(diagnosis.to_string()),

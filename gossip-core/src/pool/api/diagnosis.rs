@@ -27,9 +27,19 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// Whether the doctor has found no problem.
+    /// Whether the doctor has found no problem. Some checks may have given no result.
     pub fn is_healthy(&self) -> bool {
         self.findings == [Finding::Healthy]
+    }
+
+    /// The sentence of a finding. That of [`Finding::Healthy`] also names the checks that gave no result.
+    pub fn sentence(&self, finding: Finding) -> String {
+        let unknown = self.checks.iter().filter(|check| check.result == CheckResult::Unknown);
+        let names: Vec<_> = unknown.map(|check| check.kind.name()).collect();
+        if finding != Finding::Healthy || names.is_empty() {
+            return finding.to_string();
+        }
+        format!("{finding}; these checks gave no result: {}", names.join(", "))
     }
 
     /// Adds the check of the name resolution, which `took` this long.
@@ -226,7 +236,7 @@ impl fmt::Display for Diagnosis {
         }
         for (index, finding) in self.findings.iter().enumerate() {
             let end = if index + 1 < self.findings.len() { "\n" } else { "" };
-            write!(f, "{}: {finding}{end}", finding.name())?;
+            write!(f, "{}: {}{end}", finding.name(), self.sentence(*finding))?;
         }
         Ok(())
     }

@@ -153,6 +153,12 @@ impl Facts {
         (answered, pings().count(), pings().filter_map(|ping: &Pinged| ping.rtt).min())
     }
 
+    /// The shortest time of a small ping or of a TCP handshake; zero without either.
+    pub(super) fn round_trip(&self) -> Duration {
+        let handshakes = self.tries.iter().filter_map(|tried| tried.connected);
+        handshakes.chain(self.count(false).2).min().unwrap_or_default()
+    }
+
     fn has_ack(&self) -> bool {
         self.pings.iter().any(|ping| ping.rtt.is_some())
     }

@@ -360,7 +360,7 @@ impl Doctor {
         let Some(run) = self.run.take_if(|run| run.is_over(now)) else { return };
         run.stop(context);
         let DoctorRun { task, target, member, begun, segments, mut facts, .. } = *run;
-        facts.segments = segments.iter().map(|check| check.result(now)).collect();
+        facts.segments = segments.iter().map(|check| check.result(now, facts.round_trip())).collect();
         let known = member.as_ref().and_then(|member| context.swim.explain(now, member.name().as_bytes()));
         if let Some(known) = known {
             facts.heard = known.heard;

@@ -27,6 +27,9 @@ const HEAD_START: Duration = Duration::from_millis(300);
 /// `local` hasn't closed the connection yet.
 const SILENCE_MIN: Duration = Duration::from_millis(750);
 
+/// The shortest silence in round trips. TCP repeats a first segment after three (RFC 6298, section 2.2).
+const ROUND_TRIPS: u32 = 6;
+
 /// The check of one direction.
 #[derive(Debug)]
 pub(super) struct SegmentCheck {
@@ -110,14 +113,17 @@ impl SegmentCheck {
         }
     }
 
-    /// Whether both full pings have had twice the time that they need at the speed of the short one.
-    fn has_waited_enough(&self, now: Time) -> bool {
+    /// Whether both full pings have had the time to be repeated, and to be sent twice at the speed of the short one.
+    fn has_waited_enough(&self, now: Time, round_trip: Duration) -> bool {
         let [first, second, short] = &self.pings[..] else { return false };
-        let needed = short.waited(now) * u32::from(first.len) / u32::from(SHORT);
-        short.ack_len.is_some() && first.waited(now).min(second.waited(now)) >= SILENCE_MIN.max(needed * 2)
+        // Only the time beyond the round trip grows with the size.
+        let sending = short.waited(now).saturating_sub(round_trip) * u32::from(first.len) / u32::from(SHORT);
+        let needed = SILENCE_MIN.max(round_trip * ROUND_TRIPS + sending * 2);
+        short.ack_len.is_some() && first.waited(now).min(second.waited(now)) >= needed
     }
 
-    pub(super) fn result(&self, now: Time) -> Check {
+    /// `round_trip` is the shortest one of a small packet.
+    pub(super) fn result(&self, now: Time, round_trip: Duration) -> Check {
         use CheckResult::{Failed, Passed, Unknown};
 
         let (kind, message) = match self.padded {
@@ -141,10 +147,38 @@ impl SegmentCheck {
         };
         let silence =
             format!("no tcp {message} of {} bytes got through in {}", first.len, Span(first.waited(now)));
-        if self.has_waited_enough(now) {
+        if self.has_waited_enough(now, round_trip) {
             check(Failed, format!("{silence}, but one of {SHORT} bytes did"))
         } else {
             check(Unknown, format!("{silence}: the path is slow, or its mtu is small; try a longer timeout"))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The result after two jumbo frames got no ack in 3.5 s. The simulator has no jumbo frames.
+    fn result(round_trip: u64, short_took: u64) -> CheckResult {
+        let at = |millis| Time::ZERO + Duration::from_millis(millis);
+        let ping = |len, ended: Option<u64>| PaddedPing {
+            id: ExchangeId(0),
+            len,
+            sent: Some(Time::ZERO),
+            ended: ended.map(at),
+            ack_len: ended.map(|_| 0),
+        };
+        let pings = vec![ping(8949, None), ping(8949, None), ping(SHORT, Some(short_took))];
+        SegmentCheck { padded: Padded::Ping, pings }
+            .result(at(3500), Duration::from_millis(round_trip))
+            .result
+    }
+
+    #[test]
+    fn a_distant_path_is_not_mistaken_for_a_slow_one() {
+        assert_eq!(result(150, 160), CheckResult::Failed);
+        assert_eq!(result(400, 410), CheckResult::Failed);
+        assert_eq!(result(20, 160), CheckResult::Unknown);
     }
 }
