@@ -99,6 +99,11 @@ fn requests() {
 }
 
 #[test]
+fn null_strings() {
+    passes("null_strings", &[]);
+}
+
+#[test]
 fn service_settings() {
     passes("service_settings", &[]);
 }

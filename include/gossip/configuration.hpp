@@ -30,8 +30,8 @@ public:
 
     /// Changes the setting named `key`. On failure nothing changes.
     ///
-    /// Errors: config for an unknown key or an invalid value; invalid_utf8.
-    Self &set(std::string_view key, std::string_view value, on_error fail GOSSIP_HPP_OR_THROW)
+    /// Errors: config for an unknown key or an invalid value; null_arg, invalid_utf8.
+    Self &set(string_arg key, string_arg value, on_error fail GOSSIP_HPP_OR_THROW)
     {
         return set_text(fail, key, value);
     }
@@ -40,7 +40,7 @@ public:
     ///
     /// Errors: as above.
     template <class Number, class = std::enable_if_t<std::is_integral_v<Number>>>
-    Self &set(std::string_view key, Number value, on_error fail GOSSIP_HPP_OR_THROW)
+    Self &set(string_arg key, Number value, on_error fail GOSSIP_HPP_OR_THROW)
     {
         if constexpr (std::is_same_v<Number, bool>)
             return set_text(fail, key, value ? "true" : "false");
@@ -51,10 +51,10 @@ public:
     /// Sets a duration. Its key may omit the `_ms`.
     ///
     /// Errors: as above.
-    Self &set(std::string_view key, milliseconds value, on_error fail GOSSIP_HPP_OR_THROW)
+    Self &set(string_arg key, milliseconds value, on_error fail GOSSIP_HPP_OR_THROW)
     {
         // The unit goes into the key, because libraries before 0.1.3 refuse it in the value.
-        const std::string with_unit = std::string(key) + "_ms";
+        const std::string with_unit = std::string(key.view()) + "_ms";
         for (const config_key &known : keys()) {
             if (known.name == with_unit)
                 key = known.name;
@@ -65,9 +65,11 @@ public:
     /// Reads a setting as a string, in the format of `set`.
     ///
     /// Errors: config for an unknown key; invalid_utf8.
-    std::string get(std::string_view key, on_error fail GOSSIP_HPP_OR_THROW) const
+    std::string get(string_arg key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const c_text name(key);
+        if (!is_given(key, fail))
+            return {};
+        const c_text name(key.view());
         return read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) {
             return name.ok ? Get(this->c_handle(), name.get(), buf, cap, len) : GOSSIP_ERR_CONFIG;
         });
@@ -89,11 +91,12 @@ public:
     }
 
 private:
-    Self &set_text(on_error &fail, std::string_view key, std::string_view value)
+    Self &set_text(on_error &fail, string_arg key, string_arg value)
     {
-        const c_text name(key, fail, GOSSIP_ERR_CONFIG), text(value, fail, GOSSIP_ERR_CONFIG);
+        // The library's error for a null value names the key.
+        const c_text name(key, fail, GOSSIP_ERR_CONFIG), text(value.view(), fail, GOSSIP_ERR_CONFIG);
         if (name && text)
-            fail.ok(Set(this->c_handle(), name.get(), text.get(), fail.c_handle()));
+            fail.ok(Set(this->c_handle(), name.get(), value.is_null() ? nullptr : text.get(), fail.c_handle()));
         return static_cast<Self &>(*this);
     }
 };
@@ -166,7 +169,7 @@ public:
     /// Errors: invalid_arg for other lengths.
     pool_config &add_key(key_bytes key, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        fail.ok(gossip_pool_config_add_key(c_handle(), key.data(), key.size(), fail.c_handle()));
+        fail.ok(gossip_pool_config_add_key(c_handle(), key.data(), key.c_size(), fail.c_handle()));
         return *this;
     }
 
@@ -175,17 +178,17 @@ public:
     /// Errors: too_large. The exact limit is checked by `register_pool`.
     pool_config &set_meta(bytes meta, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        fail.ok(gossip_pool_config_set_meta(c_handle(), meta.data(), meta.size(), fail.c_handle()));
+        fail.ok(gossip_pool_config_set_meta(c_handle(), meta.data(), meta.c_size(), fail.c_handle()));
         return *this;
     }
 
     /// Sets a label of any bytes: `key` is `label`, `framing`, `next_label` or `former_label`.
     ///
     /// Errors: config for another key or more than GOSSIP_LABEL_MAX bytes.
-    pool_config &set_label(std::string_view key, bytes label, on_error fail GOSSIP_HPP_OR_THROW)
+    pool_config &set_label(string_arg key, bytes label, on_error fail GOSSIP_HPP_OR_THROW)
     {
         if (const detail::c_text name{key, fail, GOSSIP_ERR_CONFIG})
-            fail.ok(gossip_pool_config_set_label(c_handle(), name.get(), label.data(), label.size(), fail.c_handle()));
+            fail.ok(gossip_pool_config_set_label(c_handle(), name.get(), label.data(), label.c_size(), fail.c_handle()));
         return *this;
     }
 

@@ -23,7 +23,7 @@ public:
     /// Errors: too_large above `limit`.
     void append(bytes data, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_buffer_append(buffer_, data.data(), data.size()));
+        fail.ok(gossip_buffer_append(buffer_, data.data(), data.c_size()));
     }
 
     /// Empties the buffer.

@@ -342,7 +342,7 @@ public:
     ///
     /// Errors: invalid_arg for other events, invalid_state if it has been answered, timeout if it is too
     /// late (never thrown for a request), invalid_utf8; closed if the pool of a request is shut down.
-    void reply(verdict answer, std::string_view reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
+    void reply(verdict answer, string_arg reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{reason, fail})
             report_reply(gossip_event_reply_verdict(c_handle(), static_cast<std::int32_t>(answer), text.get()), fail);
@@ -353,14 +353,14 @@ public:
     /// Errors: too_large, after which the event is still unanswered, and as above.
     void reply(bytes answer, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        report_reply(gossip_event_reply_bytes(c_handle(), answer.data(), answer.size()), fail);
+        report_reply(gossip_event_reply_bytes(c_handle(), answer.data(), answer.c_size()), fail);
     }
 
     /// Rejects a request on purpose. The caller gets `request_failed` with `reason`, but the topic doesn't count as
     /// failing.
     ///
     /// Errors: those of `reply`.
-    void reject(std::string_view reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
+    void reject(string_arg reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{reason, fail})
             report_reply(gossip_event_reject(c_handle(), text.get()), fail);

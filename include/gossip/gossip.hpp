@@ -62,7 +62,8 @@
  * views        (member, member_list, message, buffer, record, keyring, bytes) are cheap to copy.
  *              They borrow from a handle or a callback. A view of a temporary handle or of a
  *              kept_member owns its data: gossip::member me = pool.local_node();
- * strings      (std::string_view, const char *) never own their data.
+ * strings      (std::string_view, const char *, string_arg) never own their data. A null pointer as an
+ *              argument fails with `null_arg`.
  * lists        have `size`, `empty`, `begin` and `end`, like the standard containers.
  * arguments    are copied, or used only during the call.
  * sockets      are returned in a unique_fd, which closes them unless you call `release`.

@@ -189,7 +189,7 @@ public:
     listener listen_prefix(bytes prefix, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return listener(detail::output<gossip_listener_t *>(fail, gossip_listen_prefix, c_handle(), prefix.data(),
-                                                            prefix.size()));
+                                                            prefix.c_size()));
     }
 
     /// Starts receiving the datagrams that don't belong to a pool. A node has at most one receiver.

@@ -157,7 +157,9 @@ private:
 
     static void reply(const event &request, bytes data) noexcept
     {
-        if (gossip_event_reply_bytes(request.c_handle(), data.data(), data.size()) == GOSSIP_ERR_TOO_LARGE)
+        if (data.c_size() != data.size())
+            refuse(request, "reply is a null string");
+        else if (gossip_event_reply_bytes(request.c_handle(), data.data(), data.size()) == GOSSIP_ERR_TOO_LARGE)
             refuse(request, "reply is larger than 1 MiB");
     }
 
@@ -219,7 +221,7 @@ public:
     /// Errors: invalid_arg for other lengths, invalid_state before the start, closed.
     void add(key_bytes key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_keyring_add(pool_, key.data(), key.size(), fail.c_handle()));
+        fail.ok(gossip_pool_keyring_add(pool_, key.data(), key.c_size(), fail.c_handle()));
     }
 
     /// Makes a key of the keyring the primary one, which encrypts.
@@ -227,7 +229,7 @@ public:
     /// Errors: not_found if it is not in the keyring, invalid_state before the start, closed.
     void use(key_bytes key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_keyring_use(pool_, key.data(), key.size(), fail.c_handle()));
+        fail.ok(gossip_pool_keyring_use(pool_, key.data(), key.c_size(), fail.c_handle()));
     }
 
     /// Removes a key.
@@ -235,7 +237,7 @@ public:
     /// Errors: in_use for the primary key, invalid_state before the start, closed.
     void remove(key_bytes key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_keyring_remove(pool_, key.data(), key.size(), fail.c_handle()));
+        fail.ok(gossip_pool_keyring_remove(pool_, key.data(), key.c_size(), fail.c_handle()));
     }
 
     /// All keys, the primary one first.
@@ -381,7 +383,7 @@ public:
     /// Blocks: up to `timeout`. Errors: too_large; again or timeout, after which it is still announced.
     void update_node(bytes meta, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_update_node(c_handle(), meta.data(), meta.size(), detail::c_timeout(timeout), fail.c_handle()));
+        fail.ok(gossip_pool_update_node(c_handle(), meta.data(), meta.c_size(), detail::c_timeout(timeout), fail.c_handle()));
     }
 
     /// Sets the state that other members receive in push/pulls.
@@ -389,7 +391,7 @@ public:
     /// Errors: too_large.
     void set_local_state(bytes state, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_set_local_state(c_handle(), state.data(), state.size(), fail.c_handle()));
+        fail.ok(gossip_pool_set_local_state(c_handle(), state.data(), state.c_size(), fail.c_handle()));
     }
 
     /// Sets the payload of this node's acks.
@@ -397,7 +399,7 @@ public:
     /// Errors: too_large.
     void set_ack_payload(bytes payload, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_set_ack_payload(c_handle(), payload.data(), payload.size(), fail.c_handle()));
+        fail.ok(gossip_pool_set_ack_payload(c_handle(), payload.data(), payload.c_size(), fail.c_handle()));
     }
 
     /// Makes all members forget a lost member that won't return. A member that still responds stays.
@@ -405,7 +407,7 @@ public:
     /// Errors: not_found.
     void forget(bytes name, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_forget(c_handle(), name.data(), name.size(), fail.c_handle()));
+        fail.ok(gossip_pool_forget(c_handle(), name.data(), name.c_size(), fail.c_handle()));
     }
 
     /// Disables the fallback TCP ping for these members. The list replaces the previous one.
@@ -422,12 +424,12 @@ public:
     ///
     /// Errors: map_full, too_large, invalid_utf8; invalid_arg for an empty key or a `ttl` that isn't
     /// positive; config if `map_size` is 0; invalid_state after a leave.
-    void put(std::string_view key, bytes value, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
+    void put(string_arg key, bytes value, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
              milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         // An empty container may have a null pointer, which would delete the entry.
         if (ttl == no_limit || ttl.count() > 0)
-            write_entry(key, value.empty() ? bytes("") : value, kind, ttl == no_limit ? 0 : ttl.count(), fail);
+            write_entry(key, value.c_size() == 0 ? bytes("") : value, kind, ttl == no_limit ? 0 : ttl.count(), fail);
         else
             fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
     }
@@ -439,33 +441,18 @@ public:
     std::size_t put_many(const std::vector<std::pair<std::string_view, bytes>> &batch, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
                          milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        std::vector<std::string> texts;
-        std::vector<const char *> keys;
-        std::vector<const void *> values;
-        std::vector<std::size_t> lens;
-        // `keys` points into these strings, so they must not move.
-        texts.reserve(batch.size());
-        for (const auto &pair : batch) {
-            if (pair.first.find('\0') != std::string_view::npos)
-                break;
-            keys.push_back(texts.emplace_back(pair.first).c_str());
-            values.push_back(pair.second.data());
-            lens.push_back(pair.second.size());
-        }
-        std::size_t written = 0;
-        if (ttl != no_limit && ttl.count() <= 0) {
-            fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
-            return 0;
-        }
-        const auto status = gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(), static_cast<std::int32_t>(kind),
-                                                 ttl == no_limit ? 0 : ttl.count(), &written, fail.c_handle());
-        if (fail.ok(status) && written < batch.size())
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
-        return written;
+        return write_entries(batch, kind, ttl, fail);
+    }
+
+    /// As above, for a list in braces, whose keys may be null pointers.
+    std::size_t put_many(std::initializer_list<std::pair<string_arg, bytes>> batch, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
+                         milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return write_entries(batch, kind, ttl, fail);
     }
 
     /// Deletes the shared entry `key`, or this member's own. Errors: as `put`.
-    void remove(std::string_view key, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared), on_error fail GOSSIP_HPP_OR_THROW) const
+    void remove(string_arg key, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         write_entry(key, bytes(), kind, 0, fail);
     }
@@ -473,9 +460,11 @@ public:
     /// The value of the shared entry `key`, if it exists. For own entries, use `entries`.
     ///
     /// Errors: invalid_utf8; config if `map_size` is 0.
-    std::optional<std::string> get(std::string_view key, on_error fail GOSSIP_HPP_OR_THROW) const
+    std::optional<std::string> get(string_arg key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(key);
+        if (!detail::is_given(key, fail))
+            return {};
+        const detail::c_text text(key.view());
         gossip_status_t status = GOSSIP_ERR_NOT_FOUND;
         std::string value = detail::read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) -> gossip_status_t {
             if (text.ok)
@@ -488,9 +477,11 @@ public:
     /// The shared entries and the own entries of all live members whose keys begin with `prefix`.
     ///
     /// Errors: as `get`.
-    map_entries entries(std::string_view prefix GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
+    map_entries entries(string_arg prefix GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(prefix);
+        if (!detail::is_given(prefix, fail))
+            return {};
+        const detail::c_text text(prefix.view());
         gossip_entries_t *made = nullptr;
         fail.ok(text.ok ? gossip_pool_entries(c_handle(), text.get(), &made, fail.c_handle()) : GOSSIP_OK);
         return map_entries(made);
@@ -499,9 +490,11 @@ public:
     /// The own entries that the live members have for exactly `key`, sorted by member.
     ///
     /// Errors: as `get`.
-    map_entries each(std::string_view key, on_error fail GOSSIP_HPP_OR_THROW) const
+    map_entries each(string_arg key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const detail::c_text text(key);
+        if (!detail::is_given(key, fail))
+            return {};
+        const detail::c_text text(key.view());
         gossip_entries_t *made = nullptr;
         fail.ok(text.ok ? gossip_pool_each(c_handle(), text.get(), &made, fail.c_handle()) : GOSSIP_OK);
         return map_entries(made);
@@ -521,7 +514,7 @@ public:
     /// `max_broadcast_size`; again, timeout if the queue is full; invalid_state after a leave.
     void broadcast(bytes data, milliseconds timeout GOSSIP_HPP_OR(milliseconds(0)), on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_broadcast(c_handle(), data.data(), data.size(), detail::c_timeout(timeout), fail.c_handle()));
+        fail.ok(gossip_pool_broadcast(c_handle(), data.data(), data.c_size(), detail::c_timeout(timeout), fail.c_handle()));
     }
 
     /// Broadcasts a message that replaces this node's older broadcasts with the same name, which has up to
@@ -529,7 +522,7 @@ public:
     void broadcast_named(bytes name, bytes data, milliseconds timeout GOSSIP_HPP_OR(milliseconds(0)),
                          on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_broadcast_named(c_handle(), name.data(), name.size(), data.data(), data.size(),
+        fail.ok(gossip_pool_broadcast_named(c_handle(), name.data(), name.c_size(), data.data(), data.c_size(),
                                             detail::c_timeout(timeout), fail.c_handle()));
     }
 
@@ -544,7 +537,7 @@ public:
     /// Errors: too_large; null_arg for an empty member.
     void send_best_effort(const member &to, bytes data, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_send_best_effort(c_handle(), to.c_handle(), data.data(), data.size(), fail.c_handle()));
+        fail.ok(gossip_pool_send_best_effort(c_handle(), to.c_handle(), data.data(), data.c_size(), fail.c_handle()));
     }
 
     /// Sends a datagram to an address, which needn't belong to a member.
@@ -552,18 +545,18 @@ public:
     /// Errors: too_large; invalid_arg for an empty address.
     void send_to_address(const address &to, bytes data, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_send_to_address(c_handle(), to.c_handle(), data.data(), data.size(), fail.c_handle()));
+        fail.ok(gossip_pool_send_to_address(c_handle(), to.c_handle(), data.data(), data.c_size(), fail.c_handle()));
     }
 
     /// As above, but `to` is the name of a member, `host:port` or `name/host:port`.
     ///
     /// Blocks: up to `timeout`, only to resolve a host name. Errors: too_large, addr_invalid, resolve,
     /// invalid_utf8, again, timeout; invalid_arg if the pool requires a name.
-    void send_best_effort_to(std::string_view to, bytes data, milliseconds timeout,
+    void send_best_effort_to(string_arg to, bytes data, milliseconds timeout,
                              on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
-            fail.ok(gossip_pool_send_best_effort_to(c_handle(), text.get(), data.data(), data.size(),
+            fail.ok(gossip_pool_send_best_effort_to(c_handle(), text.get(), data.data(), data.c_size(),
                                                     detail::c_timeout(timeout), fail.c_handle()));
     }
 
@@ -575,19 +568,19 @@ public:
     delivery send_reliable(const member &to, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const auto arrived = detail::output<std::int32_t>(fail, gossip_pool_send_reliable, c_handle(), to.c_handle(),
-                                                          data.data(), data.size(), detail::c_timeout(timeout));
+                                                          data.data(), data.c_size(), detail::c_timeout(timeout));
         return static_cast<delivery>(arrived);
     }
 
     /// As above, but `to` is the name of a member, `host:port` or `name/host:port`.
     ///
     /// Blocks: up to `timeout`. Errors: as above, and those of `send_best_effort_to`.
-    delivery send_reliable_to(std::string_view to, bytes data, milliseconds timeout,
+    delivery send_reliable_to(string_arg to, bytes data, milliseconds timeout,
                               on_error fail GOSSIP_HPP_OR_THROW) const
     {
         std::int32_t arrived = 0;
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
-            fail.ok(gossip_pool_send_reliable_to(c_handle(), text.get(), data.data(), data.size(),
+            fail.ok(gossip_pool_send_reliable_to(c_handle(), text.get(), data.data(), data.c_size(),
                                                  detail::c_timeout(timeout), &arrived, fail.c_handle()));
         return static_cast<delivery>(arrived);
     }
@@ -598,19 +591,19 @@ public:
     /// Memory: the result owns its data. Blocks: up to `timeout`. Errors: request_failed, with the reason
     /// of the handler; not_taken if the handler never runs, so that you can try another member; timeout,
     /// connect, cancelled or closed if it may run; too_large, invalid_arg, invalid_utf8.
-    bytes request(std::string_view to, std::string_view topic, bytes data, milliseconds timeout,
+    bytes request(string_arg to, string_arg topic, bytes data, milliseconds timeout,
                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const detail::c_text name(to, fail), text(topic, fail);
         gossip_event_t *reply = nullptr;
         if (name && text)
-            fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.size(), detail::c_timeout(timeout),
+            fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.c_size(), detail::c_timeout(timeout),
                                         &reply, fail.c_handle()));
         return reply == nullptr ? bytes() : event(reply).data();
     }
 
     /// As above, for a member of a snapshot or an event. With an empty member it fails with not_taken.
-    bytes request(const member &to, std::string_view topic, bytes data, milliseconds timeout,
+    bytes request(const member &to, string_arg topic, bytes data, milliseconds timeout,
                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return request_to_first({to}, topic, data, timeout, fail).data;
@@ -623,7 +616,7 @@ public:
     ///
     /// Memory: the result's member is valid as long as the candidate. Blocks: up to `timeout` in all.
     /// Errors: as `request`; not_taken if no member has taken it.
-    first_reply request_first(const std::vector<member> &candidates, std::string_view topic, bytes data, milliseconds timeout,
+    first_reply request_first(const std::vector<member> &candidates, string_arg topic, bytes data, milliseconds timeout,
                               on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return request_to_first(candidates, topic, data, timeout, fail);
@@ -632,7 +625,7 @@ public:
     /// A snapshot of the members that serve `topic`, sorted by name. A member serves a topic while it has a
     /// handler or a queue for it, has been ready, and hasn't begun to leave. This node is omitted as soon as it
     /// stops serving.
-    gossip::members servers(std::string_view topic, on_error fail GOSSIP_HPP_OR_THROW) const
+    gossip::members servers(string_arg topic, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_members_t *made = nullptr;
         if (const detail::c_text text{topic, fail})
@@ -645,7 +638,7 @@ public:
     ///
     /// Memory: the result owns its member and its data. Blocks: up to `timeout` in all. Errors: as
     /// `request_first`; not_taken with `refusal::no_server` if no server has appeared. Its text names the cause.
-    first_reply call(std::string_view topic, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    first_reply call(string_arg topic, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return call_server(topic, nullptr, 0, data, timeout, fail);
     }
@@ -653,10 +646,10 @@ public:
     /// As above, for the owner of `key` among the servers. A node that is still joining waits up to half of
     /// the timeout for the owner to be listed. With `sticky_keys`, the call is not taken if the owner is
     /// overloaded or declines it.
-    first_reply call(std::string_view topic, bytes key, bytes data, milliseconds timeout,
+    first_reply call(string_arg topic, bytes key, bytes data, milliseconds timeout,
                      on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return call_server(topic, key_address(key), key.size(), data, timeout, fail);
+        return call_server(topic, key_address(key), key.c_size(), data, timeout, fail);
     }
 
     /// Sends a request to all servers of `topic` at once, and returns one result for each, sorted by name. A
@@ -665,14 +658,14 @@ public:
     ///
     /// Blocks: up to `timeout`. Errors: too_large, invalid_arg, invalid_utf8, cancelled, closed. The failure
     /// of a single request is in its result.
-    std::vector<member_reply> request_all(std::string_view topic, bytes data, milliseconds timeout,
+    std::vector<member_reply> request_all(string_arg topic, bytes data, milliseconds timeout,
                                           on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return request_to_all(nullptr, 0, topic, data, timeout, fail);
     }
 
     /// As above, for these members and in their order. Empty members are skipped.
-    std::vector<member_reply> request_all(const std::vector<member> &to, std::string_view topic, bytes data,
+    std::vector<member_reply> request_all(const std::vector<member> &to, string_arg topic, bytes data,
                                           milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const auto handles = handles_of(to);
@@ -696,7 +689,7 @@ public:
     /// for an invalid topic or an option that is 0; invalid_utf8, resource_limit.
     template <class Handler, class = std::enable_if_t<std::is_invocable_v<Handler &, bytes, message> ||
                                                       std::is_invocable_v<Handler &, event &>>>
-    server serve(std::string_view topic, Handler handler, const serve_options &options GOSSIP_HPP_OR({}),
+    server serve(string_arg topic, Handler handler, const serve_options &options GOSSIP_HPP_OR({}),
                  on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (options.limit == 0 || options.threads == 0) {
@@ -723,7 +716,7 @@ public:
     /// `not_taken`. It ends with `stop_serving`, or when the queue is closed.
     ///
     /// Errors: as above; null_arg for an empty queue handle; closed, also for the queue.
-    void serve(std::string_view topic, const queue &into, std::uint64_t tag GOSSIP_HPP_OR(0),
+    void serve(string_arg topic, const queue &into, std::uint64_t tag GOSSIP_HPP_OR(0),
                std::size_t limit GOSSIP_HPP_OR(GOSSIP_SERVE_LIMIT), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (!into)
@@ -733,7 +726,7 @@ public:
     }
 
     /// Stops serving `topic`, if it is served. Requests that have been queued can still be answered.
-    void stop_serving(std::string_view topic, on_error fail GOSSIP_HPP_OR_THROW) const
+    void stop_serving(string_arg topic, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         set_server(topic, 0, nullptr, 0, fail);
     }
@@ -751,7 +744,7 @@ public:
     /// As above, but `to` is the name of a member, `host:port` or `name/host:port`.
     ///
     /// Blocks: up to `timeout`. Errors: as above, and those of `send_best_effort_to`.
-    std::chrono::nanoseconds ping_to(std::string_view to, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    std::chrono::nanoseconds ping_to(string_arg to, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         std::int64_t rtt = 0;
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -762,7 +755,7 @@ public:
     /// Like `gossip::dial`, but `to` may also be the name of a member.
     ///
     /// Blocks: up to `timeout`.
-    unique_fd dial(std::string_view to, std::int32_t listener_id, milliseconds timeout,
+    unique_fd dial(string_arg to, std::int32_t listener_id, milliseconds timeout,
                    fd_mode mode GOSSIP_HPP_OR(blocking), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_fd_t fd = -1;
@@ -775,17 +768,19 @@ public:
     /// Explains why a member is alive, suspect or dead.
     ///
     /// Errors: not_found if no member has that name.
-    gossip::explanation explain(std::string_view name, on_error fail GOSSIP_HPP_OR_THROW) const
+    gossip::explanation explain(string_arg name, on_error fail GOSSIP_HPP_OR_THROW) const
     {
+        if (!detail::is_given(name, fail))
+            return {};
         return gossip::explanation(detail::output<gossip_explanation_t *>(fail, gossip_pool_explain, c_handle(),
-                                                                          name.data(), name.size()));
+                                                                          name.view().data(), name.view().size()));
     }
 
     /// Checks the network path to a member or to `host:port`.
     ///
     /// Blocks: up to `timeout`, which should be a few seconds. Errors: again while another diagnosis is
     /// running in this pool, and those of `send_best_effort_to`.
-    gossip::diagnosis doctor(std::string_view target, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    gossip::diagnosis doctor(string_arg target, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_diagnosis_t *made = nullptr;
         if (const detail::c_text text{target, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -814,7 +809,7 @@ public:
     /// Errors: config above GOSSIP_LABEL_MAX bytes or if the pool can't have a label; exists, too_large.
     void accept_label(bytes label, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_accept_label(c_handle(), label.data(), label.size(), fail.c_handle()));
+        fail.ok(gossip_pool_accept_label(c_handle(), label.data(), label.c_size(), fail.c_handle()));
     }
 
     /// The second step: sends with this label, and still accepts the previous one.
@@ -822,7 +817,7 @@ public:
     /// Errors: as above.
     void speak_label(bytes label, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_speak_label(c_handle(), label.data(), label.size(), fail.c_handle()));
+        fail.ok(gossip_pool_speak_label(c_handle(), label.data(), label.c_size(), fail.c_handle()));
     }
 
     /// The last step: sends with this label and accepts no other.
@@ -830,7 +825,7 @@ public:
     /// Errors: as above.
     void require_label(bytes label, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_require_label(c_handle(), label.data(), label.size(), fail.c_handle()));
+        fail.ok(gossip_pool_require_label(c_handle(), label.data(), label.c_size(), fail.c_handle()));
     }
 
     /// Replaces the key on all members: they install it, then use it, then remove all other keys. The new
@@ -841,7 +836,7 @@ public:
     /// cancelled.
     void rotate_key(key_bytes key, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_rotate_key(c_handle(), key.data(), key.size(), detail::c_timeout(timeout), fail.c_handle()));
+        fail.ok(gossip_pool_rotate_key(c_handle(), key.data(), key.c_size(), detail::c_timeout(timeout), fail.c_handle()));
     }
 
     /// Rotates to a key that every member already has, without sending it. Use it if the old key may have
@@ -898,60 +893,60 @@ public:
     void update_node_async(bytes meta, milliseconds timeout, const queue &results, std::uint64_t tag,
                            on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        start(gossip_pool_update_node_async, timeout, results, tag, fail, meta.data(), meta.size());
+        start(gossip_pool_update_node_async, timeout, results, tag, fail, meta.data(), meta.c_size());
     }
 
     /// Starts `send_reliable_to`. Read the result with `event::delivery`.
-    void send_reliable_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void send_reliable_async(string_arg to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                              on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
-            start(gossip_pool_send_reliable_async, timeout, results, tag, fail, text.get(), data.data(), data.size());
+            start(gossip_pool_send_reliable_async, timeout, results, tag, fail, text.get(), data.data(), data.c_size());
     }
 
     /// Starts `request`. Check the result with `event::result`, and read the reply with `event::data`.
-    void request_async(std::string_view to, std::string_view topic, bytes data, milliseconds timeout, const queue &results,
+    void request_async(string_arg to, string_arg topic, bytes data, milliseconds timeout, const queue &results,
                        std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const detail::c_text name(to, fail), text(topic, fail);
         if (name && text)
-            start(gossip_pool_request_async, timeout, results, tag, fail, name.get(), text.get(), data.data(), data.size());
+            start(gossip_pool_request_async, timeout, results, tag, fail, name.get(), text.get(), data.data(), data.c_size());
     }
 
     /// Starts `request_first`, like `request_async`. `event::member` is the member that was tried last.
-    void request_first_async(const std::vector<member> &candidates, std::string_view topic, bytes data, milliseconds timeout,
+    void request_first_async(const std::vector<member> &candidates, string_arg topic, bytes data, milliseconds timeout,
                              const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const auto handles = handles_of(candidates);
         if (const detail::c_text text{topic, fail})
             start(gossip_pool_request_first_async, timeout, results, tag, fail, handles.data(), handles.size(), text.get(),
-                  data.data(), data.size());
+                  data.data(), data.c_size());
     }
 
     /// Starts `call`, like `request_first_async`.
-    void call_async(std::string_view topic, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void call_async(string_arg topic, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
         start_call(topic, nullptr, 0, data, timeout, results, tag, fail);
     }
 
     /// As above, for the owner of `key`.
-    void call_async(std::string_view topic, bytes key, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void call_async(string_arg topic, bytes key, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        start_call(topic, key_address(key), key.size(), data, timeout, results, tag, fail);
+        start_call(topic, key_address(key), key.c_size(), data, timeout, results, tag, fail);
     }
 
     /// Starts `send_best_effort_to`.
-    void send_best_effort_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void send_best_effort_async(string_arg to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                                 on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
-            start(gossip_pool_send_best_effort_async, timeout, results, tag, fail, text.get(), data.data(), data.size());
+            start(gossip_pool_send_best_effort_async, timeout, results, tag, fail, text.get(), data.data(), data.c_size());
     }
 
     /// Starts `ping_to`. Read the result with `event::rtt`.
-    void ping_async(std::string_view to, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void ping_async(string_arg to, milliseconds timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -959,7 +954,7 @@ public:
     }
 
     /// Starts `dial`. Take the connection with `event::take_fd`.
-    void dial_async(std::string_view to, std::int32_t listener_id, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void dial_async(string_arg to, std::int32_t listener_id, milliseconds timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -967,7 +962,7 @@ public:
     }
 
     /// Starts `doctor`. Read the result with `event::diagnosis`.
-    void doctor_async(std::string_view target, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void doctor_async(string_arg target, milliseconds timeout, const queue &results, std::uint64_t tag,
                       on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{target, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -980,26 +975,26 @@ public:
     {
         const bytes &value = kind == migration_kind::label ? to.label : to.key;
         start(gossip_pool_migrate_async, timeout, results, tag, fail, static_cast<std::int32_t>(kind), value.data(),
-              value.size(), static_cast<std::int32_t>(options.until), flags_of(options));
+              value.c_size(), static_cast<std::int32_t>(options.until), flags_of(options));
     }
 
     /// Starts `rotate_held_key`, like `migrate_async`.
     void rotate_held_key_async(key_bytes key, milliseconds timeout, const queue &results, std::uint64_t tag,
                                const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        start(gossip_pool_migrate_async, timeout, results, tag, fail, std::int32_t(GOSSIP_MIGRATION_KEY), key.data(), key.size(),
+        start(gossip_pool_migrate_async, timeout, results, tag, fail, std::int32_t(GOSSIP_MIGRATION_KEY), key.data(), key.c_size(),
               static_cast<std::int32_t>(options.until), flags_of(options) | GOSSIP_MIGRATION_NEVER_SEND);
     }
 
 private:
-    first_reply request_to_first(const std::vector<member> &candidates, std::string_view topic, const bytes &data,
+    first_reply request_to_first(const std::vector<member> &candidates, string_arg topic, const bytes &data,
                                  milliseconds timeout, on_error &fail) const
     {
         const auto handles = handles_of(candidates);
         std::size_t chosen = handles.size();
         gossip_event_t *reply = nullptr;
         if (const detail::c_text text{topic, fail})
-            fail.ok(gossip_pool_request_first(c_handle(), handles.data(), handles.size(), text.get(), data.data(), data.size(),
+            fail.ok(gossip_pool_request_first(c_handle(), handles.data(), handles.size(), text.get(), data.data(), data.c_size(),
                                               detail::c_timeout(timeout), &chosen, &reply, fail.c_handle()));
         first_reply result{member(), reply == nullptr ? bytes() : event(reply).data()};
         if (chosen < handles.size())
@@ -1011,7 +1006,7 @@ private:
     /// An empty key may have no address, and NULL would stand for no key.
     static const void *key_address(const bytes &key) noexcept
     {
-        return key.size() == 0 ? static_cast<const void *>("") : key.data();
+        return key.c_size() == 0 ? static_cast<const void *>("") : key.data();
     }
 
     /// The member and the data of `result`, which `owner` keeps alive.
@@ -1020,29 +1015,29 @@ private:
         return {member(gossip_event_member(result), owner), detail::bytes_of(gossip_event_data, result, owner)};
     }
 
-    first_reply call_server(std::string_view topic, const void *key, std::size_t key_len, const bytes &data,
+    first_reply call_server(string_arg topic, const void *key, std::size_t key_len, const bytes &data,
                             milliseconds timeout, on_error &fail) const
     {
         gossip_event_t *reply = nullptr;
         if (const detail::c_text text{topic, fail})
-            fail.ok(gossip_pool_call(c_handle(), text.get(), key, key_len, data.data(), data.size(), detail::c_timeout(timeout),
+            fail.ok(gossip_pool_call(c_handle(), text.get(), key, key_len, data.data(), data.c_size(), detail::c_timeout(timeout),
                                      &reply, fail.c_handle()));
         return reply == nullptr ? first_reply() : reply_in(reply, std::shared_ptr<gossip_event_t>(reply, gossip_event_free));
     }
 
-    void start_call(std::string_view topic, const void *key, std::size_t key_len, const bytes &data, milliseconds timeout,
+    void start_call(string_arg topic, const void *key, std::size_t key_len, const bytes &data, milliseconds timeout,
                     const queue &results, std::uint64_t tag, on_error &fail) const
     {
         if (const detail::c_text text{topic, fail})
-            start(gossip_pool_call_async, timeout, results, tag, fail, text.get(), key, key_len, data.data(), data.size());
+            start(gossip_pool_call_async, timeout, results, tag, fail, text.get(), key, key_len, data.data(), data.c_size());
     }
 
-    std::vector<member_reply> request_to_all(const gossip_member_t *const *to, std::size_t count, std::string_view topic,
+    std::vector<member_reply> request_to_all(const gossip_member_t *const *to, std::size_t count, string_arg topic,
                                              const bytes &data, milliseconds timeout, on_error &fail) const
     {
         gossip_event_t *made = nullptr;
         if (const detail::c_text text{topic, fail})
-            fail.ok(gossip_pool_request_all(c_handle(), to, count, text.get(), data.data(), data.size(),
+            fail.ok(gossip_pool_request_all(c_handle(), to, count, text.get(), data.data(), data.c_size(),
                                             detail::c_timeout(timeout), &made, fail.c_handle()));
         const std::shared_ptr<gossip_event_t> results(made, gossip_event_free);
         std::vector<member_reply> replies;
@@ -1066,17 +1061,45 @@ private:
         return handles;
     }
 
-    bool set_server(std::string_view topic, std::size_t limit, const gossip_queue_t *into, std::uint64_t tag, on_error &fail) const
+    bool set_server(string_arg topic, std::size_t limit, const gossip_queue_t *into, std::uint64_t tag, on_error &fail) const
     {
         const detail::c_text text(topic, fail);
         return text && fail.ok(gossip_pool_serve(c_handle(), text.get(), limit, into, tag, fail.c_handle()));
     }
 
-    void write_entry(std::string_view key, const bytes &value, entry_kind kind, std::int64_t ttl_ms, on_error &fail) const
+    void write_entry(string_arg key, const bytes &value, entry_kind kind, std::int64_t ttl_ms, on_error &fail) const
     {
         if (const detail::c_text text{key, fail})
-            fail.ok(gossip_pool_put(c_handle(), text.get(), value.data(), value.size(), static_cast<std::int32_t>(kind), ttl_ms,
+            fail.ok(gossip_pool_put(c_handle(), text.get(), value.data(), value.c_size(), static_cast<std::int32_t>(kind), ttl_ms,
                                     fail.c_handle()));
+    }
+
+    template <class Batch> std::size_t write_entries(const Batch &batch, entry_kind kind, milliseconds ttl, on_error &fail) const
+    {
+        std::vector<std::string> texts;
+        std::vector<const char *> keys;
+        std::vector<const void *> values;
+        std::vector<std::size_t> lens;
+        // `keys` points into these strings, so they must not move.
+        texts.reserve(batch.size());
+        for (const auto &pair : batch) {
+            const string_arg key = pair.first;
+            if (key.view().find('\0') != std::string_view::npos)
+                break;
+            keys.push_back(key.is_null() ? nullptr : texts.emplace_back(key.view()).c_str());
+            values.push_back(pair.second.data());
+            lens.push_back(pair.second.c_size());
+        }
+        std::size_t written = 0;
+        if (ttl != no_limit && ttl.count() <= 0) {
+            fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
+            return 0;
+        }
+        const auto status = gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(), static_cast<std::int32_t>(kind),
+                                                 ttl == no_limit ? 0 : ttl.count(), &written, fail.c_handle());
+        if (fail.ok(status) && written < batch.size())
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        return written;
     }
 
     template <class Function, class... Arguments>
@@ -1104,7 +1127,7 @@ private:
                 progress(static_cast<step>(taken), member, trouble == nullptr ? "" : trouble, done, total);
         };
         gossip_migration_t *made = nullptr;
-        fail.ok(gossip_pool_migrate(c_handle(), static_cast<std::int32_t>(kind), to.data(), to.size(),
+        fail.ok(gossip_pool_migrate(c_handle(), static_cast<std::int32_t>(kind), to.data(), to.c_size(),
                                     static_cast<std::int32_t>(options.until), flags, detail::c_timeout(timeout), on_progress,
                                     const_cast<migration_options *>(&options), &made, fail.c_handle()));
         return migration(made);

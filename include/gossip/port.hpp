@@ -104,7 +104,7 @@ inline constexpr std::int32_t native = GOSSIP_DIAL_NATIVE;
 ///
 /// Threads: any. Blocks: up to `timeout`. Errors: addr_invalid, resolve, connect, again, timeout, reserved,
 /// resource_limit, io.
-inline unique_fd dial(std::string_view addr, std::int32_t id, milliseconds timeout, fd_mode mode GOSSIP_HPP_OR(blocking),
+inline unique_fd dial(string_arg addr, std::int32_t id, milliseconds timeout, fd_mode mode GOSSIP_HPP_OR(blocking),
                       on_error fail GOSSIP_HPP_OR_THROW)
 {
     gossip_fd_t fd = -1;
@@ -178,7 +178,7 @@ public:
     /// Errors: reserved, too_large, invalid_arg, closed, again if the socket has no room, io.
     void send(const address &to, bytes data, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_packets_send(c_handle(), to.c_handle(), data.data(), data.size(), fail.c_handle()));
+        fail.ok(gossip_packets_send(c_handle(), to.c_handle(), data.data(), data.c_size(), fail.c_handle()));
     }
 
     /// A file descriptor that is readable while `recv` wouldn't block. Don't read or close it.

@@ -34,11 +34,11 @@ public:
     }
 
     /// The value of the counter with this name, if it exists.
-    std::optional<std::uint64_t> find(std::string_view name) const
+    std::optional<std::uint64_t> find(string_arg name) const
     {
-        const detail::c_text text(name);
+        const detail::c_text text(name.view());
         std::uint64_t value = 0;
-        if (!text.ok || gossip_stats_find(c_handle(), text.get(), &value) != GOSSIP_OK)
+        if (name.is_null() || !text.ok || gossip_stats_find(c_handle(), text.get(), &value) != GOSSIP_OK)
             return std::nullopt;
         return value;
     }

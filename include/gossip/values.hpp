@@ -31,6 +31,41 @@ inline constexpr milliseconds no_limit{~(std::int64_t{1} << 62)};
 /// The same as `no_limit`.
 inline constexpr milliseconds forever = no_limit;
 
+/// A string as an argument. It accepts everything that `std::string_view` does. A null pointer, such as the
+/// result of `getenv` for an unset variable, makes the call fail with `null_arg`.
+class string_arg {
+public:
+    /// An empty string.
+    string_arg() noexcept = default;
+
+    /// The constructors accept the same arguments as those of `std::string_view`.
+    string_arg(const char *text) noexcept : view_(text == nullptr ? "" : text), is_null_(text == nullptr) {}
+    string_arg(const char *text, std::size_t size) noexcept : view_(text, size) {}
+    template <class Text, class = std::enable_if_t<std::is_class_v<std::remove_reference_t<Text>> &&
+                                                   std::is_convertible_v<Text, std::string_view>>>
+    string_arg(Text &&text) : view_(view_of(std::forward<Text>(text)))
+    {
+    }
+    template <class Begin, class End,
+              class = std::enable_if_t<!std::is_convertible_v<End, std::size_t> &&
+                                       std::is_constructible_v<std::string_view, Begin, End>>>
+    string_arg(Begin begin, End end) : view_(begin, end)
+    {
+    }
+
+    /// The string, which is empty for a null pointer.
+    std::string_view view() const noexcept { return view_; }
+
+    /// Whether it was made from a null pointer.
+    bool is_null() const noexcept { return is_null_; }
+
+private:
+    static std::string_view view_of(std::string_view text) noexcept { return text; }
+
+    std::string_view view_;
+    bool is_null_ = false;
+};
+
 /// A pointer and a length, made from a string or a container of bytes. An array of `char` is treated as a
 /// string and ends before its first NUL; for binary data, write `bytes(data, sizeof data)`. Encryption keys
 /// are an exception: see `key_bytes`.
@@ -45,9 +80,9 @@ public:
     {
     }
 
-    /// A NUL-terminated string.
+    /// A NUL-terminated string. A null pointer gives no bytes, and makes calls fail with `null_arg`.
     template <class Text, class = std::enable_if_t<std::is_same_v<Text, const char *> || std::is_same_v<Text, char *>>>
-    bytes(const Text &text) noexcept : bytes(std::string_view(text))
+    bytes(const Text &text) noexcept : bytes(of(text))
     {
     }
 
@@ -60,6 +95,7 @@ public:
     /// The elements of a std::string, std::vector, std::array, std::span of bytes, or an array of other bytes.
     template <class Container, class Element = std::remove_pointer_t<decltype(std::data(std::declval<const Container &>()))>,
               class = std::enable_if_t<sizeof(Element) == 1 && std::is_trivially_copyable_v<Element> &&
+                                       !std::is_base_of_v<bytes, Container> &&
                                        !(std::is_array_v<Container> && std::is_same_v<std::remove_cv_t<Element>, char>)>>
     bytes(const Container &container) noexcept : bytes(std::data(container), std::size(container))
     {
@@ -73,6 +109,10 @@ public:
     const std::uint8_t *end() const noexcept { return data_ + size_; }
     std::uint8_t operator[](std::size_t index) const noexcept { return data_[index]; }
 
+    /// The length to pass with `data` to a function of gossip.h. For a null string it is 1, so that the
+    /// function fails.
+    std::size_t c_size() const noexcept { return data_ == nullptr && owner_ && owner_.use_count() == 0 ? 1 : size_; }
+
     /// A view of the bytes, which may not be valid UTF-8.
     std::string_view text() const noexcept { return {reinterpret_cast<const char *>(data_), size_}; }
 
@@ -84,6 +124,12 @@ public:
     friend bool operator!=(bytes left, bytes right) noexcept { return !(left == right); }
 
 private:
+    static bytes of(string_arg text) noexcept
+    {
+        // The layout has no room for a flag, so an `owner_` that owns nothing marks a null string.
+        return text.is_null() ? bytes(nullptr, 0, {std::shared_ptr<const void>(), ""}) : bytes(text.view());
+    }
+
     const std::uint8_t *data_ = nullptr;
     std::size_t size_ = 0;
     std::shared_ptr<const void> owner_;
@@ -292,6 +338,15 @@ namespace detail {
 /// The error for a string that contains a NUL.
 inline constexpr const char *nul_in_text = "a string must not contain a NUL";
 
+/// The error for a null string.
+inline constexpr const char *null_text = "a string must not be NULL; check for an unset variable";
+
+/// Fails for a null string, and returns whether the call can go on.
+inline bool is_given(string_arg text, on_error &fail)
+{
+    return !text.is_null() || fail.ok(GOSSIP_ERR_NULL_ARG, null_text);
+}
+
 /// A NUL-terminated copy of a string.
 class c_text {
 public:
@@ -307,18 +362,17 @@ public:
         }
     }
 
-    /// Reports a NUL to `fail`, as `status`.
-    c_text(std::string_view text, on_error &fail, gossip_status_t status = GOSSIP_ERR_INVALID_ARG) : c_text(text)
+    /// Reports a null string to `fail`, and a NUL as `status`.
+    c_text(string_arg text, on_error &fail, gossip_status_t status = GOSSIP_ERR_INVALID_ARG) : c_text(text.view())
     {
-        if (!ok)
-            fail.ok(status, nul_in_text);
+        ok = ok ? is_given(text, fail) : fail.ok(status, nul_in_text);
     }
 
     explicit operator bool() const noexcept { return ok; }
 
     const char *get() const noexcept { return large_.empty() ? small_ : large_.c_str(); }
 
-    /// False if the string contains a NUL.
+    /// False if the string is null or contains a NUL.
     bool ok;
 
 private:
@@ -420,16 +474,20 @@ private:
 /// them.
 class texts {
 public:
-    texts(std::initializer_list<std::string_view> list) : texts_(list.begin(), list.end()) {}
-    texts(const char *one) : texts_(1, one) {}
+    texts(std::initializer_list<string_arg> list)
+    {
+        for (const string_arg text : list)
+            add(text);
+    }
+    texts(const char *one) { add(one); }
     texts(std::string_view one) : texts_(1, std::string(one)) {}
     texts(const std::string &one) : texts_(1, one) {}
     template <class Container, class = std::enable_if_t<std::is_convertible_v<
                                    decltype(*std::begin(std::declval<const Container &>())), std::string_view>>>
     texts(const Container &container)
     {
-        for (std::string_view text : container)
-            texts_.emplace_back(text);
+        for (auto &&text : container)
+            add(std::forward<decltype(text)>(text));
     }
 
     /// The pointers and lengths for C. The pointers are valid as long as this object.
@@ -437,7 +495,7 @@ public:
     {
         std::pair<std::vector<const char *>, std::vector<std::size_t>> both;
         for (const std::string &text : texts_) {
-            both.first.push_back(text.c_str());
+            both.first.push_back(is_null(text) ? nullptr : text.c_str());
             both.second.push_back(text.size());
         }
         return both;
@@ -447,10 +505,20 @@ public:
     bool ok() const noexcept
     {
         return std::all_of(texts_.begin(), texts_.end(),
-                           [](const std::string &text) { return text.find('\0') == std::string::npos; });
+                           [](const std::string &text) { return text.find('\0') == std::string::npos || is_null(text); });
     }
 
 private:
+    /// The layout has no room for flags, so this many NULs stand for a null string. No name or seed is like that.
+    static constexpr std::size_t null_size = 256;
+
+    static bool is_null(const std::string &text) noexcept
+    {
+        return text.size() == null_size && text.find_first_not_of('\0') == std::string::npos;
+    }
+
+    void add(string_arg text) { texts_.push_back(text.is_null() ? std::string(null_size, '\0') : std::string(text.view())); }
+
     std::vector<std::string> texts_;
 };
 
@@ -472,7 +540,7 @@ public:
     /// Parses `192.0.2.1:7946` or `[2001:db8::1]:7946`. It doesn't resolve host names.
     ///
     /// Errors: addr_invalid, invalid_utf8, invalid_arg.
-    static address parse(std::string_view text, on_error fail GOSSIP_HPP_OR_THROW)
+    static address parse(string_arg text, on_error fail GOSSIP_HPP_OR_THROW)
     {
         address made;
         if (const detail::c_text copy{text, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -641,9 +709,10 @@ public:
     member operator[](std::size_t index) const noexcept { return member(gossip_members_get(members_, index), owner_); }
 
     /// The member with this name, or an empty member.
-    member find(std::string_view name) const noexcept
+    member find(string_arg name) const noexcept
     {
-        return member(gossip_members_find(members_, name.data(), name.size()), owner_);
+        const std::string_view text = name.view();
+        return name.is_null() ? member() : member(gossip_members_find(members_, text.data(), text.size()), owner_);
     }
 
     using iterator = detail::iterator<member_list>;
@@ -676,7 +745,7 @@ public:
     member operator[](std::size_t index) const & noexcept { return list()[index]; }
 
     /// The member with this name, or an empty member.
-    member find(std::string_view name) const & noexcept { return list().find(name); }
+    member find(string_arg name) const & noexcept { return list().find(name); }
 
     using iterator = detail::iterator<members>;
     iterator begin() const & noexcept { return {*this, 0}; }
@@ -685,7 +754,7 @@ public:
     // On a temporary, these would return dangling views.
     operator member_list() const && = delete;
     member operator[](std::size_t) const && = delete;
-    member find(std::string_view) const && = delete;
+    member find(string_arg) const && = delete;
 
 private:
     member_list list() const noexcept { return member_list(c_handle()); }
@@ -724,9 +793,14 @@ inline kept_member member::keep(on_error fail) const
 /// replicas or successors. `candidates` is a snapshot or a container of members; empty members are left out.
 ///
 /// Memory: the results are valid as long as the members that they were copied from. Threads: any.
+/// Errors: null_arg for a null string; without exceptions, the result is empty.
 template <class Members>
 std::vector<member> owners(bytes key, const Members &candidates, std::size_t count = std::numeric_limits<std::size_t>::max())
 {
+#if GOSSIP_HPP_EXCEPTIONS
+    if (key.c_size() != key.size())
+        throw error(failure(GOSSIP_ERR_NULL_ARG, nullptr, detail::null_text));
+#endif
     std::vector<member> all;
     std::vector<const gossip_member_t *> handles;
     for (const member &candidate : candidates) {
@@ -736,7 +810,7 @@ std::vector<member> owners(bytes key, const Members &candidates, std::size_t cou
         }
     }
     std::vector<std::size_t> order(std::min(count, all.size()));
-    order.resize(gossip_owners(key.data(), key.size(), handles.data(), handles.size(), order.data(), order.size()));
+    order.resize(gossip_owners(key.data(), key.c_size(), handles.data(), handles.size(), order.data(), order.size()));
     std::vector<member> first;
     first.reserve(order.size());
     for (const std::size_t index : order)
