@@ -38,7 +38,7 @@ def command(program: str, library: Path, folder: Path) -> list[str | Path]:
     folder.mkdir()
     link = folder / f"libgossip.so.{contents.version().rpartition('.')[0]}"
     link.symlink_to(library)
-    flags = ["-D_GNU_SOURCE", "-Iinclude", "-pthread", f"-Wl,-rpath,{folder}"]
+    flags = ["-D_GNU_SOURCE", "-Iinclude", "-pthread", "-Xlinker", f"-rpath={folder}"]
     output(os.environ.get("CC", "cc"), *flags, f"bench/c/{program}.c", link, "-o", folder / program)
     callgrind = ["valgrind", "--quiet", "--tool=callgrind", "--demangle=no", "--compress-strings=no"]
     return [*callgrind, f"--callgrind-out-file={folder}/%p.out", folder / program]

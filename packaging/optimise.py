@@ -49,7 +49,7 @@ SIZE_OPTIONS = {
 # RUSTFLAGS would replace the flags in the user's configuration. Build scripts and macros have no opt-level.
 WRAPPER = """#!/bin/sh
 case " $* " in *" opt-level="*) set -- "$@" {flags} ;; esac
-case " $* " in *" cdylib "*" opt-level="*) set -- "$@" --emit=obj={code} ;; esac
+case " $* " in *" cdylib "*" opt-level="*) set -- "$@" --emit=obj ;; esac
 exec "$@"
 """
 
@@ -110,14 +110,14 @@ class Build:
 
     @property
     def code(self) -> Path:
-        """The library's object file."""
-        return self.folder / "library.o"
+        """The library's object file. It has the default path, because rustc splits the value of --emit at commas."""
+        return max(self.folder.glob("**/release/deps/*.o"), key=os.path.getmtime)
 
     def run(self, *flags: str) -> str:
         """Builds with more flags for rustc, and returns the messages."""
         # gossip-order needs these names.
         flags += ("-Csymbol-mangling-version=v0",)
-        script = WRAPPER.format(flags=shlex.join(flags), code=shlex.quote(str(self.code)))
+        script = WRAPPER.format(flags=shlex.join(flags))
         wrapper = self.folder / "rustc"
         # Cargo doesn't see these flags, so it would reuse crates that were built with others.
         if not wrapper.exists() or wrapper.read_text() != script:

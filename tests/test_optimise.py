@@ -35,7 +35,7 @@ extern "C" fn work(n: u32) { gossip_core_step(n) }
 
 class Project(unittest.TestCase):
     def setUp(self) -> None:
-        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="with space ")))
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="with space, and comma ")))
         (self.root / "packaging/training").mkdir(parents=True)
         shutil.copy(ROOT / "packaging/optimise.py", self.root / "packaging")
         (self.root / "Cargo.toml").write_text(MANIFEST)

@@ -21,7 +21,9 @@ pub fn apply() {
     if variable("PROFILE") == "release" && variable("CARGO_CFG_TARGET_OS") == "linux" {
         let folder = PathBuf::from(variable("OUT_DIR"));
         let path = folder.join("order.ld");
-        let argument = format!("-Wl,-T,{}", path.display());
+        // The compiler splits the value of -Wl at commas.
+        let option = if path.to_string_lossy().contains(',') { "-T" } else { "-Wl,-T," };
+        let argument = format!("{option}{}", path.display());
         let is_supported =
             fs::write(&path, script("main")).is_ok() && lld_version(&argument, &folder) >= Some(LLD_MIN);
         if is_supported && fs::write(&path, script(FUNCTIONS)).is_ok() {
