@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING, TypeAlias
 
 from ._types import Buffer, HostPort, Member
-from .errors import RegistrationError
+from .errors import MessageTooLargeError, RegistrationError
 
 if TYPE_CHECKING:
     from datetime import timedelta
@@ -13,6 +13,7 @@ else:
 
 __all__ = [
     "DEFAULT_PORT",
+    "SHORT_MAX",
     "Endpoint",
     "Peer",
     "Seconds",
@@ -26,11 +27,15 @@ __all__ = [
     "name_of",
     "optional_seconds",
     "seconds",
+    "short",
     "split",
 ]
 
 DEFAULT_PORT = 7946
 """memberlist's default port."""
+
+SHORT_MAX = 65507
+"""The largest datagram. No name, label or address is longer."""
 
 Seconds: TypeAlias = float | timedelta
 """A duration: seconds, or a `timedelta`."""
@@ -73,6 +78,13 @@ def optional_seconds(timeout: Seconds | None) -> float | None:
     return None if timeout is None else seconds(timeout)
 
 
+def short(text: str, what: str, limit: int = SHORT_MAX) -> str:
+    """Refuses a text far beyond its `limit`, before anything copies it. The core checks the exact size."""
+    if len(text) > SHORT_MAX:
+        raise MessageTooLargeError(what, len(text), limit)
+    return text
+
+
 def split(endpoint: Endpoint) -> HostPort:
     """Host and port of an endpoint."""
     if isinstance(endpoint, tuple) and len(endpoint) == 2:
@@ -80,10 +92,10 @@ def split(endpoint: Endpoint) -> HostPort:
         if not isinstance(host, str) or isinstance(port, bool) or not isinstance(port, int):
             raise TypeError(f"an endpoint must be 'host:port' or (host, port), not {endpoint!r}")
     elif isinstance(endpoint, str):
-        host, port = _split_text(endpoint)
+        host, port = _split_text(short(endpoint, "address"))
     else:
         raise TypeError(f"an endpoint must be 'host:port' or (host, port), not {type(endpoint).__name__}")
-    if not host or not 0 < port < 65536:
+    if not short(host, "address") or not 0 < port < 65536:
         raise ValueError(f"endpoint {endpoint!r} must have a host and a port from 1 to 65535")
     return host, port
 
@@ -109,7 +121,7 @@ def direct(target: Target) -> Peer | str:
     if isinstance(target, Member):
         return name_of(target.name), target.address
     if isinstance(target, str):
-        return target
+        return short(target, "address")
     host, port = split(target)
     from ipaddress import ip_address
 
@@ -123,7 +135,7 @@ def is_address(text: str) -> bool:
     """Whether the text is an IP address and a port, with or without `name/`. Without a port, it may be a name."""
     from ipaddress import ip_address
 
-    endpoint = text.rpartition("/")[2]
+    endpoint = short(text, "address").rpartition("/")[2]
     try:
         host, _ = split(endpoint)
         ip_address(host)
@@ -136,12 +148,12 @@ def name_of(name: str) -> bytes:
     """Encodes a member's name for the wire."""
     if not isinstance(name, str):
         raise TypeError(f"a member's name must be str, not {type(name).__name__}")
-    return name.encode("utf-8", "surrogateescape")
+    return short(name, "name").encode("utf-8", "surrogateescape")
 
 
-def as_bytes(text: str | Buffer) -> Buffer:
-    """Encodes text as UTF-8, and returns bytes unchanged."""
-    return text.encode() if isinstance(text, str) else text
+def as_bytes(text: str | Buffer, what: str = "label") -> Buffer:
+    """Encodes a label or the name of a broadcast as UTF-8, and returns bytes unchanged."""
+    return short(text, what, 255).encode() if isinstance(text, str) else text
 
 
 def check_id(id: int) -> int:

@@ -94,8 +94,6 @@ def record(
             from ._pickles import restore
 
             restore(self, state, defaults)
-            if "_after_restore" in body:
-                self._after_restore()
 
         added = {"__slots__": fields, "__getstate__": get_state, "__setstate__": set_state}
         slotted = type(cls.__name__, cls.__bases__, {**outside, **pending, **added})
