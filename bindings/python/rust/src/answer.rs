@@ -5,8 +5,8 @@ use gossip_core::{Answer as CoreAnswer, Reply};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-use crate::convert::Payload;
 use crate::fork::PerProcess;
+use crate::payload::{Limit, Payload};
 
 /// The answer to a question. Dropping it gives the default, and only the first answer counts.
 #[pyclass(frozen, module = "gossip._core")]
@@ -40,8 +40,9 @@ impl Answer {
     }
 
     /// The state that was asked for.
-    fn state(&self, state: Payload) -> PyResult<()> {
-        self.give(|answer| answer.give(Reply::State(Bytes::from(state.0))))
+    fn state(&self, state: Payload<'_>) -> PyResult<()> {
+        let state = Bytes::from(state.copy(Limit::STATE)?);
+        self.give(|answer| answer.give(Reply::State(state)))
     }
 
     /// Seconds until the pool uses the default.

@@ -133,6 +133,7 @@ impl Calls {
         timeout: Option<f64>,
         progress: bool,
     ) -> PyResult<u64> {
+        let excess = operation.1;
         let (inner, pool, mut operation) = (self.inner.get()?, pool.core()?, operation.take()?);
         // Held until the call is registered, because its result may arrive first.
         let mut open = inner.open.lock();
@@ -142,7 +143,9 @@ impl Calls {
             operation::on_progress(&mut operation, move |report| ended.put(number, Update::Progress(report)));
         }
         let ended = Arc::clone(&inner.ended);
-        let done = move |result| ended.put(number, Update::End(result));
+        let done = move |result: Result<_, _>| {
+            ended.put(number, Update::End(result.map_err(|error| excess.restore(error))));
+        };
         // The closure owns the lock, because creating an exception may run Python code.
         let started = wait::attached(move || {
             open.calls.insert(number, pool.start(operation, convert::limit(timeout), done)?);

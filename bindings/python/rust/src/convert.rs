@@ -3,13 +3,12 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use bytes::Bytes;
-use gossip_core::runtime::buffers;
 use gossip_core::{Joined, Member, Node, NodeName, State, Target, Versions};
-use pyo3::buffer::PyBuffer;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString, PyTuple};
+
+pub(crate) use crate::payload::CallData;
 
 /// The longest timeout of a call.
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -17,35 +16,6 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 /// A duration of `seconds`, which Python has checked; `None` and longer waits are a day.
 pub(crate) fn limit(seconds: Option<f64>) -> Duration {
     seconds.map_or(DAY, |seconds| Duration::try_from_secs_f64(seconds).map_or(DAY, |wait| wait.min(DAY)))
-}
-
-/// Bytes from any object with a contiguous buffer: `bytes`, `bytearray`, `memoryview`.
-pub(crate) struct Payload(pub(crate) Vec<u8>);
-
-impl<'a, 'py> FromPyObject<'a, 'py> for Payload {
-    type Error = PyErr;
-
-    fn extract(object: Borrowed<'a, 'py, PyAny>) -> PyResult<Self> {
-        // The buffer protocol costs an allocation.
-        if let Ok(bytes) = object.cast::<PyBytes>() {
-            return Ok(Self(bytes.as_bytes().to_vec()));
-        }
-        PyBuffer::<u8>::get(&object)?.to_vec(object.py()).map(Self)
-    }
-}
-
-/// Like [`Payload`], for a request or a reply. The core reuses the memory of long ones.
-pub(crate) struct CallData(pub(crate) Bytes);
-
-impl<'a, 'py> FromPyObject<'a, 'py> for CallData {
-    type Error = PyErr;
-
-    fn extract(object: Borrowed<'a, 'py, PyAny>) -> PyResult<Self> {
-        match object.cast::<PyBytes>() {
-            Ok(bytes) => Ok(Self(buffers::copy(bytes.as_bytes()))),
-            Err(_) => Ok(Self(Payload::extract(object)?.0.into())),
-        }
-    }
 }
 
 /// An address as two values, an IP address in text form and a port.

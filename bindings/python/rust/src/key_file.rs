@@ -5,14 +5,14 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
-use crate::convert::Payload;
+use crate::payload::{Limit, Payload};
 use crate::pool::Pool;
 use crate::tables::aes_key;
 
 /// The keys in the content of a key file, the primary key first.
 #[pyfunction]
-pub(crate) fn parse_keys(py: Python<'_>, data: Payload) -> PyResult<Vec<Bound<'_, PyBytes>>> {
-    let keyring = key_file::parse_keys(&data.0).map_err(PyValueError::new_err)?;
+pub(crate) fn parse_keys<'py>(py: Python<'py>, data: Payload<'_>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
+    let keyring = key_file::parse_keys(&data.copy(Limit::KEY_FILE)?).map_err(PyValueError::new_err)?;
     Ok(keyring.keys().iter().map(|key| PyBytes::new(py, key.as_bytes())).collect())
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn secret_access(mode: u32) -> &'static str {
 
 /// Lets a pool move to `key` even if its key file can't be written.
 #[pyfunction]
-pub(crate) fn allow_unsaved_key(pool: PyRef<'_, Pool>, key: Payload) -> PyResult<()> {
-    pool.core()?.allow_unsaved_key(aes_key(&key)?);
+pub(crate) fn allow_unsaved_key(pool: PyRef<'_, Pool>, key: Payload<'_>) -> PyResult<()> {
+    pool.core()?.allow_unsaved_key(aes_key(key)?);
     Ok(())
 }

@@ -4,9 +4,11 @@ use std::time::{Duration, SystemTime};
 
 use gossip_core::{MapEntry, MapView as CoreMapView, NodeName, Put, Time};
 use pyo3::prelude::*;
+use pyo3::pybacked::PyBackedStr;
 use pyo3::types::{PyBytes, PyDict, PyString};
 
 use crate::convert;
+use crate::payload::Payload;
 
 /// A snapshot. `owner`, the name of this node, selects its own entries, and `None` the shared entries.
 #[pyclass(frozen, module = "gossip._core")]
@@ -18,7 +20,7 @@ type EntryRow<'py> =
     (Bound<'py, PyString>, Bound<'py, PyBytes>, Bound<'py, PyString>, bool, f64, Option<f64>, usize);
 
 /// Key, value, and the time to live in seconds.
-pub(crate) type NewEntry = (String, convert::Payload, Option<f64>);
+pub(crate) type NewEntry<'py> = (PyBackedStr, Payload<'py>, Option<f64>);
 
 #[pymethods]
 impl MapView {

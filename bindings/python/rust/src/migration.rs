@@ -9,23 +9,24 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple};
 
-use crate::convert::{self, Payload};
+use crate::convert;
+use crate::payload::{Limit, Payload};
 use crate::tables::aes_key;
 
 /// Kind, key or label, last step, `by_hand`, `without_lost`, `without_crashed` and `send_key`.
 #[derive(FromPyObject)]
-pub(crate) struct MigrationRequest(String, Payload, String, bool, bool, bool, bool);
+pub(crate) struct MigrationRequest<'py>(String, Payload<'py>, String, bool, bool, bool, bool);
 
-impl MigrationRequest {
+impl MigrationRequest<'_> {
     /// Converts it for the core.
     pub(crate) fn into_core(self) -> PyResult<(Migration, MigrationOptions)> {
         let Self(kind, to, until, by_hand, without_lost, without_crashed, send_key) = self;
-        let key = || aes_key(&to).map(|key| if without_crashed { key.without_crashed() } else { key });
+        let key = |to| aes_key(to).map(|key| if without_crashed { key.without_crashed() } else { key });
         let to = match MigrationKind::ALL.into_iter().find(|known| known.name() == kind) {
-            Some(MigrationKind::Key) if send_key => Migration::Key(key()?),
-            Some(MigrationKind::Key) => Migration::Key(key()?.never_sent()),
-            Some(MigrationKind::Encryption) => Migration::Encryption(key()?),
-            Some(MigrationKind::Label) => Migration::Label(Bytes::from(to.0)),
+            Some(MigrationKind::Key) if send_key => Migration::Key(key(to)?),
+            Some(MigrationKind::Key) => Migration::Key(key(to)?.never_sent()),
+            Some(MigrationKind::Encryption) => Migration::Encryption(key(to)?),
+            Some(MigrationKind::Label) => Migration::Label(Bytes::from(to.copy(Limit::LABEL)?)),
             None => return Err(PyValueError::new_err(format!("{kind:?} must name a migration"))),
         };
         let until = Step::ALL.into_iter().find(|step| step.name() == until);

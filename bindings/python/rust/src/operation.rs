@@ -3,6 +3,7 @@
 use std::net::TcpStream;
 use std::os::fd::{IntoRawFd, RawFd};
 
+use bytes::Bytes;
 use gossip_core::pool::api::request::{Callee, OutgoingRequest, RequestToAll};
 use gossip_core::runtime::{Operation as CoreOperation, Output};
 use gossip_core::{CommandError, Delivery, Error, MigrationProgress, RequestEnd, Response, Target};
@@ -11,13 +12,14 @@ use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString};
 
-use crate::convert::{self, CallData, Payload, Peer};
+use crate::convert::{self, Peer};
 use crate::migration::{self, MigrationRequest};
+use crate::payload::{Excess, Limit, Payload};
 use crate::{diagnosis, errors};
 
 /// A call that has not begun, for `Pool.run`, `Calls.start` or `SimulatedPool.start`.
 #[pyclass(frozen, module = "gossip._core")]
-pub(crate) struct Operation(Mutex<Option<CoreOperation>>);
+pub(crate) struct Operation(Mutex<Option<CoreOperation>>, pub(crate) Excess);
 
 #[pymethods]
 impl Operation {
@@ -37,44 +39,49 @@ impl Operation {
     }
 
     #[staticmethod]
-    fn update_node(meta: Payload) -> Self {
-        CoreOperation::UpdateNode(meta.0.into()).into()
+    fn update_node(meta: Payload<'_>) -> PyResult<Self> {
+        Self::in_packet(meta, CoreOperation::UpdateNode)
     }
 
     #[staticmethod]
-    fn broadcast(name: Payload, message: Payload) -> Self {
-        CoreOperation::Broadcast { name: name.0.into(), message: message.0.into() }.into()
+    fn broadcast(name: Payload<'_>, message: Payload<'_>) -> PyResult<Self> {
+        let name = name.copy(Limit::BROADCAST_NAME)?.into();
+        Self::in_packet(message, |message| CoreOperation::Broadcast { name, message })
     }
 
     #[staticmethod]
-    fn send_best_effort(to: Peer, message: Payload) -> Self {
-        CoreOperation::SendBestEffort(to.into(), message.0.into()).into()
+    fn send_best_effort(to: Peer, message: Payload<'_>) -> PyResult<Self> {
+        Self::in_packet(message, |message| CoreOperation::SendBestEffort(to.into(), message))
     }
 
     #[staticmethod]
-    fn send_reliable(to: Peer, message: CallData) -> Self {
-        CoreOperation::SendReliable(to.into(), message.0).into()
+    fn send_reliable(to: Peer, message: Payload<'_>) -> PyResult<Self> {
+        Ok(CoreOperation::SendReliable(to.into(), message.copy_for_call(Limit::MESSAGE)?).into())
     }
 
     #[staticmethod]
-    fn request(to: Peer, topic: &str, data: CallData) -> PyResult<Self> {
-        Self::checked(OutgoingRequest::new(Target::from(to).into(), topic, data.0))
+    fn request(to: Peer, topic: &str, data: Payload<'_>) -> PyResult<Self> {
+        Self::checked(OutgoingRequest::new(
+            Target::from(to).into(),
+            topic,
+            data.copy_for_call(Limit::REQUEST)?,
+        ))
     }
 
     #[staticmethod]
-    fn request_first(members: Vec<Peer>, topic: &str, data: CallData) -> PyResult<Self> {
-        Self::checked(OutgoingRequest::to_first(callees(members), topic, data.0))
+    fn request_first(members: Vec<Peer>, topic: &str, data: Payload<'_>) -> PyResult<Self> {
+        Self::checked(OutgoingRequest::to_first(callees(members), topic, data.copy_for_call(Limit::REQUEST)?))
     }
 
     #[staticmethod]
-    fn call(topic: &str, key: Option<&[u8]>, data: CallData) -> PyResult<Self> {
-        Self::checked(OutgoingRequest::to_server(topic, key, data.0))
+    fn call(topic: &str, key: Option<&[u8]>, data: Payload<'_>) -> PyResult<Self> {
+        Self::checked(OutgoingRequest::to_server(topic, key, data.copy_for_call(Limit::REQUEST)?))
     }
 
     #[staticmethod]
-    fn request_all(members: Option<Vec<Peer>>, topic: &str, data: CallData) -> PyResult<Self> {
+    fn request_all(members: Option<Vec<Peer>>, topic: &str, data: Payload<'_>) -> PyResult<Self> {
         let members = members.map(callees);
-        let request = RequestToAll::new(members, topic, data.0);
+        let request = RequestToAll::new(members, topic, data.copy_for_call(Limit::REQUEST)?);
         Ok(CoreOperation::RequestAll(request.map_err(|error| errors::to_python(error.into()))?).into())
     }
 
@@ -94,8 +101,8 @@ impl Operation {
     }
 
     #[staticmethod]
-    fn explain(name: Payload) -> Self {
-        CoreOperation::Explain(name.0.into()).into()
+    fn explain(name: Payload<'_>) -> PyResult<Self> {
+        Ok(CoreOperation::Explain(name.copy(Limit::NAME)?.into()).into())
     }
 
     #[staticmethod]
@@ -104,20 +111,25 @@ impl Operation {
     }
 
     #[staticmethod]
-    fn migrate(change: MigrationRequest) -> PyResult<Self> {
+    fn migrate(change: MigrationRequest<'_>) -> PyResult<Self> {
         change.into_core().map(|(to, options)| CoreOperation::Migrate(to, options, None).into())
     }
 }
 
 impl From<CoreOperation> for Operation {
     fn from(operation: CoreOperation) -> Self {
-        Self(Some(operation).into())
+        Self(Some(operation).into(), Excess::default())
     }
 }
 
 impl Operation {
     fn checked(request: Result<OutgoingRequest, CommandError>) -> PyResult<Self> {
         Ok(CoreOperation::Request(request.map_err(|error| errors::to_python(error.into()))?).into())
+    }
+
+    fn in_packet(data: Payload<'_>, make: impl FnOnce(Bytes) -> CoreOperation) -> PyResult<Self> {
+        let (data, excess) = data.copy_for_packet()?;
+        Ok(Self(Some(make(data.into())).into(), excess))
     }
 
     /// Removes the operation, which can run only once.

@@ -7,9 +7,10 @@ use gossip_core::{Datagram, Packets as CorePackets, WaitError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyTuple};
 
-use crate::convert::{self, Address, Payload};
+use crate::convert::{self, Address};
 use crate::exit;
 use crate::fork::PerProcess;
+use crate::payload::{Limit, Payload};
 use crate::stats::{QueueRow, numbers};
 use crate::wait;
 
@@ -59,9 +60,10 @@ impl Packets {
         to_python(py, wait::for_item(py, timeout, handles_signals, |timeout| packets.recv(timeout))?)
     }
 
-    fn send_to(&self, py: Python<'_>, data: Payload, to: Address) -> PyResult<()> {
+    fn send_to(&self, py: Python<'_>, data: Payload<'_>, to: Address) -> PyResult<()> {
         let packets = self.packets.get()?;
-        wait::detached(py, || packets.send_to(&data.0, to.0))
+        let data = data.copy(Limit::DATAGRAM)?;
+        wait::detached(py, || packets.send_to(&data, to.0))
     }
 
     /// The fields of `gossip.QueueStats`.

@@ -13,18 +13,22 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
-use crate::convert::{self, Payload, Peer};
+use crate::convert::{self, Peer};
 use crate::diagnosis;
 use crate::errors;
 use crate::fork::PerProcess;
 use crate::kinds;
 use crate::map::{self, MapView};
 use crate::operation::{self, Operation};
+use crate::payload::{Limit, Payload};
 use crate::queue::Events;
 use crate::server::Server;
 use crate::stats;
 use crate::tables::aes_key;
 use crate::wait;
+
+/// `put_many` copies about this many bytes at a time, because the map may have no room for the rest.
+const BATCH_BYTES: usize = 4 << 20;
 
 /// A snapshot of the members, for comparison with a later one.
 #[pyclass(frozen, module = "gossip._core")]
@@ -61,7 +65,8 @@ impl Pool {
         progress: Option<Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         let (pool, limit) = (self.pool.get()?, convert::limit(timeout));
-        operation::to_python(py, wait::for_operation(py, pool, operation.take()?, limit, progress)?)
+        let result = wait::for_operation(py, pool, operation.take()?, limit, progress)?;
+        operation::to_python(py, result.map_err(|error| operation.1.restore(error)))
     }
 
     fn add_seeds(&self, py: Python<'_>, seeds: Vec<String>) -> PyResult<()> {
@@ -125,27 +130,48 @@ impl Pool {
         wait::attached(|| pool.map())?.map(MapView).map_err(errors::to_python)
     }
 
-    fn put(&self, py: Python<'_>, key: &str, value: Payload, own: bool, ttl: Option<f64>) -> PyResult<()> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.put(key, &value.0, map::options(own, ttl)))
+    fn put(
+        &self,
+        py: Python<'_>,
+        key: &str,
+        value: Payload<'_>,
+        own: bool,
+        ttl: Option<f64>,
+    ) -> PyResult<()> {
+        let (pool, value) = (self.pool.get()?, value.copy(Limit::MAP_VALUE)?);
+        wait::detached(py, || pool.put(key, &value, map::options(own, ttl)))
     }
 
     /// Returns how many entries were written, and the exception of the next one if it has failed.
     fn put_many(
         &self,
         py: Python<'_>,
-        entries: Vec<map::NewEntry>,
+        entries: Vec<map::NewEntry<'_>>,
         own: bool,
     ) -> PyResult<(usize, Option<PyErr>)> {
         let pool = self.pool.get()?;
-        let entries: Vec<_> = entries
-            .iter()
-            .map(|(key, value, ttl)| (key.as_str(), &value.0[..], map::options(own, *ttl)))
-            .collect();
-        Ok(match wait::detached(py, || Ok::<_, Error>(pool.put_many(&entries)))? {
-            Ok(()) => (entries.len(), None),
-            Err(batch) => (batch.written, Some(errors::to_python(batch.error))),
-        })
+        let (mut entries, mut written) = (entries.into_iter(), 0);
+        loop {
+            let (mut copies, mut size, mut refusal) = (Vec::new(), 0, None);
+            while size < BATCH_BYTES
+                && refusal.is_none()
+                && let Some((key, value, ttl)) = entries.next()
+            {
+                size += value.len();
+                match value.copy(Limit::MAP_VALUE) {
+                    Ok(value) => copies.push((key, value, map::options(own, ttl))),
+                    Err(error) => refusal = Some(error),
+                }
+            }
+            let part: Vec<_> = copies.iter().map(|(key, value, put)| (&**key, &value[..], *put)).collect();
+            if let Err(batch) = wait::detached(py, || Ok::<_, Error>(pool.put_many(&part)))? {
+                return Ok((written + batch.written, Some(errors::to_python(batch.error))));
+            }
+            written += part.len();
+            if refusal.is_some() || entries.len() == 0 {
+                return Ok((written, refusal));
+            }
+        }
     }
 
     fn remove(&self, py: Python<'_>, key: &str, own: bool) -> PyResult<bool> {
@@ -169,9 +195,12 @@ impl Pool {
     }
 
     /// Queues a broadcast without waiting for room.
-    fn broadcast(&self, py: Python<'_>, name: Payload, message: Payload) -> PyResult<()> {
+    fn broadcast(&self, py: Python<'_>, name: Payload<'_>, message: Payload<'_>) -> PyResult<()> {
         let pool = self.pool.get()?;
-        wait::detached(py, || pool.broadcast_named(&name.0, &message.0, Duration::ZERO))
+        let (name, (message, excess)) = (name.copy(Limit::BROADCAST_NAME)?, message.copy_for_packet()?);
+        wait::detached(py, || {
+            pool.broadcast_named(&name, &message, Duration::ZERO).map_err(|error| excess.restore(error))
+        })
     }
 
     fn max_broadcast_size(&self) -> PyResult<usize> {
@@ -180,17 +209,19 @@ impl Pool {
     }
 
     /// Sends a datagram if that is possible without waiting. Otherwise it returns false.
-    fn send_at_once(&self, to: Peer, message: Payload) -> PyResult<bool> {
+    fn send_at_once(&self, to: Peer, message: Payload<'_>) -> PyResult<bool> {
         let pool = self.pool.get()?;
-        wait::attached(|| pool.send_at_once(&to.into(), &message.0.into()))?.map_err(errors::to_python)
+        let (message, _) = message.copy_for_packet()?;
+        wait::attached(|| pool.send_at_once(&to.into(), &message.into()))?.map_err(errors::to_python)
     }
 
-    fn send_best_effort(&self, py: Python<'_>, to: Peer, message: Payload) -> PyResult<()> {
-        let (pool, to, message) = (self.pool.get()?, Target::from(to), Bytes::from(message.0));
+    fn send_best_effort(&self, py: Python<'_>, to: Peer, message: Payload<'_>) -> PyResult<()> {
+        let (message, excess) = message.copy_for_packet()?;
+        let (pool, to, message) = (self.pool.get()?, Target::from(to), Bytes::from(message));
         if wait::attached(|| pool.send_at_once(&to, &message))?.map_err(errors::to_python)? {
             return Ok(());
         }
-        wait::detached(py, || pool.send_best_effort(to, &message))
+        wait::detached(py, || pool.send_best_effort(to, &message).map_err(|error| excess.restore(error)))
     }
 
     fn serve(&self, py: Python<'_>, topic: &str, limit: usize) -> PyResult<Server> {
@@ -212,24 +243,24 @@ impl Pool {
         Ok(map::unix_time(time))
     }
 
-    fn explain<'py>(&self, py: Python<'py>, name: Payload) -> PyResult<Bound<'py, PyDict>> {
-        let pool = self.pool.get()?;
-        diagnosis::explanation(py, &wait::detached(py, || pool.explain(&name.0))?)
+    fn explain<'py>(&self, py: Python<'py>, name: Payload<'_>) -> PyResult<Bound<'py, PyDict>> {
+        let (pool, name) = (self.pool.get()?, name.copy(Limit::NAME)?);
+        diagnosis::explanation(py, &wait::detached(py, || pool.explain(&name))?)
     }
 
-    fn accept_label(&self, py: Python<'_>, label: Payload) -> PyResult<()> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.accept_label(&label.0))
+    fn accept_label(&self, py: Python<'_>, label: Payload<'_>) -> PyResult<()> {
+        let (pool, label) = (self.pool.get()?, label.copy(Limit::LABEL)?);
+        wait::detached(py, || pool.accept_label(&label))
     }
 
-    fn speak_label(&self, py: Python<'_>, label: Payload) -> PyResult<()> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.speak_label(&label.0))
+    fn speak_label(&self, py: Python<'_>, label: Payload<'_>) -> PyResult<()> {
+        let (pool, label) = (self.pool.get()?, label.copy(Limit::LABEL)?);
+        wait::detached(py, || pool.speak_label(&label))
     }
 
-    fn require_label(&self, py: Python<'_>, label: Payload) -> PyResult<()> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.require_label(&label.0))
+    fn require_label(&self, py: Python<'_>, label: Payload<'_>) -> PyResult<()> {
+        let (pool, label) = (self.pool.get()?, label.copy(Limit::LABEL)?);
+        wait::detached(py, || pool.require_label(&label))
     }
 
     fn set_gossip_verify(&self, py: Python<'_>, incoming: bool, outgoing: bool) -> PyResult<()> {
@@ -237,14 +268,14 @@ impl Pool {
         wait::detached(py, || pool.set_gossip_verify(incoming, outgoing))
     }
 
-    fn forget(&self, py: Python<'_>, name: Payload) -> PyResult<()> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.forget(&name.0))
+    fn forget(&self, py: Python<'_>, name: Payload<'_>) -> PyResult<()> {
+        let (pool, name) = (self.pool.get()?, name.copy(Limit::NAME)?);
+        wait::detached(py, || pool.forget(&name))
     }
 
-    fn disable_tcp_pings_for(&self, py: Python<'_>, names: Vec<Payload>) -> PyResult<()> {
+    fn disable_tcp_pings_for(&self, py: Python<'_>, names: Vec<Payload<'_>>) -> PyResult<()> {
         let pool = self.pool.get()?;
-        let names: Vec<_> = names.into_iter().map(|Payload(name)| name).collect();
+        let names: Vec<_> = names.into_iter().map(|name| name.copy(Limit::NAME)).collect::<PyResult<_>>()?;
         wait::detached(py, || pool.disable_tcp_pings_for(&names))
     }
 
@@ -258,14 +289,14 @@ impl Pool {
         wait::attached(|| pool.health_score())
     }
 
-    fn set_local_state(&self, py: Python<'_>, state: Payload) -> PyResult<()> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.set_local_state(&state.0))
+    fn set_local_state(&self, py: Python<'_>, state: Payload<'_>) -> PyResult<()> {
+        let (pool, state) = (self.pool.get()?, state.copy(Limit::STATE)?);
+        wait::detached(py, || pool.set_local_state(&state))
     }
 
-    fn set_ack_payload(&self, py: Python<'_>, payload: Payload) -> PyResult<()> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.set_ack_payload(&payload.0))
+    fn set_ack_payload(&self, py: Python<'_>, payload: Payload<'_>) -> PyResult<()> {
+        let (pool, payload) = (self.pool.get()?, payload.copy(Limit::ACK_PAYLOAD)?);
+        wait::detached(py, || pool.set_ack_payload(&payload))
     }
 
     /// The keys, primary first.
@@ -275,18 +306,18 @@ impl Pool {
         Ok(keys.iter().map(|key| PyBytes::new(py, key.as_bytes())).collect())
     }
 
-    fn add_key(&self, py: Python<'_>, key: Payload) -> PyResult<()> {
-        let (pool, key) = (self.pool.get()?, aes_key(&key)?);
+    fn add_key(&self, py: Python<'_>, key: Payload<'_>) -> PyResult<()> {
+        let (pool, key) = (self.pool.get()?, aes_key(key)?);
         wait::detached(py, || pool.add_key(key))
     }
 
-    fn use_key(&self, py: Python<'_>, key: Payload) -> PyResult<()> {
-        let (pool, key) = (self.pool.get()?, aes_key(&key)?);
+    fn use_key(&self, py: Python<'_>, key: Payload<'_>) -> PyResult<()> {
+        let (pool, key) = (self.pool.get()?, aes_key(key)?);
         wait::detached(py, || pool.use_key(&key))
     }
 
-    fn remove_key(&self, py: Python<'_>, key: Payload) -> PyResult<()> {
-        let (pool, key) = (self.pool.get()?, aes_key(&key)?);
+    fn remove_key(&self, py: Python<'_>, key: Payload<'_>) -> PyResult<()> {
+        let (pool, key) = (self.pool.get()?, aes_key(key)?);
         wait::detached(py, || pool.remove_key(&key))
     }
 

@@ -7,8 +7,8 @@ use gossip_core::{
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 
-use crate::convert::Payload;
 use crate::errors;
+use crate::payload::{Limit, Payload};
 
 /// A key's name, kind, range, meaning, default in text form, and unit.
 type Row = (&'static str, &'static str, String, &'static str, String, &'static str);
@@ -42,8 +42,8 @@ pub(crate) fn check_config(values: Values) -> PyResult<()> {
 
 /// Raises `ConfigError` unless a pool can have these values.
 #[pyfunction]
-pub(crate) fn check_pool(id: u8, values: Values, meta: Payload, keys: Vec<Payload>) -> PyResult<()> {
-    pool(id, values, meta, &keys).map(drop)
+pub(crate) fn check_pool(id: u8, values: Values, meta: Payload<'_>, keys: Vec<Payload<'_>>) -> PyResult<()> {
+    pool(id, values, meta, keys).map(drop)
 }
 
 /// A node's configuration from its text form.
@@ -58,14 +58,15 @@ pub(crate) fn config(values: Values) -> PyResult<Config> {
 pub(crate) fn pool(
     id: u8,
     values: Values,
-    meta: Payload,
-    keys: &[Payload],
+    meta: Payload<'_>,
+    keys: Vec<Payload<'_>>,
 ) -> PyResult<(PoolConfig, keys::Warnings)> {
     let mut warnings = keys::Warnings::default();
     let mut config = PoolConfig::lan(id);
     let unset = keys::set_quietly(POOL_KEYS, &mut config, &values, &mut warnings).err();
-    config.meta = meta.0.into();
-    let keyring = keyring(keys);
+    config.meta = meta.copy(Limit::META)?.into();
+    let keys: Vec<_> = keys.into_iter().map(|key| key.copy(Limit::KEY)).collect::<PyResult<_>>()?;
+    let keyring = keyring(&keys);
     if let Ok(keyring) = &keyring {
         config.keyring = keyring.clone();
     }
@@ -93,13 +94,15 @@ fn refuse(
 }
 
 /// One AES key.
-pub(crate) fn aes_key(bytes: &Payload) -> PyResult<AesKey> {
-    AesKey::new(&bytes.0).map_err(|error| errors::keyring(&error))
+pub(crate) fn aes_key(key: Payload<'_>) -> PyResult<AesKey> {
+    let size = key.len();
+    let bytes = key.copy(Limit::KEY).map_err(|_| errors::keyring(&KeyringError::KeySize(size)))?;
+    AesKey::new(&bytes).map_err(|error| errors::keyring(&error))
 }
 
 /// A keyring whose first key is the primary one.
-fn keyring(keys: &[Payload]) -> Result<Keyring, KeyringError> {
-    let keys: Vec<AesKey> = keys.iter().map(|key| AesKey::new(&key.0)).collect::<Result<_, _>>()?;
+fn keyring(keys: &[Vec<u8>]) -> Result<Keyring, KeyringError> {
+    let keys: Vec<AesKey> = keys.iter().map(|key| AesKey::new(key)).collect::<Result<_, _>>()?;
     let primary = keys.first().cloned();
     Keyring::new(keys, primary)
 }

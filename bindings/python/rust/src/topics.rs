@@ -6,8 +6,9 @@ use gossip_core::{CallCounts, CalledMember, Error, ServedTopic, TopicReport, Top
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use crate::convert::{self, Payload};
+use crate::convert;
 use crate::errors;
+use crate::payload::{Limit, Payload};
 use crate::pool::Pool;
 use crate::wait;
 
@@ -16,13 +17,14 @@ use crate::wait;
 pub(crate) fn topics<'py>(
     py: Python<'py>,
     pool: PyRef<'_, Pool>,
-    names: Vec<Payload>,
+    names: Vec<Payload<'_>>,
     timeout: f64,
 ) -> PyResult<Vec<Bound<'py, PyAny>>> {
     let (pool, timeout) = (pool.core()?, convert::limit(Some(timeout)));
+    let names: Vec<_> = names.into_iter().map(|name| name.copy(Limit::NAME)).collect::<PyResult<_>>()?;
     let results = wait::detached(py, || {
         let mut calls = Vec::new();
-        for Payload(name) in &names {
+        for name in &names {
             let (sender, result) = mpsc::sync_channel(1);
             let call = pool.call_topics(name.as_slice(), timeout, move |report| drop(sender.send(report)))?;
             calls.push((call, result));

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeAlias, TypeVar
 
-from ._address import Endpoint, Seconds, as_bytes, count, joined, seconds
+from ._address import Endpoint, Seconds, as_bytes, count, joined, seconds, short
 from ._migration import MigrationKind, MigrationReport, Step
 from ._types import Buffer, Member, MemberState
 from .errors import MigrationError
@@ -41,7 +41,7 @@ def seed_of(seed: Endpoint | Member) -> str:
         # The format can't express a name with a slash or with invalid UTF-8.
         return f"{seed.name}/{seed.endpoint}" if _is_plain(seed.name) else seed.endpoint
     if isinstance(seed, str):
-        return seed
+        return short(seed, "address")
     return joined(seed)
 
 
@@ -53,7 +53,7 @@ def check_topic(topic: str) -> str:
     """Checks the topic of a request."""
     if not isinstance(topic, str):
         raise TypeError(f"topic must be str, not {type(topic).__name__}")
-    if not 1 <= (size := len(topic.encode())) <= TOPIC_MAX:
+    if not 1 <= (size := len(short(topic, "topic", TOPIC_MAX).encode())) <= TOPIC_MAX:
         raise ValueError(f"topic has {size} bytes, must have 1 to {TOPIC_MAX}")
     return topic
 

@@ -130,9 +130,9 @@ class Pool(BasePool, EventSource):
         `timeout`. `None` waits without a limit.
         """
         if (wait := optional_seconds(timeout)) == 0.0:
-            self._core.broadcast(as_bytes(name), message)
+            self._core.broadcast(as_bytes(name, "broadcast name"), message)
         else:
-            self._core.run(Operation.broadcast(as_bytes(name), message), wait)
+            self._core.run(Operation.broadcast(as_bytes(name, "broadcast name"), message), wait)
 
     @overload
     def send(
@@ -371,8 +371,8 @@ class Pool(BasePool, EventSource):
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
 
-        If `maxsize` messages are queued, further ones are dropped and counted in `dropped`. To receive an `Overflow`
-        event as well, use `events(Message)`.
+        If `maxsize` messages are queued, reliable ones wait for room, or fail at their sender. Others are dropped and
+        counted in `dropped`. To receive an `Overflow` event as well, use `events(Message)`.
         """
         return self._subscribe(message, hooks_of((Message,)), maxsize, False)
 

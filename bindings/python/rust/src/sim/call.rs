@@ -7,10 +7,11 @@ use gossip_core::pool::core::{BroadcastId, Task};
 use gossip_core::runtime::{Operation, OutcomeReader, Output};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
-use gossip_core::{Error, Readiness, Recipient, RequestEnd, Response, TaskId};
+use gossip_core::{CommandError, Error, Readiness, Recipient, RequestEnd, Response, TaskId};
 use pyo3::prelude::*;
 
-use crate::sim::world::{SharedWorld, refused};
+use crate::payload::Excess;
+use crate::sim::world::SharedWorld;
 use crate::{convert, errors, operation};
 
 /// A call of the host's current process. Python must not use it after the end of that process.
@@ -46,9 +47,11 @@ impl Pending {
         world: &mut World,
         host: HostId,
         operation: Operation,
+        excess: Excess,
         timeout: Option<f64>,
     ) -> PyResult<Self> {
         let limit = convert::limit(timeout);
+        let refused = |error| errors::to_python(excess.restore(error));
         let task = match operation {
             Operation::Request(request) => {
                 let id = world.begin_request(host, request, limit);
@@ -72,7 +75,7 @@ impl Pending {
             Operation::Migrate(to, options, _) => Task::Migrate(to, options),
             _ => return Err(errors::internal("a simulated pool got an operation that needs a real one")),
         };
-        Self::begin_task(world, host, task, timeout)
+        Self::begin_task(world, host, task, timeout).map_err(refused)
     }
 
     pub(super) fn begin_task(
@@ -80,10 +83,10 @@ impl Pending {
         host: HostId,
         task: Task,
         timeout: Option<f64>,
-    ) -> PyResult<Self> {
+    ) -> Result<Self, CommandError> {
         let limit = convert::limit(timeout);
         let reader = (!matches!(task, Task::Ready)).then(|| OutcomeReader::new(&task, limit));
-        let id = world.begin_task(host, task, timeout.map(|_| limit)).map_err(refused)?;
+        let id = world.begin_task(host, task, timeout.map(|_| limit))?;
         Ok(reader.map_or(Self::Ready(id), |reader| Self::Task(id, reader)))
     }
 

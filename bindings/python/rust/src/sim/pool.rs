@@ -14,9 +14,10 @@ use gossip_core::{
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
-use crate::convert::{self, Address, Payload, Peer};
+use crate::convert::{self, Address, Peer};
 use crate::map::{self, MapView};
 use crate::operation::Operation;
+use crate::payload::{CallData, Limit, Payload};
 use crate::queue::Events;
 use crate::sim::call::{Pending, SimulatedCall};
 use crate::sim::world::{SharedWorld, refused};
@@ -41,9 +42,9 @@ type Members<'py> = (Version, Option<bool>, Vec<Bound<'py, PyAny>>);
 impl SimulatedPool {
     /// Begins an operation. `join` and `doctor` have methods of their own, because Python resolves their targets.
     fn start(&self, operation: &Operation, timeout: Option<f64>) -> PyResult<SimulatedCall> {
-        let operation = operation.take()?;
+        let (operation, excess) = (operation.take()?, operation.1);
         SimulatedCall::begin(&self.world, self.host, |world, id| {
-            Pending::begin(world, id, operation, timeout)
+            Pending::begin(world, id, operation, excess, timeout)
         })
     }
 
@@ -84,10 +85,10 @@ impl SimulatedPool {
     }
 
     /// Answers a request with a reply or a failure. With neither, it is not taken.
-    fn respond(&self, request: u64, reply: Option<Payload>, failure: Option<String>) -> PyResult<()> {
+    fn respond(&self, request: u64, reply: Option<CallData>, failure: Option<String>) -> PyResult<()> {
         let size = reply.as_ref().map_or(0, |reply| reply.0.len());
         let rejection = failure.map_or(Rejection::NotTaken(Refusal::UnknownTopic), Rejection::Failed);
-        let response = reply.map(|reply| reply.0.into()).ok_or(rejection);
+        let response = reply.map(|reply| reply.0).ok_or(rejection);
         self.world
             .on_running_host(self.host, |sim, id| sim.world.respond(id, RequestId(request), response))?;
         if size > MAX_REQUEST_LEN {
@@ -165,10 +166,11 @@ impl SimulatedPool {
         })
     }
 
-    fn send_best_effort(&self, to: Peer, message: Payload) -> PyResult<()> {
+    fn send_best_effort(&self, to: Peer, message: Payload<'_>) -> PyResult<()> {
+        let (message, excess) = message.copy_for_packet()?;
         self.world
-            .on_running_host(self.host, |sim, id| sim.world.send_to(id, &to.into(), &message.0))?
-            .map_err(refused)
+            .on_running_host(self.host, |sim, id| sim.world.send_to(id, &to.into(), &message))?
+            .map_err(|error| errors::to_python(excess.restore(error)))
     }
 
     /// The live members; `None` if the list is still the `known` one.
@@ -193,13 +195,14 @@ impl SimulatedPool {
         self.machine(|machine| machine.map().cloned())?.map(MapView).map_err(refused)
     }
 
-    fn put(&self, key: &str, value: Payload, own: bool, ttl: Option<f64>) -> PyResult<()> {
+    fn put(&self, key: &str, value: Payload<'_>, own: bool, ttl: Option<f64>) -> PyResult<()> {
+        let value = value.copy(Limit::MAP_VALUE)?;
         self.world
-            .on_running_host(self.host, |sim, id| sim.world.put(id, key, &value.0, map::options(own, ttl)))?
+            .on_running_host(self.host, |sim, id| sim.world.put(id, key, &value, map::options(own, ttl)))?
             .map_err(refused)
     }
 
-    fn put_many(&self, entries: Vec<map::NewEntry>, own: bool) -> (usize, Option<PyErr>) {
+    fn put_many(&self, entries: Vec<map::NewEntry<'_>>, own: bool) -> (usize, Option<PyErr>) {
         let count = entries.len();
         for (written, (key, value, ttl)) in entries.into_iter().enumerate() {
             if let Err(error) = self.put(&key, value, own, ttl) {
@@ -239,38 +242,45 @@ impl SimulatedPool {
         })?
     }
 
-    fn explain<'py>(&self, py: Python<'py>, name: Payload) -> PyResult<Bound<'py, PyDict>> {
+    fn explain<'py>(&self, py: Python<'py>, name: Payload<'_>) -> PyResult<Bound<'py, PyDict>> {
         let now = self.world.read(|sim| sim.world.now())?;
-        let explanation = self.machine(|machine| machine.explain(now, &NodeName::from(&*name.0)))?;
+        let name = name.copy(Limit::NAME)?;
+        let explanation = self.machine(|machine| machine.explain(now, &NodeName::from(&*name)))?;
         diagnosis::explanation(py, &explanation.map_err(refused)?)
     }
 
-    fn set_local_state(&self, state: Payload) -> PyResult<()> {
-        self.command(|machine, _| machine.set_local_state(state.0.into()))
+    fn set_local_state(&self, state: Payload<'_>) -> PyResult<()> {
+        let state = state.copy(Limit::STATE)?;
+        self.command(|machine, _| machine.set_local_state(state.into()))
     }
 
-    fn set_ack_payload(&self, payload: Payload) -> PyResult<()> {
-        self.command(|machine, _| machine.set_ack_payload(payload.0.into()))
+    fn set_ack_payload(&self, payload: Payload<'_>) -> PyResult<()> {
+        let payload = payload.copy(Limit::ACK_PAYLOAD)?;
+        self.command(|machine, _| machine.set_ack_payload(payload.into()))
     }
 
-    fn forget(&self, name: Payload) -> PyResult<()> {
-        self.command(|machine, now| machine.forget(now, &NodeName::from(&*name.0)))
+    fn forget(&self, name: Payload<'_>) -> PyResult<()> {
+        let name = name.copy(Limit::NAME)?;
+        self.command(|machine, now| machine.forget(now, &NodeName::from(&*name)))
     }
 
-    fn disable_tcp_pings_for(&self, names: Vec<Payload>) -> PyResult<()> {
-        let names = names.iter().map(|name| NodeName::from(&*name.0)).collect();
+    fn disable_tcp_pings_for(&self, names: Vec<Payload<'_>>) -> PyResult<()> {
+        let names = names
+            .into_iter()
+            .map(|name| Ok(NodeName::from(&*name.copy(Limit::NAME)?)))
+            .collect::<PyResult<_>>()?;
         self.world.command(self.host, |machine, _| machine.disable_tcp_pings_for(names))
     }
 
-    fn accept_label(&self, label: Payload) -> PyResult<()> {
+    fn accept_label(&self, label: Payload<'_>) -> PyResult<()> {
         self.relabel(Step::Accept, label)
     }
 
-    fn speak_label(&self, label: Payload) -> PyResult<()> {
+    fn speak_label(&self, label: Payload<'_>) -> PyResult<()> {
         self.relabel(Step::Speak, label)
     }
 
-    fn require_label(&self, label: Payload) -> PyResult<()> {
+    fn require_label(&self, label: Payload<'_>) -> PyResult<()> {
         self.relabel(Step::Require, label)
     }
 
@@ -283,18 +293,18 @@ impl SimulatedPool {
         Ok(keyring.keys().iter().map(|key| PyBytes::new(py, key.as_bytes())).collect())
     }
 
-    fn add_key(&self, key: Payload) -> PyResult<()> {
-        let key = aes_key(&key)?;
+    fn add_key(&self, key: Payload<'_>) -> PyResult<()> {
+        let key = aes_key(key)?;
         self.command(|machine, _| machine.add_key(key))
     }
 
-    fn use_key(&self, key: Payload) -> PyResult<()> {
-        let key = aes_key(&key)?;
+    fn use_key(&self, key: Payload<'_>) -> PyResult<()> {
+        let key = aes_key(key)?;
         self.command(|machine, _| machine.use_key(&key))
     }
 
-    fn remove_key(&self, key: Payload) -> PyResult<()> {
-        let key = aes_key(&key)?;
+    fn remove_key(&self, key: Payload<'_>) -> PyResult<()> {
+        let key = aes_key(key)?;
         self.command(|machine, _| machine.remove_key(&key))
     }
 
@@ -319,7 +329,7 @@ impl SimulatedPool {
 
     fn begin(&self, task: Task, timeout: Option<f64>) -> PyResult<SimulatedCall> {
         SimulatedCall::begin(&self.world, self.host, |world, id| {
-            Pending::begin_task(world, id, task, timeout)
+            Pending::begin_task(world, id, task, timeout).map_err(refused)
         })
     }
 
@@ -343,9 +353,10 @@ impl SimulatedPool {
         self.world.command(self.host, run)?.map_err(refused)
     }
 
-    fn relabel(&self, step: Step, label: Payload) -> PyResult<()> {
+    fn relabel(&self, step: Step, label: Payload<'_>) -> PyResult<()> {
+        let label = label.copy(Limit::LABEL)?;
         let result =
-            self.world.on_running_host(self.host, |sim, id| sim.world.relabel(id, step, label.0.into()))?;
+            self.world.on_running_host(self.host, |sim, id| sim.world.relabel(id, step, label.into()))?;
         result.map_err(|reason| errors::new("ConfigError", ("label", None::<&str>, reason)))
     }
 }

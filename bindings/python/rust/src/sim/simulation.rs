@@ -13,10 +13,11 @@ use gossip_core::{AskId, EventKind, EventKinds, NodeName, Reply, Time};
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyTuple};
 
-use crate::convert::{self, Payload};
+use crate::convert;
 use crate::errors;
 use crate::exit;
 use crate::kinds;
+use crate::payload::{Limit, Payload};
 use crate::sim::events::{self, Row};
 use crate::sim::pool::SimulatedPool;
 use crate::sim::samples::{self, Sample};
@@ -44,15 +45,15 @@ impl Simulation {
     /// Starts another host, whose delegate has these `hooks`.
     fn spawn(
         &self,
-        name: Payload,
-        config: (u8, Values, Payload, Vec<Payload>),
+        name: Payload<'_>,
+        config: (u8, Values, Payload<'_>, Vec<Payload<'_>>),
         hooks: Vec<String>,
     ) -> PyResult<()> {
         let (id, values, meta, keys) = config;
-        let pool = tables::pool(id, values, meta, &keys)?.0.check().map_err(errors::config)?;
-        let kinds = kinds::named(&hooks)?;
+        let pool = tables::pool(id, values, meta, keys)?.0.check().map_err(errors::config)?;
+        let (name, kinds) = (name.copy(Limit::NAME)?, kinds::named(&hooks)?);
         self.0.update(|sim| {
-            let id = sim.world.spawn_guest(NodeName::from(&*name.0), pool, kinds::asks(&hooks));
+            let id = sim.world.spawn_guest(NodeName::from(&*name), pool, kinds::asks(&hooks));
             sim.hosts.push(id);
             sim.world.set_wants(id, EVERYTHING);
             sim.router.receivers(id.index()).hooks = kinds;
@@ -144,8 +145,9 @@ impl Simulation {
     }
 
     /// Answers a question with a state, or with yes.
-    fn reply(&self, host: usize, boot: u32, ask: u64, state: Option<Payload>) -> PyResult<()> {
-        let reply = state.map_or(Reply::Admit, |state| Reply::State(state.0.into()));
+    fn reply(&self, host: usize, boot: u32, ask: u64, state: Option<Payload<'_>>) -> PyResult<()> {
+        let state = state.map(|state| state.copy(Limit::STATE)).transpose()?;
+        let reply = state.map_or(Reply::Admit, |state| Reply::State(state.into()));
         self.0.update(|sim| sim.world.reply(sim.hosts[host], boot, AskId(ask), reply))
     }
 

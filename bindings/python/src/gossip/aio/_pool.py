@@ -160,7 +160,7 @@ class Pool(BasePool, EventSource):
             # This doesn't wait for room in the queue.
             self._sync.broadcast(message, name=name, timeout=0.0)
         else:
-            await self._calls.run(self._core, Operation.broadcast(as_bytes(name), message), wait)
+            await self._calls.run(self._core, Operation.broadcast(as_bytes(name, "broadcast name"), message), wait)
 
     @overload
     async def send(
@@ -397,8 +397,8 @@ class Pool(BasePool, EventSource):
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
 
-        If `maxsize` messages are queued, further ones are dropped and counted in `dropped`. To receive an `Overflow`
-        event as well, use `events(Message)`.
+        If `maxsize` messages are queued, reliable ones wait for room, or fail at their sender. Others are dropped and
+        counted in `dropped`. To receive an `Overflow` event as well, use `events(Message)`.
         """
         return self._wrap(self._sync.messages(maxsize=maxsize))
 

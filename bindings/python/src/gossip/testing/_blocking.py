@@ -54,7 +54,7 @@ class BlockingPool(Pool):
             self._wait(task, timeout)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
-        self._wait(self._node._broadcast(as_bytes(name), message, optional_seconds(timeout)), timeout)
+        self._wait(self._node._broadcast(as_bytes(name, "broadcast name"), message, optional_seconds(timeout)), timeout)
 
     def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
         return self.request_first([member], topic, data, timeout=timeout).data
