@@ -12,6 +12,9 @@ __all__ = ["HookCaller"]
 
 _VERDICTS = ("notify_alive", "notify_merge")
 
+_REASON_MAX = 4096
+"""More characters of a reason than the core keeps."""
+
 _EVENT_HOOKS = ("notify_msg", "notify_entry", "merge_remote_state_from")
 """Hooks whose argument is the event itself."""
 
@@ -19,7 +22,8 @@ _EVENT_HOOKS = ("notify_msg", "notify_entry", "merge_remote_state_from")
 class HookCaller:
     """Calls the `hooks` that a pool's delegate overrides."""
 
-    def __init__(self, pool_id: int, delegate: object, hooks: list[str]) -> None:
+    def __init__(self, pool_id: int, delegate: object, hooks: list[str], node: str) -> None:
+        self._node = node
         self.pool_id: int = pool_id
         self.hooks: list[str] = hooks
         self.errors: Tally = Tally()
@@ -44,10 +48,8 @@ class HookCaller:
         if hook == "merge_remote_state" and hook not in self.hooks:
             hook = "merge_remote_state_from"
         elif hook == "notify_overflow" and hook not in self.hooks:
-            from ._logging import delegates, log_safely
-
-            text = "pool %d: %d events were dropped because the hooks are too slow; raise message_queue_depth"
-            return log_safely(delegates.warning, text, self.pool_id, *args)
+            text = f"{args[0]} events were dropped because the hooks are too slow; raise message_queue_depth"
+            return self.log("events dropped", text, count=args[0])
         method = getattr(self._delegate, hook)
         return method(event(call)) if hook in _EVENT_HOOKS else method(*_arguments(hook, args))
 
@@ -76,7 +78,7 @@ class HookCaller:
         hook, _, _, answer = call
         if answer is not None and isinstance(error, Rejected):
             # The reason may quote a member's name, which need not be valid UTF-8.
-            answer.refuse(str(error).encode(errors="backslashreplace").decode())
+            answer.refuse(str(error)[:_REASON_MAX].encode(errors="backslashreplace").decode())
             return
         self.errors.add()
         try:
@@ -90,9 +92,17 @@ class HookCaller:
 
     def report(self, call: RawEvent, error: BaseException) -> None:
         """Logs an exception of the hook."""
-        from ._logging import delegates, log_safely
+        self.log("a hook raised an exception", f"{call[0]} raised an exception", error, hook=call[0])
 
-        log_safely(lambda: delegates.error("pool %d: %s raised an exception", self.pool_id, call[0], exc_info=error))
+    def log(self, name: str, text: str, error: BaseException | None = None, **about: object) -> None:
+        """Logs an exception of the program's code in this pool, or else a warning. `name` is a constant."""
+        from logging import ERROR, WARNING
+
+        from ._log_records import log
+        from ._logging import delegates
+
+        level, text = WARNING if error is None else ERROR, f"pool {self.pool_id}: {text}"
+        log(delegates, level, name, text, node=self._node, pool_id=self.pool_id, error=error, **about)
 
 
 def _arguments(hook: str, args: tuple[Any, ...]) -> tuple[Any, ...]:

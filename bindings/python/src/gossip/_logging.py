@@ -8,21 +8,21 @@ with the first node, because `logging` would be a fifth of the package's import 
 import logging
 import os
 import threading
-import traceback
-from collections.abc import Callable
 from contextvars import Context
 from typing import Any
 
 from . import _core
 from ._base_node import BaseNode
+from ._log_records import get_logger, log, log_safely
 from ._signal_mask import with_signals_blocked
 from ._weakset import SafeWeakSet
 from .errors import ClosedError
 
-__all__ = ["TRACE", "delegates", "flush", "follow", "log_safely", "nodes"]
+__all__ = ["TRACE", "delegates", "flush", "follow", "log_safely", "nodes", "warn_of_failed_leave"]
 
-nodes = logging.getLogger("gossip")
-delegates = logging.getLogger("gossip.delegate")
+nodes = get_logger("gossip")
+delegates = get_logger("gossip.delegate")
+get_logger("gossip.relay")
 
 # Print nothing unless the program configures a handler.
 nodes.addHandler(logging.NullHandler())
@@ -75,20 +75,15 @@ class _Bridge:
         for row in rows:
             log_safely(_emit, row)
         if lost:
-            log_safely(nodes.warning, "%d log records were dropped because the handlers are too slow; log less", lost)
+            text = f"{lost} log records were dropped because the handlers are too slow; log less"
+            log(nodes, logging.WARNING, "records dropped", text, count=lost)
         return bool(rows)
 
 
-def log_safely(log: Callable[..., object], *args: Any) -> None:
-    """Calls a logging function, and survives filters and handlers that raise exceptions."""
-    try:
-        log(*args)
-    except BaseException as error:
-        # In another thread, `sys.exit` would silently end that thread, and with it all logging or all hooks.
-        if not isinstance(error, Exception) and threading.current_thread() is threading.main_thread():
-            raise
-        if logging.raiseExceptions and not isinstance(error, SystemExit):
-            traceback.print_exc()
+def warn_of_failed_leave(node: str, failure: Exception) -> None:
+    """Logs that a node could not leave at the end of its `with` block."""
+    text = f"{node} could not leave its pools: {failure}"
+    log(nodes, logging.WARNING, "could not leave its pools", text, node=node, reason=str(failure))
 
 
 def follow(node: BaseNode) -> None:
@@ -119,14 +114,15 @@ def _in_child() -> None:
 os.register_at_fork(after_in_child=_in_child)
 
 
-def _set(node: BaseNode, level: int, log: _core.Log) -> None:
+def _set(node: BaseNode, level: int, queue: _core.Log) -> None:
     try:
-        with_signals_blocked(node._core.set_log, level, log)
+        with_signals_blocked(node._core.set_log, level, queue)
     # The node has been shut down meanwhile.
     except ClosedError:
         pass
     except Exception as error:
-        log_safely(nodes.warning, "%s could not set its log level: %s", node.node_name, error)
+        text = f"{node.node_name} could not set its log level: {error}"
+        log(nodes, logging.WARNING, "could not set its log level", text, node=node.node_name, reason=str(error))
 
 
 def _configured_level() -> int:
@@ -143,9 +139,9 @@ def _configured_level() -> int:
 
 def _logger(target: str, pool: int | None) -> logging.Logger:
     if pool is not None:
-        return logging.getLogger(f"gossip.pool.{pool}")
+        return get_logger(f"gossip.pool.{pool}")
     parts = target.split("::")
-    return logging.getLogger(f"gossip.{parts[1]}" if len(parts) > 1 else "gossip")
+    return get_logger(f"gossip.{parts[1]}" if len(parts) > 1 else "gossip")
 
 
 def _emit(row: tuple[Any, ...]) -> None:

@@ -142,7 +142,7 @@ class Gossip(BaseNode, EventSource):
         made: list[_core.Pool] = []
         try:
             events, questions = with_signals_blocked(self._core.register_pool, config._spec(), hooks, made)
-            pool = Pool(self, config, made[0], HookCaller(config.id, delegate, hooks), self._forget)
+            pool = Pool(self, config, made[0], HookCaller(config.id, delegate, hooks, self.node_name), self._forget)
             # Registered before the dispatcher starts, because hooks may look up their pool.
             with self._pools_lock:
                 self._pools[config.id] = pool
@@ -246,9 +246,9 @@ class Gossip(BaseNode, EventSource):
             self._leave_gracefully()
         # A failed leave must not hide the block's own exception. Ctrl-C isn't caught, and cuts the leave short.
         except Exception as failure:
-            from ._logging import log_safely, nodes
+            from ._logging import warn_of_failed_leave
 
-            log_safely(nodes.warning, "%s could not leave its pools: %s", self.node_name, failure)
+            warn_of_failed_leave(self.node_name, failure)
         finally:
             self.close()
 

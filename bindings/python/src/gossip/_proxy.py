@@ -3,12 +3,14 @@
 See https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt.
 """
 
+import logging
 import socket
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Any, Self
 
-from ._logging import log_safely, nodes
+from ._log_records import log
+from ._logging import nodes
 from ._tally import Tally
 from ._types import HostPort
 
@@ -68,8 +70,10 @@ class Proxies:
             self.refused.add()
             # Many health checks send nothing. Powers of two keep the log short.
             if isinstance(error, ValueError) and self.refused.total().bit_count() == 1:
-                text = "closed a connection from %s without a valid PROXY header (%s); check the load balancer"
-                log_safely(nodes.warning, text, host, error)
+                text = (
+                    f"closed a connection from {host} without a valid PROXY header ({error}); check the load balancer"
+                )
+                log(nodes, logging.WARNING, "invalid PROXY header", text, peer=str(host), reason=str(error))
             return None
         return (connection, peer) if client is None else (ProxiedSocket(connection, client), client)
 

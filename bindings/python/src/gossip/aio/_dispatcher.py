@@ -11,7 +11,6 @@ from .. import _core
 from .._caller import HookCaller
 from .._dispatcher import current_hook_runner, waiting_for
 from .._events import RawEvent
-from .._logging import delegates, log_safely
 from ._time_limit import time_limit
 from ._watch import Watch
 
@@ -138,8 +137,8 @@ class Dispatcher:
                 cancelled = None
             except asyncio.CancelledError:
                 if not queue.is_closed():
-                    text = "pool %d: the task that calls the hooks was cancelled; close the node before cancelling it"
-                    log_safely(delegates.warning, text, self._caller.pool_id)
+                    text = "the task that calls the hooks was cancelled; close the node before cancelling it"
+                    self._caller.log("the task of the hooks was cancelled", text)
                 raise
             if (call := reader.running) is not None:
                 self._finish(reader, call)

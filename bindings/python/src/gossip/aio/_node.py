@@ -15,7 +15,7 @@ from .._delegate import Delegate as SyncDelegate
 from .._dispatcher import HOOKS_END, AnyDispatcher
 from .._dispatcher import Dispatcher as SyncDispatcher
 from .._hooks import overridden as sync_overridden
-from .._logging import log_safely, nodes
+from .._logging import warn_of_failed_leave
 from .._node import Gossip as SyncGossip
 from .._pool import Pool as SyncPool
 from .._types import Buffer
@@ -238,7 +238,7 @@ class Gossip(BaseNode, EventSource):
                 await self.leave()
         # A failed leave must not hide the block's own exception.
         except Exception as failure:
-            log_safely(nodes.warning, "%s could not leave its pools: %s", self.node_name, failure)
+            warn_of_failed_leave(self.node_name, failure)
         finally:
             if self.state == "forked":
                 self._release()

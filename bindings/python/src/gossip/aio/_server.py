@@ -1,7 +1,6 @@
 """Servers that run on a listener, with any event loop."""
 
 import asyncio
-import logging
 import socket
 import ssl as tls
 import sys
@@ -12,13 +11,14 @@ from typing import Any, Self, TypeAlias, cast, final
 from weakref import WeakKeyDictionary, WeakSet
 
 from .._address import Seconds, optional_seconds
+from .._log_records import get_logger
 from .._share import EXHAUSTED
 from ._queues import AnyListener, Listener, is_closed, socket_without_tls
 from ._time_limit import time_limit
 
 __all__ = ["Handler", "Server", "create_server", "start_server"]
 
-log = logging.getLogger("gossip.aio")
+log = get_logger("gossip.aio")
 
 Handler: TypeAlias = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None] | None]
 """A function that serves a connection, usually an `async def` with a reader and a writer as parameters."""

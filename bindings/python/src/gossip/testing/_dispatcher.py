@@ -19,12 +19,12 @@ __all__ = ["Answer", "Dispatcher"]
 class Dispatcher(HookCaller):
     """Calls hooks in the same order as a real pool, but raises their exceptions instead of logging them."""
 
-    def __init__(self, loop: Loop, pool_id: int, delegate: object) -> None:
+    def __init__(self, loop: Loop, pool_id: int, delegate: object, node: str) -> None:
         hooks = None if delegate is None else coroutines(delegate)
         self._is_async = hooks is not None
         if hooks is None:
             hooks = [] if delegate is None else overridden(delegate)
-        super().__init__(pool_id, delegate, hooks)
+        super().__init__(pool_id, delegate, hooks, node)
         self._loop = loop
         self._events: deque[RawEvent] = deque()
         self._questions: deque[RawEvent] = deque()

@@ -11,6 +11,7 @@ from .._address import Seconds, name_of, seconds
 from .._config import PoolConfig
 from .._delegate import Delegate
 from .._lazy import LazyModule
+from .._log_records import get_logger, log
 from .._types import Member, Message
 from ..errors import UnknownMemberError
 from ._dispatcher import Answer, Dispatcher
@@ -184,7 +185,7 @@ class Node(SimulatedPool):
         try:
             with self._loop.entered():
                 self._delegate = None if self._make_delegate is None else self._make_delegate(self)
-            self._caller = self._sync._caller = self._hooks = Dispatcher(self._loop, self.id, self._delegate)
+            self._caller = self._sync._caller = self._hooks = Dispatcher(self._loop, self.id, self._delegate, self.name)
             start_host(self._hooks.hooks)
             self._topics.start()
         except BaseException:
@@ -224,5 +225,6 @@ class Node(SimulatedPool):
 
     def _log_unresolved(self) -> None:
         for seed in self._unresolved():
-            text = "%s: the seed %r is neither an IP address nor a node of the simulation; check its spelling"
-            logging.getLogger(f"gossip.pool.{self.id}").warning(text, self.name, seed)
+            reason = "is neither an IP address nor a node of the simulation; check its spelling"
+            logger, text = get_logger(f"gossip.pool.{self.id}"), f"{self.name}: the seed {seed!r} {reason}"
+            log(logger, logging.WARNING, "a seed is unknown", text, node=self.name, pool_id=self.id, seed=seed)

@@ -63,7 +63,7 @@ class SimulatedPool(aio.Pool):
         self._host = Handle(clock.core.pool(self._index, config.id))
         self._pool = cast(_core.SimulatedPool, self._host)
         self._loop = new_loop(clock, name)
-        self._hooks = Dispatcher(self._loop, config.id, None)
+        self._hooks = Dispatcher(self._loop, config.id, None, config.name)
         self._topics = Topics(self._pool, self._loop)
         self._readers = Readers()
         self._is_open = True
@@ -196,7 +196,9 @@ class SimulatedPool(aio.Pool):
         """
         # The result is `Any`, so that a node also satisfies protocols that describe `gossip.Pool.broadcast`.
         can_wait = isinstance(asyncio._get_running_loop(), Loop) and asyncio.current_task() is not None
-        return self._broadcast(as_bytes(name), message, optional_seconds(timeout) if can_wait else 0.0)
+        return self._broadcast(
+            as_bytes(name, "broadcast name"), message, optional_seconds(timeout) if can_wait else 0.0
+        )
 
     @overload
     def send(

@@ -4,7 +4,6 @@ Malformed requests get an error status, and slow clients are disconnected.
 """
 
 import asyncio
-import logging
 import re
 import socket
 from collections import Counter
@@ -16,9 +15,11 @@ from http import HTTPStatus
 from typing import TypeVar
 from urllib.parse import parse_qsl, unquote
 
+from ..binding import get_logger
+
 __all__ = ["CHUNK", "HttpError", "Limits", "Request", "Response", "Server"]
 
-log = logging.getLogger("gossip.agent")
+log = get_logger("gossip.agent")
 
 TOKEN = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 AUTHORITY = rb"(?:\[[0-9A-Fa-f:.]+(?:%[0-9A-Za-z._~%-]+)?\]|[0-9A-Za-z._~%!$&'()*+,;=-]*)(?::[0-9]{0,5})?"
