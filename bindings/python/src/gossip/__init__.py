@@ -8,8 +8,8 @@ ordinary sockets.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-# First, because the compiled part must not be loaded in a subinterpreter.
-from . import _interpreter  # noqa: F401
+# Before the compiled part, which takes long to load, and must not be loaded in a subinterpreter.
+from . import _command_start, _interpreter  # noqa: F401
 
 # isort: split
 from . import _core

@@ -11,7 +11,11 @@ from gossip_agent.config.settings import load
 @pytest.mark.parametrize(
     ("key", "expected", "texts"),
     [
-        ("tcp_timeout", 90, ["90", "90.0", "9e1", "+90", "90 s", "90S", "1.5min", "90_000ms", "\uff19\uff10s"]),
+        (
+            "tcp_timeout",
+            90,
+            ["90", "90.0", "9e1", "+90", "90 s", "90S", "1.5min", "1.5m", "1m30s", "90_000ms", "\uff19\uff10s"],
+        ),
         ("udp_buffer_size", 2048, ["2048", "+2048", "2KiB", "\ufeff2 kib\r"]),
         ("crash_detection", False, ["false", "False", "off", "no", "0"]),
     ],
@@ -34,7 +38,7 @@ def test_a_timeout_may_have_a_unit(command: list[str]) -> None:
 
 
 @pytest.mark.parametrize(
-    "setting", ["tcp_timeout=5m", "tcp_timeout=\udcff", "max_members=1KiB", "cidrs_allowed=\ufeff"]
+    "setting", ["tcp_timeout=5M", "tcp_timeout=\udcff", "max_members=1KiB", "cidrs_allowed=\ufeff"]
 )
 def test_an_unclear_value_is_refused(tmp_path: Path, setting: str) -> None:
     done = run_here(tmp_path, "agent", "--check", "--pool", f"1,{setting}")

@@ -194,7 +194,7 @@ class Agent:
         """A JSON object with these fields. A program that shares its gossip port may answer with any other JSON."""
         try:
             value = json.loads(text)
-        except ValueError:
+        except (ValueError, RecursionError):
             value = None
         if not isinstance(value, dict) or not value.keys() >= set(fields):
             raise self._not_an_agent()

@@ -14,7 +14,10 @@ UNWRITTEN = (errno.EPIPE, errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, er
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Runs the command with `argv` (default: `sys.argv`) and returns its exit status."""
+    is_agent = argv is None and sys.argv[1:2] == ["agent"] and "--check" not in sys.argv
     try:
+        if argv is None:
+            _prepare_signals(is_agent)
         from ..output.terminal import complain, open_streams
         from ..status import Failure
 
@@ -32,6 +35,19 @@ def main(argv: Sequence[str] | None = None) -> int:
         if argv is None:
             # Ctrl-C would now only interrupt the exit, with a traceback.
             signal.signal(signal.SIGINT, signal.SIG_IGN)
+        if is_agent:
+            # The interpreter's exit would restore the default action of a signal that has a handler.
+            signal.signal(signal.SIGHUP, signal.SIG_IGN)
+
+
+def _prepare_signals(is_agent: bool) -> None:
+    """Handles signals until the agent has its own handlers, and releases those that `python -m gossip` holds back."""
+    if is_agent:
+        # It stays pending, because the agent may already have read the files that have changed.
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGHUP])
+        # There is nothing to leave yet. Without a handler, the first process of a container would miss the signal.
+        signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT, signal.SIGTERM, *([] if is_agent else [signal.SIGHUP])])
 
 
 def _run(argv: Sequence[str] | None) -> int:

@@ -87,7 +87,8 @@ HTTP = {
     "GET /map.jsonl?pool=ID": "a line with their count, then the whole entries; takes prefix and limit. With "
     "complete=true it fails if the agent lacks part of the map",
     "POST /doctor": "diagnoses a member; takes pool and to. GET says whether this client may",
-    "Commands": "Post a JSON object with pool and the fields below, and with bytes in base64, to the control socket or "
+    "Commands": "Post a JSON object with pool and the fields below, with bytes in base64 and durations "
+    "as seconds or as text such as 1m30s, to the control socket or "
     "with the token. The response is a JSON object, or a line of text for an error. Responses about the map say "
     "whether it is complete. For example: curl --unix-socket /run/gossip/agent-7946.sock "
     """http://localhost/control/send -d '{"pool": 1, "to": "b", "data": "aGVsbG8=", "reliable": true}'""",
@@ -101,7 +102,7 @@ HTTP = {
     "POST /control/doctor": "to, timeout (default 5 s, at most 15)",
     "POST /control/join": "seeds, a list",
     "POST /control/get": "key of the map; member for an own entry",
-    "POST /control/set, /control/delete": "key; for set also data, and ttl in seconds",
+    "POST /control/set, /control/delete": "key; for set also data, and ttl",
     "POST /control/load": "entries, each with key, data and expires (Unix time)",
     "POST /control/room": "no fields; the response has the map's free bytes",
     "POST /control/keys": "action: list; install with key; use or remove with fingerprint; rotate with optional key, "

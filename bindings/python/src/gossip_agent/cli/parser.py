@@ -205,7 +205,7 @@ def _add_agent(commands: Any) -> None:
     shown.add_argument(
         "--ready-timeout",
         metavar="DURATION",
-        help="how long an agent that finds no other node waits until it is ready (default: 30s)",
+        help="how long an agent that finds no other node waits until it is ready (default: 30s); overrides --pool",
     )
     shown.add_argument("--control", metavar="PATH", help="control socket, or off (default: in the runtime directory)")
     shown.add_argument("--json", action="store_true", help="print events as JSON, one per line")

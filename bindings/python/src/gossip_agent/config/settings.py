@@ -1,11 +1,8 @@
 """The agent's settings. In order of priority: command line, environment, configuration file, defaults."""
 
 import argparse
-import difflib
 import re
-import tomllib
-import unicodedata
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -13,9 +10,11 @@ from gossip import Config, GossipError, PoolConfig
 
 from ..binding import CONFIG_KEYS, POOL_KEYS, Key, parse_amount, parse_word
 from ..status import USAGE, Failure
-from .files import access_warnings, group_warnings, read_text, resolve_path
+from .files import access_warnings, group_warnings, resolve_path
+from .hints import meant_by
 from .keys import keys_of_variable, read_keys, shared_keys
 from .tokens import TOKEN_LENGTH, bare_token, parse_token, read_token, token_warnings
+from .toml import read_toml
 from .values import LOG_LEVELS, SEPARATORS, blank, duration, log_level, value_of
 
 __all__ = ["ACCESS", "ENVIRONMENT", "MESSAGE_TEXT", "Settings", "duration", "given", "load", "one_pool"]
@@ -51,10 +50,17 @@ NODE_KEYS = {key.name: key for key in CONFIG_KEYS} | {"leave_timeout": Key("leav
 KEYS_OF_POOLS = {key.name: key for key in POOL_KEYS if key.name != "key_file"}
 MORE_OF_POOLS = ("id", "preset", "seeds", "key_file")
 AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_level", "message_text", "ready_timeout")
+TABLES: dict[str, Collection[str]] = {
+    "[node]": NODE_KEYS,
+    "[agent]": AGENT_KEYS,
+    "[[pool]]": (*KEYS_OF_POOLS, *MORE_OF_POOLS),
+}
 READY_TIMEOUT = 30.0
+READY_LONGEST = 86400.0
+"""The longest wait of a pool."""
 KEYS_IN = ("GOSSIP_KEY", "GOSSIP_KEY_FILE")
-TYPOGRAPHIC = re.compile("[\u00a0\u2000-\u200b\u2018-\u201f\u202f\u2060\u3000\ufeff\uff1d\uff02]")
-"""Spaces, quotes and equals signs that TOML does not accept."""
+UNUSED = ("packet_queue", "query_timeout")
+"""The agent has no packet receiver, and its pools ask it no questions."""
 
 
 @dataclass(frozen=True)
@@ -74,11 +80,13 @@ class Settings:
     token_files: tuple[str, ...] = ()
     ready_timeout: float = READY_TIMEOUT
     message_text: str = "auto"
+    ignored: tuple[str, ...] = ()
+    """Warnings about settings that have no effect."""
 
     @property
     def warnings(self) -> list[str]:
         """Warnings about settings that are valid but probably unintended."""
-        found = shared_keys((pool, pool.keys) for pool in self.pools)
+        found = [*self.ignored, *shared_keys((pool, pool.keys) for pool in self.pools)]
         for path in dict.fromkeys(self.key_files.values()):
             found += access_warnings(path, "key file")
         for path in self.token_files:
@@ -93,7 +101,7 @@ class Settings:
         def changed(before: object, after: object, names: Iterable[str]) -> list[str]:
             return [name for name in names if getattr(before, name) != getattr(after, name)]
 
-        found = changed(self, new, ("http", "token", "read_token", "control", "json", "log_level", "message_text"))
+        found = changed(self, new, (name.removesuffix("_file") for name in AGENT_KEYS))
         found += changed(self.config, new.config, NODE_KEYS)
         before, after = ({pool.id: pool for pool in each.pools} for each in (self, new))
         found += [f"pool {id}" for id in sorted(before.keys() ^ after.keys())]
@@ -124,7 +132,10 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
     agent = _agent(table.get("agent", {}), path)
 
     _flags_of_node(node, arguments, environ)
-    _put_pools(pools, [_pool_flag(text, "--pool") for text in arguments.pool], arguments, environ)
+    flags = [_pool_flag(text, "--pool") for text in arguments.pool]
+    _put_pools(pools, flags, arguments, environ)
+    named = dict.fromkeys(name for values in (node, *pools.values()) for name in values if name in UNUSED)
+    ignored = [f"{name} has no effect in the agent; leave it out" for name in named]
     for name in ("http", "control", "log_level", "message_text"):
         if value := given(getattr(arguments, name), f"GOSSIP_{name.upper()}", environ):
             agent[name] = value
@@ -132,12 +143,21 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
     token, token_file = _token("token", agent, arguments, environ)
     reader, reader_file = _token("read_token", agent, arguments, environ)
     if text := given(arguments.ready_timeout, "GOSSIP_READY_TIMEOUT", environ):
-        agent["ready_timeout"] = duration(
-            text, "--ready-timeout" if arguments.ready_timeout else "GOSSIP_READY_TIMEOUT"
-        )
-    ready_timeout = agent.pop("ready_timeout", READY_TIMEOUT)
-    settings = replace(_checked(node, pools, agent, token, reader), ready_timeout=ready_timeout)
-    return replace(settings, token_files=tuple(path for path in (token_file, reader_file) if path))
+        source = "--ready-timeout" if arguments.ready_timeout else "GOSSIP_READY_TIMEOUT"
+        agent["ready_timeout"] = duration(text, source)
+        # Like every option, --pool overrides the environment.
+        kept = [values["id"] for values in flags if "ready_timeout" in values and not arguments.ready_timeout]
+        for id, values in sorted(pools.items()):
+            if id not in kept and values.pop("ready_timeout", None):
+                ignored.append(f"ready_timeout of pool {id} has no effect, because {source} overrides it")
+    if (ready_timeout := agent.pop("ready_timeout", READY_TIMEOUT)) > READY_LONGEST:
+        ignored.append("the agent's ready_timeout is limited to 24 h; to wait without a limit, set min_members")
+    return replace(
+        _checked(node, pools, agent, token, reader),
+        ready_timeout=ready_timeout,
+        ignored=tuple(ignored),
+        token_files=tuple(path for path in (token_file, reader_file) if path),
+    )
 
 
 def one_pool(text: str, key_file: str | None, environ: Mapping[str, str]) -> PoolConfig:
@@ -151,25 +171,11 @@ def one_pool(text: str, key_file: str | None, environ: Mapping[str, str]) -> Poo
 
 def read_file(path: str) -> dict[str, Any]:
     """The tables of a configuration file."""
-    # TOML does not accept CR alone as a line ending.
-    text = read_text(path, "configuration file").replace("\r\n", "\n").replace("\r", "\n")
-    try:
-        table = tomllib.loads(text)
-    except tomllib.TOMLDecodeError as error:
-        raise Failure(
-            f"configuration file {path} is not valid TOML: {error}{_typography(text, str(error))}", USAGE
-        ) from None
+    table = read_toml(path)
     for name in table:
         if name not in ("node", "pool", "agent"):
-            raise _unknown_in_file(name, ("node", "pool", "agent"), f"configuration file {path}")
+            raise _unknown(name, ("node", "pool", "agent"), f"configuration file {path}", TABLES)
     return table
-
-
-def _typography(text: str, error: str) -> str:
-    """Names a look-alike character, such as a curly quote, in the line of a syntax error."""
-    line = re.search(r"at line (\d+)", error)
-    found = TYPOGRAPHIC.search(text.split("\n")[int(line[1]) - 1]) if line else None
-    return f"; that line has the character {unicodedata.name(found[0])}, retype it" if found else ""
 
 
 def _file_pools(tables: Any, path: str | None) -> dict[int, dict[str, Any]]:
@@ -210,22 +216,21 @@ def _values(table: Any, keys: Mapping[str, Key], more: Iterable[str], where: str
             if isinstance(value, list) and ("" in value or SEPARATORS.fullmatch("".join(map(str, value)))):
                 raise blank(f"an item in {name}", where)
         else:
-            raise _unknown_in_file(name, [*keys, *more], where)
+            raise _unknown(name, [*keys, *more], where, TABLES)
         values[name] = value
     return values
 
 
-def _unknown(name: str, known: Iterable[str], where: str) -> Failure:
-    near = difflib.get_close_matches(name, list(known), 1)
-    return Failure(f"{where} has no setting {name!r}" + (f"; did you mean {near[0]!r}?" if near else ""), USAGE)
-
-
-def _unknown_in_file(name: str, known: Iterable[str], where: str) -> Failure:
-    """Like `_unknown`, but names the right table for a setting that is in the wrong one."""
-    tables = {"[node]": NODE_KEYS, "[agent]": AGENT_KEYS, "[[pool]]": (*KEYS_OF_POOLS, *MORE_OF_POOLS)}
-    if right := " or ".join(table for table, names in tables.items() if name in names):
-        return Failure(f"{where} has no setting {name!r}; move it to {right}", USAGE)
-    return _unknown(name, known, where)
+def _unknown(name: str, known: Collection[str], where: str, elsewhere: Mapping[str, Collection[str]]) -> Failure:
+    """The error for an unknown setting. `elsewhere` has the settings that belong in other places."""
+    if places := " or ".join(place for place, names in elsewhere.items() if name in names):
+        hint = f"; move it to {places}"
+    elif meant := meant_by(name, known):
+        hint = f"; did you mean {meant!r}?"
+    else:
+        found = ((meant_by(name, names), place) for place, names in elsewhere.items())
+        hint = next((f"; did you mean {meant!r} in {place}?" for meant, place in found if meant), "")
+    return Failure(f"{where} has no setting {name!r}{hint}", USAGE)
 
 
 def _agent(table: Any, path: str | None) -> dict[str, Any]:
@@ -239,6 +244,8 @@ def _agent(table: Any, path: str | None) -> dict[str, Any]:
             raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {expected}", USAGE)
         if isinstance(value, str) and not value.strip():
             raise blank(name, f"[agent] of {path}")
+        if name == "control" and "\0" in str(value):
+            raise Failure(f"control in [agent] of {path} contains a NUL character", USAGE)
     for name in ("token_file", "read_token_file"):
         if path and name in agent:
             agent[name] = resolve_path(agent[name], path)
@@ -264,7 +271,7 @@ def _flags_of_node(node: dict[str, Any], arguments: argparse.Namespace, environ:
         if not equals:
             raise Failure(f"--set is {text!r}, must be KEY=VALUE", USAGE)
         if key not in NODE_KEYS:
-            raise _unknown(key, NODE_KEYS, "--set")
+            raise _unknown(key, NODE_KEYS, "--set", {"--pool": (*KEYS_OF_POOLS, "preset", "key_file")})
         node[key] = value_of(NODE_KEYS[key], value, "--set")
 
 
@@ -281,7 +288,7 @@ def _host_port(text: str, what: str) -> tuple[str, int | None]:
     if not colon or port.endswith("]") or (":" in host and not host.endswith("]")):
         host, colon = text, ""
     host = host.removeprefix("[").removesuffix("]")
-    if "[" in host or "]" in host or (colon and not (port.isascii() and port.isdigit() and int(port) <= 65535)):
+    if "[" in host or "]" in host or (colon and not (re.fullmatch("[0-9]{1,20}", port) and int(port) <= 65535)):
         raise Failure(f"{what} is {text!r}, must be ADDRESS, :PORT or ADDRESS:PORT with a port from 0 to 65535", USAGE)
     return host, int(port) if colon else None
 
@@ -303,7 +310,12 @@ def _pool_flag(text: str, flag: str) -> dict[str, Any]:
                 raise blank(name, f"{flag} {text!r}")
             values[name] = value.strip()
         elif name not in KEYS_OF_POOLS:
-            raise _unknown(name, [*KEYS_OF_POOLS, "seed", "preset", "key_file"], f"{flag} {text!r}")
+            raise _unknown(
+                name,
+                [*KEYS_OF_POOLS, "seed", "preset", "key_file"],
+                f"{flag} {text!r}",
+                {"--set": NODE_KEYS} if flag == "--pool" else {},
+            )
         elif KEYS_OF_POOLS[name].kind == "list":
             values.setdefault(name, []).extend(value_of(KEYS_OF_POOLS[name], value, f"{flag} {text!r}"))
         else:

@@ -6,7 +6,7 @@ from typing import Any
 from ..binding import Key, parse_amount, parse_flag, parse_log_level, parse_seconds
 from ..status import USAGE, Failure
 
-__all__ = ["LOG_LEVELS", "SEPARATORS", "blank", "duration", "log_level", "seconds", "value_of"]
+__all__ = ["LOG_LEVELS", "SEPARATORS", "blank", "duration", "log_level", "seconds", "seconds_in", "value_of"]
 
 LOG_LEVELS = ("off", "error", "warning", "info", "debug", "trace")
 """In the order of the core's levels."""
@@ -25,7 +25,7 @@ def value_of(key: Key, text: str, where: str) -> Any:
             value = parse_amount(text, key.unit)
             expected = "bytes, or a size such as 512KiB, 64MiB" if key.unit == "bytes" else "a number"
         case "duration":
-            value, expected = _seconds(text), "seconds, or a duration such as 200ms, 5s, 2min"
+            value, expected = seconds_in(text), "seconds, or a duration such as 200ms, 5s, 2min"
         case "list":
             if not all(items := [item.strip() for item in text.split(",")]) or SEPARATORS.fullmatch(text):
                 raise blank(key.name, where)
@@ -39,14 +39,14 @@ def value_of(key: Key, text: str, where: str) -> Any:
 
 def duration(text: str, flag: str) -> float:
     """The seconds, more than 0, of an option such as `--ttl 5min`."""
-    if (value := _seconds(text)) is not None and 0 < value < 1e15:
+    if (value := seconds_in(text)) is not None and 0 < value < 1e15:
         return value
     raise Failure(f"{flag} is {text!r}, must be more than 0: seconds, or a duration such as 90s, 5min, 2h", USAGE)
 
 
 def seconds(text: str) -> float:
     """A `type` for argparse. The command checks the range."""
-    if (value := _seconds(text)) is None:
+    if (value := seconds_in(text)) is None:
         raise ValueError(text)
     return value
 
@@ -61,6 +61,7 @@ def blank(name: str, where: str) -> Failure:
     return Failure(f"{name} of {where} is blank; give it a value, or leave it out", USAGE)
 
 
-def _seconds(text: str) -> float | None:
+def seconds_in(text: str) -> float | None:
+    """The seconds of a duration such as `90` or `1m30s`."""
     # Like Python's `float`, the agent accepts the digits of all scripts, such as the wide ones of a Japanese keyboard.
     return parse_seconds(re.sub(r"\d", lambda digit: str(int(digit[0])), text))

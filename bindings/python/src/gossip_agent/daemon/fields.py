@@ -4,7 +4,9 @@ import base64
 import binascii
 from typing import Any
 
-__all__ = ["data_field", "text_field", "timeout_field"]
+from ..config.values import seconds_in
+
+__all__ = ["as_seconds", "data_field", "text_field", "timeout_field"]
 
 
 def text_field(body: dict[str, Any], field: str) -> str:
@@ -26,9 +28,16 @@ def data_field(body: dict[str, Any], field: str = "data") -> bytes:
         raise ValueError(f"{field} is not base64") from None
 
 
+def as_seconds(value: Any) -> Any:
+    """Converts text with a unit, such as `1m30s`. The caller checks the result."""
+    has_unit = isinstance(value, str) and value.rstrip()[-1:].isalpha()
+    return found if has_unit and (found := seconds_in(value)) is not None else value
+
+
 def timeout_field(body: dict[str, Any], default: float, longest: float) -> float:
     """The optional field `timeout`, in seconds."""
-    timeout = body.get("timeout", default)
+    given = body.get("timeout", default)
+    timeout = as_seconds(given)
     if isinstance(timeout, bool) or not isinstance(timeout, int | float) or not 0 < timeout <= longest:
-        raise ValueError(f"timeout is {timeout!r}, must be more than 0 and at most {longest:g} seconds")
+        raise ValueError(f"timeout is {given!r}, must be more than 0 and at most {longest:g} seconds")
     return float(timeout)

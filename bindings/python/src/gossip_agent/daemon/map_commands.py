@@ -11,7 +11,7 @@ from gossip import MapFullError, Pool
 from ..binding import put_each
 from ..dashboard.entries import INCOMPLETE, KEY_MAX, VALUE_MAX, lookup, require_map, room_of
 from ..dashboard.http import HttpError
-from .fields import data_field, text_field
+from .fields import as_seconds, data_field, text_field
 from .map_room import Need, Room
 
 __all__ = ["COMMANDS", "run"]
@@ -50,7 +50,7 @@ def _get(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
 
 def _set(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
     """Writes `data` under `key`, for `ttl` seconds if that is given."""
-    key, value, ttl = _key(body), data_field(body), _number(body, "ttl")
+    key, value, ttl = _key(body), data_field(body), _number({"ttl": as_seconds(body.get("ttl"))}, "ttl")
     if ttl is not None and ttl <= 0:
         raise ValueError(f"ttl is {ttl:g}, must be more than 0 seconds")
     pool.map.put(key, value, ttl=ttl)

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from gossip import Pool, Readiness
 
+from ..binding import seconds
 from ..state import View
 from .systemd import extend_start
 
@@ -15,18 +16,20 @@ REPEAT = 1.0
 """Seconds of each further wait of a pool that is incomplete at its deadline."""
 
 
-async def wait_until_ready(view: View, pools: Collection[Pool], timeout: float) -> None:
+async def wait_until_ready(view: View, pools: Collection[Pool], default: float) -> None:
     """Waits until each pool has joined and loaded its map, or has found no sign of another member in time.
 
-    A pool with `min_members` waits for that many members, however long it takes.
+    `default` is that time for pools without a `ready_timeout`. A pool with `min_members` waits for that many members,
+    however long it takes.
     """
-    if any(pool.config.seeds for pool in pools):
-        extend_start(timeout)
+    timeouts = {pool.id: seconds(pool.config.ready_timeout) or default for pool in pools}
+    if with_seeds := [timeouts[pool.id] for pool in pools if pool.config.seeds]:
+        extend_start(max(with_seeds))
     # All pools wait at once, and not on the loop's few threads, which commands need.
     threads = ThreadPoolExecutor(len(pools), "gossip-ready")
 
     async def wait(pool: Pool) -> None:
-        loop = asyncio.get_running_loop()
+        loop, timeout = asyncio.get_running_loop(), timeouts[pool.id]
         found = await loop.run_in_executor(threads, pool.wait_ready, timeout)
         # The pool logs the reason. If the agent went on, a rolling update would stop the members that have the map.
         while found is Readiness.INCOMPLETE:

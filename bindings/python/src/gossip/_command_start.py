@@ -1,0 +1,9 @@
+"""Holds back signals while `python -m gossip` imports the package, which happens before the command's own code runs."""
+
+import sys
+
+# While Python looks for the module of -m, `argv[0]` is "-m". The command's `main` releases the signals.
+if getattr(sys, "argv", [])[:1] == ["-m"] and sys.orig_argv[-len(sys.argv) :][:1] in (["gossip"], ["-mgossip"]):
+    import signal
+
+    signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGHUP, signal.SIGINT, signal.SIGTERM))
