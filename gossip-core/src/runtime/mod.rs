@@ -31,6 +31,6 @@ pub mod stats;
 pub(crate) mod threads;
 pub mod view;
 
-pub use events::{call_result::Output, delegate, handlers::Work};
-pub use handles::{dial, gossip, joining::LeavesTogether, operation::Operation, pool};
+pub use events::{call_result::Output, delegate, responder::set_own_handler};
+pub use handles::{dial, gossip, operation::Operation, pool};
 pub use node::outcome::OutcomeReader;

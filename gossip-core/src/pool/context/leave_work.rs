@@ -15,18 +15,6 @@ pub(crate) enum LeaveWork {
     Lost,
 }
 
-/// Why a request was accepted. The most important reason comes first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Accepted {
-    BeforeLeave,
-    /// The node has called its own topic while a request from before the leave was open.
-    ForEarlier,
-    /// The same while only such a call of another topic was open. It justifies no further call.
-    Last,
-    /// The leaving node has named itself in a request. That always works, so the leave can't wait for it.
-    ByName,
-}
-
 impl Context {
     /// Whether a leave waits for the handlers of accepted requests.
     pub(crate) fn is_finishing(&self) -> bool {

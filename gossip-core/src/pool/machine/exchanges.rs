@@ -233,7 +233,7 @@ impl Machine {
         }
         if let Some((task, addr)) = join {
             if !has_own_name && !self.rejoin.is_ready() {
-                self.on_first_state(&state);
+                self.look_for_namesake(&state);
             }
             self.rejoin.on_state(&self.context, addr, &state);
             if let Some(map) = &mut self.map {
@@ -272,6 +272,19 @@ impl Machine {
                     self.rejoin.on_leave_message(&mut self.context, &record.name, record.incarnation);
                 }
             }
+        }
+    }
+
+    /// Notes whether the member that sent `state` lists this node's name at another address.
+    fn look_for_namesake(&mut self, state: &RemoteState) {
+        if let Some(own) = state.nodes().find(|record| *record.name == *self.context.swim.name().as_bytes())
+            && State::from_wire(own.state).is_some_and(State::is_live)
+            && let Some(member) = self.context.described_member(&own)
+            && member.addr() != self.context.swim.addr().socket_addr()
+        {
+            // The merge has begun no check if the record is suspect.
+            self.admission.on_alive(&mut self.context, alive_from(&own));
+            self.namesake = Some(member.addr());
         }
     }
 

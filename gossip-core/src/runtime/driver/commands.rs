@@ -126,8 +126,8 @@ impl Driver {
             self.address.choose_for_seeds(now, &mut self.core.machine, seeds.iter().map(|seed| seed.addr));
         }
         let is_leave = matches!(task, Task::Leave);
-        if is_leave && self.core.machine.is_full_member() {
-            self.share_work(now);
+        if is_leave {
+            self.share_work();
         }
         let begun = self.core.begin(now, task, Some(timeout));
         // This must happen before `leave` returns.

@@ -14,7 +14,6 @@ pub(crate) mod callbacks;
 pub mod delegate;
 pub(crate) mod event;
 mod event_delegate;
-pub(crate) mod handlers;
 pub(crate) mod queue;
 mod queued_requests;
 pub(crate) mod responder;

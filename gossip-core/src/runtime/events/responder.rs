@@ -1,5 +1,6 @@
 //! The response to a request, which any thread may give.
 
+use std::cell::Cell;
 use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,7 +12,17 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::request::{MAX_REQUEST_LEN, Rejection, RequestId};
 use crate::pool::exchange::Refusal;
 use crate::runtime::error::Error;
-use crate::runtime::events::handlers::Work;
+
+thread_local! {
+    static OWN_HANDLER: Cell<Option<Arc<()>>> = const { Cell::new(None) };
+}
+
+/// Keeps the result of [`Responder::begin_handler`] for the handler that this thread runs, and drops the former one. A
+/// leave that this thread begins drops it too, because it must not wait for its own caller.
+pub fn set_own_handler(running: Option<Arc<()>>) {
+    // This fails only while the thread is exiting.
+    let _ = OWN_HANDLER.try_with(|own| own.set(running));
+}
 
 /// The pool that has received a request.
 pub(crate) trait RequestReceiver: Send + Sync {
@@ -38,7 +49,7 @@ pub struct Responder {
     deadline: Time,
     /// Whether the program has taken it from its queue.
     is_taken: bool,
-    /// Counts its handler, if the library runs one.
+    /// The pool's count of running handlers, unless this request came too late to delay a leave.
     handlers: Weak<()>,
     /// `None` once the response has been given.
     pool: Option<Arc<dyn RequestReceiver>>,
@@ -77,8 +88,8 @@ impl Responder {
 
     /// The library begins to run a handler for the request. A leave waits until the result is dropped.
     #[doc(hidden)]
-    pub fn begin_handler(&self) -> Work {
-        Work::begin(&self.handlers)
+    pub fn begin_handler(&self) -> Option<Arc<()>> {
+        self.handlers.upgrade()
     }
 
     /// The topic of the request.

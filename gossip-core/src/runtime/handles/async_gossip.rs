@@ -18,6 +18,7 @@ use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 use crate::pool::core::Task;
 use crate::runtime::config::Config;
+use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::error::Error;
 use crate::runtime::events::delegate::Delegate;
 use crate::runtime::handles::gossip::Gossip;
@@ -38,6 +39,17 @@ impl Gossip {
     /// The same node for async programs.
     pub fn to_async(&self) -> AsyncGossip {
         AsyncGossip(self.clone())
+    }
+
+    /// Keeps the leave of one pool from overtaking those of the others, whose handlers it must wait for. Call the result
+    /// when all have been sent. Each driver then gets the release after its leave, when it counts its real requests.
+    #[doc(hidden)]
+    pub fn hold_leaves(&self) -> impl FnOnce() + Send + use<> {
+        let pools = self.node().all_pools();
+        let servers = pools.iter().filter(|pool| pools.len() > 1 && pool.topics.has_ever_served());
+        let holds: Vec<_> = servers.map(|it| (Arc::clone(it), it.resources.busy_pools.upgrade())).collect();
+        let release = |hold| Input::Command(CallId(0), Command::Machine(Box::new(move |_, _| drop(hold))));
+        move || holds.into_iter().for_each(|(pool, hold)| _ = pool.send(release(hold)))
     }
 }
 
@@ -106,9 +118,9 @@ impl AsyncGossip {
         let node = self.0.node();
         node.check_open()?;
         let pools = node.all_pools();
-        let together = self.0.leave_together();
+        let release = self.0.hold_leaves();
         let begun: Vec<_> = pools.iter().map(|pool| pool.run(Task::Leave, timeout)).collect();
-        drop(together);
+        release();
         let mut result = Ok(());
         for leaving in begun {
             let left = leaving.await;

@@ -8,8 +8,8 @@ use crossbeam_channel::bounded;
 use crate::pool::api::request::DEFAULT_SERVE_LIMIT;
 use crate::runtime::error::Error;
 use crate::runtime::events::event::Event;
-use crate::runtime::events::handlers::Work;
 use crate::runtime::events::queue::Events;
+use crate::runtime::events::responder::set_own_handler;
 use crate::runtime::handles::pool::Pool;
 use crate::runtime::node::pool::PoolInner;
 use crate::runtime::threads::group::{ThreadGroup, UNDO_TIMEOUT};
@@ -79,9 +79,9 @@ fn handle_requests(pool: &PoolInner, requests: &Events, handler: Handler) {
                 drop(responder.decline())
             }
             Event::Requested { ref responder, .. } => {
-                responder.begin_handler().attach();
+                set_own_handler(responder.begin_handler());
                 pool.callbacks.guarded(|| handler(event));
-                Work::default().attach();
+                set_own_handler(None);
             }
             _ => {}
         }

@@ -14,13 +14,10 @@ use crate::pool::api::joined::{Joined, SeedError, family_hint};
 use crate::pool::api::readiness::Readiness;
 use crate::pool::core::{PoolCore, Task};
 use crate::pool::exchange::ExchangeError;
-use crate::pool::machine::links::Accepted;
 use crate::runtime::call::{Call, Response};
 use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
-use crate::runtime::events::handlers::Work;
-use crate::runtime::handles::gossip::Gossip;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
 use crate::runtime::threads::callers::ShutdownWait;
@@ -127,33 +124,6 @@ immediate!(
         Ok(())
     }
 );
-
-/// Keeps a leave from overtaking the leaves of other pools, whose handlers it must wait for.
-#[derive(Debug)]
-pub struct LeavesTogether(Vec<(Pool, Work)>);
-
-impl Gossip {
-    /// Call it before you leave each pool, and drop the result as soon as all those calls have begun.
-    #[doc(hidden)]
-    pub fn leave_together(&self) -> LeavesTogether {
-        let pools = self.pools();
-        let has_others = pools.len() > 1;
-        let servers = pools.into_iter().filter(|pool| has_others && pool.shared().topics.has_ever_served());
-        let begin =
-            |pool: &Pool| Work::begin(&pool.shared().resources.leaving.of(Some(Accepted::BeforeLeave)));
-        LeavesTogether(servers.map(|pool| (pool.clone(), begin(&pool))).collect())
-    }
-}
-
-impl Drop for LeavesTogether {
-    /// Each driver gets this after its leave. By then it counts its real work.
-    fn drop(&mut self) {
-        for (pool, work) in self.0.drain(..) {
-            let release = Command::Machine(Box::new(move |_, _| drop(work)));
-            let _ = pool.shared().send(Input::Command(CallId(0), release));
-        }
-    }
-}
 
 impl Pool {
     /// Begins [`wait_ready`](Self::wait_ready) and returns at once. `done` is called as by [`call`](Self::call).

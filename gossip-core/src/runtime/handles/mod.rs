@@ -10,7 +10,7 @@ pub(crate) mod async_gossip;
 pub mod dial;
 pub mod gossip;
 mod handler_threads;
-pub(crate) mod joining;
+mod joining;
 mod keys;
 pub(crate) mod map;
 mod messages;

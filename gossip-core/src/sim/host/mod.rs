@@ -28,7 +28,7 @@ use crate::pool::api::labels::Labels;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::core::{BroadcastId, PoolCore};
 use crate::pool::exchange::Exchange;
-use crate::pool::machine::links::{Accepted, LinkLimits};
+use crate::pool::machine::links::LinkLimits;
 use crate::pool::machine::{Identity, Machine, Received};
 use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
@@ -108,8 +108,6 @@ pub(crate) struct HostCalls {
     pub(crate) requests: Vec<IncomingRequest>,
     /// The requests that no handler has begun, for each topic that is served with a queue.
     pub(crate) queues: BTreeMap<String, BTreeMap<RequestId, IncomingRequest>>,
-    /// The requests for which the library runs a handler.
-    pub(crate) handlers: BTreeMap<RequestId, Accepted>,
     /// The attempts to join added seeds, by the task of their join.
     attempts: BTreeMap<TaskId, SeedAttempt>,
 }

@@ -152,17 +152,6 @@ impl World {
         std::mem::take(&mut self.hosts[host.index()].calls.requests)
     }
 
-    /// Notes whether a handler that the library runs has this request. A leave waits for such a handler even if its
-    /// caller has given up.
-    pub fn set_handler_running(&mut self, host: HostId, id: RequestId, is_running: bool) {
-        let accepted = self.machine(host).accepted(id).filter(|_| is_running);
-        let handlers = &mut self.hosts[host.index()].calls.handlers;
-        handlers.remove(&id);
-        handlers.extend(accepted.map(|accepted| (id, accepted)));
-        let work = handlers.values().min().copied();
-        self.command(host, |machine, _| machine.set_host_work(work));
-    }
-
     /// Responds to a request that the host has got since its start.
     pub fn respond(&mut self, host: HostId, id: RequestId, response: Result<Bytes, Rejection>) {
         self.command(host, |machine, now| machine.respond(now, id, response));

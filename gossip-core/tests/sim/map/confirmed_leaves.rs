@@ -1,5 +1,6 @@
 //! A leave that succeeds says whether a member that stays has confirmed the node's data.
 
+use gossip_core::sim::link::Quality;
 use gossip_core::sim::seed::for_each_seed;
 
 use super::*;
@@ -118,4 +119,57 @@ fn a_leave_does_not_wait_for_a_new_member_that_has_loaded_the_map() {
 
         assert!(world.now().since(begun) < SECOND * 2);
     });
+}
+
+/// Stops a pool that has entries and broadcasts, `together` members at a time. Returns how many are unconfirmed.
+fn stop_pool(world: &mut World, count: usize, together: usize, quality: Quality) -> usize {
+    let nodes = pool(world, count, &config());
+    world.set_quality(quality);
+    for produce in PRODUCERS {
+        nodes.iter().take(2).for_each(|&node| produce(world, node));
+    }
+    let mut unconfirmed = 0;
+    for group in nodes.chunks(together) {
+        world.run_for(SECOND * 2);
+        let mut leaves: Vec<_> =
+            group.iter().map(|&node| (node, world.leave_within(node, SECOND * 5))).collect();
+        while !leaves.is_empty() {
+            world.run_for(SECOND / 1000);
+            let ended: Vec<_> =
+                leaves.extract_if(.., |(node, task)| world.outcome(*node, *task).is_some()).collect();
+            for (node, _) in ended {
+                unconfirmed += usize::from(!world.leave_confirmed(node));
+                world.crash(node);
+            }
+        }
+    }
+    unconfirmed
+}
+
+#[test]
+#[ignore = "slow"]
+fn at_most_one_in_a_hundred_healthy_leaves_is_unconfirmed() {
+    let networks = [
+        ("lan", Quality::lan()),
+        ("wan", Quality::wan().with_loss(0.0)),
+        ("1 % loss", Quality::lan().with_loss(0.01)),
+    ];
+    let mut shares = Vec::new();
+    for (network, quality) in networks {
+        let (mut leaves, mut unconfirmed) = (0, 0);
+        for (count, together) in [(2, 1), (3, 1), (3, 3), (8, 1), (8, 2), (8, 8), (24, 6), (24, 24)] {
+            let before = unconfirmed;
+            for seed in 0..10 {
+                unconfirmed += stop_pool(&mut World::new(seed), count, together, quality.clone());
+                leaves += count;
+            }
+            println!(
+                "{network}, {count} members, {together} at a time: {} of {}",
+                unconfirmed - before,
+                count * 10
+            );
+        }
+        shares.push(unconfirmed as f64 / leaves as f64);
+    }
+    assert!(shares.iter().all(|share| *share <= 0.01), "{shares:?}");
 }

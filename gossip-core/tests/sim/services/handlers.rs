@@ -7,6 +7,10 @@ use gossip_core::{Outcome, PoolConfig, Put};
 use super::calls::{begin, finish, is_from};
 use super::{SECOND, TOPIC, service_with};
 
+fn set_busy(world: &mut World, host: HostId, is_busy: bool) {
+    world.command(host, |machine, _| machine.set_host_busy(is_busy));
+}
+
 /// The first of three members has a request whose caller has given up.
 fn abandoned_request(world: &mut World, is_run_by_library: bool) -> (Vec<HostId>, RequestId) {
     let nodes = service_with(world, 3, 1, &PoolConfig { map_size: 1 << 20, ..PoolConfig::lan(1) });
@@ -15,7 +19,7 @@ fn abandoned_request(world: &mut World, is_run_by_library: bool) -> (Vec<HostId>
     world.call_service(nodes[1], TOPIC, None, "", SECOND / 2).unwrap();
     world.run_for(SECOND / 10);
     let request = world.take_requests(nodes[0])[0].id;
-    world.set_handler_running(nodes[0], request, is_run_by_library);
+    set_busy(world, nodes[0], is_run_by_library);
     world.run_for(SECOND);
     (nodes, request)
 }
@@ -34,7 +38,7 @@ fn it_can_write_broadcast_and_call_until_it_returns_even_after_its_response() {
         let call = world.call_service(server, "inner", None, "", SECOND).unwrap();
         let end = finish(world, (server, call), &[server]);
         assert!(is_from(world, &end, server), "{end:?}");
-        world.set_handler_running(server, request, false);
+        set_busy(world, server, false);
 
         world.run_until(SECOND / 2, |world| world.outcome(server, leave).is_some());
         assert!(world.leave_confirmed(server));
@@ -71,23 +75,15 @@ fn one_that_hangs_uses_up_the_timeout_but_the_leave_succeeds_also_beside_a_froze
 }
 
 #[test]
-fn handlers_of_the_nodes_later_calls_to_itself_do_not_prolong_the_leave() {
+fn the_handlers_of_the_nodes_later_calls_to_itself_do_not_count() {
     for_each_seed(1, |world| {
-        let (nodes, mut running) = abandoned_request(world, true);
-        let server = nodes[0];
-        let leave = world.leave_within(server, 10 * SECOND);
+        let (nodes, earlier) = abandoned_request(world, true);
+        world.leave_within(nodes[0], 10 * SECOND);
 
-        // Each handler begins before the previous one ends.
-        for _ in 0..5 {
-            begin(world, server, None);
-            world.run_for(SECOND / 10);
-            let next = world.take_requests(server).pop().map(|request| request.id);
-            next.inspect(|&next| world.set_handler_running(server, next, true));
-            world.respond(server, running, Ok("".into()));
-            world.set_handler_running(server, running, false);
-            running = next.unwrap_or(running);
-        }
+        begin(world, nodes[0], None);
+        world.run_for(SECOND / 10);
 
-        assert!(matches!(world.outcome(server, leave), Some(Outcome::Left)));
+        let later = world.take_requests(nodes[0])[0].id;
+        assert_eq!([earlier, later].map(|id| world.machine(nodes[0]).precedes_leave(id)), [true, false]);
     });
 }

@@ -12,7 +12,10 @@ use crate::base::time::Time;
 const FRESH_FOR: Duration = Duration::from_millis(250);
 
 /// The shortest wait for a response, and the longest one for a first connection.
-const RESPONDS_WITHIN: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(1)];
+const RESPONDS_WITHIN: [Duration; 2] = [Duration::from_millis(500), SYN_REPEATED];
+
+/// TCP repeats a lost SYN after this time (RFC 6298).
+pub(super) const SYN_REPEATED: Duration = Duration::from_secs(1);
 
 /// The link keeps trying to reach the member for this long after the last request that wanted it.
 const WANTED_FOR: Duration = Duration::from_secs(3);
@@ -46,18 +49,10 @@ impl Contact {
     }
 
     /// Begins a check or prolongs the current one, and returns when the member counts as silent. `rtt` is known once
-    /// the link has had a connection. If it `awaits_syn`, the wait also covers TCP's first repetition of that, after a
-    /// second (RFC 6298).
-    pub(super) fn check(
-        &mut self,
-        now: Time,
-        rtt: Option<Duration>,
-        probe_timeout: Duration,
-        awaits_syn: bool,
-    ) -> Time {
+    /// the link has had a connection.
+    pub(super) fn check(&mut self, now: Time, rtt: Option<Duration>, probe_timeout: Duration) -> Time {
         let [shortest, longest] = RESPONDS_WITHIN;
         let wait = rtt.map_or_else(|| probe_timeout.min(longest), |rtt| rtt * 4).max(shortest);
-        let wait = if awaits_syn { wait + longest } else { wait };
         let fails_at = self.check.as_ref().map_or(now + wait, |check| check.fails_at);
         self.check = Some(Check { fails_at, ends_at: fails_at.max(now) + WANTED_FOR });
         fails_at

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
-use crate::pool::api::request::RequestId;
-use crate::pool::context::{Accepted, Context, LeaveWork, TaskKind};
+use crate::pool::context::{Context, LeaveWork, TaskKind};
 use crate::pool::parts::links::arrival::Source;
 use crate::pool::parts::links::dispatch::Dispatch;
 use crate::pool::parts::links::inbound::Inbound;
@@ -41,12 +40,8 @@ impl Leaving {
     ) -> Time {
         let now = env.context.now();
         if self.next_check <= now {
-            let is_awaited = dispatch.withdraw_unservable(env, self.serves_until);
-            self.next_check = if is_awaited || env.context.is_finishing() {
-                now + progress::CHECK_INTERVAL
-            } else {
-                Time::FAR
-            };
+            let is_due = dispatch.withdraw_unservable(env, self.serves_until) || env.context.is_finishing();
+            self.next_check = if is_due { now + progress::CHECK_INTERVAL } else { Time::FAR };
         }
         // A caller may have connected only now.
         if self.are_members_notified {
@@ -116,20 +111,10 @@ impl Links {
 
     /// Whether a caller is still waiting for the response to a request that the application has.
     pub(crate) fn owes_replies(&self, now: Time) -> bool {
-        self.awaited_work(now).next().is_some()
-    }
-
-    /// Why each of those requests was accepted.
-    pub(crate) fn awaited_work(&self, now: Time) -> impl Iterator<Item = Accepted> {
-        let is_awaited = move |&(source, deadline, _): &(Source, Time, Accepted)| match source {
+        self.dispatch.sources_waiting(now).any(|(source, deadline)| match source {
             Source::Own(task) => self.outbound.is_open(task),
             Source::Link { link, .. } => self.inbound.is_caller_waiting(link, Some(deadline), now),
-        };
-        self.dispatch.sources_waiting(now).filter(is_awaited).map(|(.., accepted)| accepted)
-    }
-
-    pub(crate) fn accepted(&self, id: RequestId) -> Option<Accepted> {
-        self.dispatch.accepted(id)
+        })
     }
 
     /// Whether a caller would lose a result if this process ended now.

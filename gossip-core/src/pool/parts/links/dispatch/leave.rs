@@ -7,13 +7,23 @@ use std::collections::BTreeMap;
 
 use super::{Dispatch, OpenRequest};
 use crate::base::time::Time;
-use crate::pool::api::request::RequestId;
-use crate::pool::context::Accepted;
 use crate::pool::exchange::Refusal;
 use crate::pool::parts::links::arrival::{Arrival, Holder, LinkResult, Source};
 use crate::pool::parts::links::counting;
 use crate::pool::parts::links::output::Env;
 use crate::pool::parts::links::shares::Shares;
+
+/// Why a request was accepted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Accepted {
+    BeforeLeave,
+    /// The node has called its own topic while a request from before the leave was open.
+    ForEarlier,
+    /// The same while only such a call of another topic was open. It justifies no further call.
+    Last,
+    /// The leaving node has named itself in a request. That always works, so the leave can't wait for it.
+    ByName,
+}
 
 impl Dispatch {
     /// Handles a call by topic of a leaving node to itself. Its handlers should have finished `until` then.
@@ -29,7 +39,7 @@ impl Dispatch {
         // The times of an idle topic may be very old.
         let is_late = service
             .is_some_and(|service| service.bytes > 0 && service.progress.next_finish(now, now) >= until);
-        let Some(accepted) = self.need_for(env, &topic).filter(|_| !is_late) else {
+        let Some(accepted) = self.need_for(now, &topic, env.context.is_host_busy).filter(|_| !is_late) else {
             counting::refused(env.context, &topic, Refusal::Leaving);
             return env.output.results.push_back((source, LinkResult::not_taken(Refusal::Leaving)));
         };
@@ -40,10 +50,8 @@ impl Dispatch {
     }
 
     /// `None` if no handler is likely to need a call of `topic`.
-    fn need_for(&self, env: &Env<'_>, topic: &[u8]) -> Option<Accepted> {
-        let now = env.context.now();
-        let mut works = self.delaying_leave(now).map(|open| open.accepted).chain(env.context.host_work);
-        if works.any(|work| work == Accepted::BeforeLeave) {
+    fn need_for(&self, now: Time, topic: &[u8], is_host_busy: bool) -> Option<Accepted> {
+        if is_host_busy || self.delaying_leave(now).any(|open| open.accepted == Accepted::BeforeLeave) {
             return Some(Accepted::ForEarlier);
         }
         let may_call =
@@ -84,17 +92,12 @@ impl Dispatch {
         is_awaited
     }
 
-    /// Why an open request was accepted, unless a leave never waits for it.
-    pub(in crate::pool::parts::links) fn accepted(&self, id: RequestId) -> Option<Accepted> {
-        self.requests.get(&id).map(|request| request.accepted).filter(|it| *it != Accepted::ByName)
-    }
-
-    /// The requests for which a leave waits, as long as their callers do.
+    /// The callers and the deadlines of the requests for which a leave waits.
     pub(in crate::pool::parts::links) fn sources_waiting(
         &self,
         now: Time,
-    ) -> impl Iterator<Item = (Source, Time, Accepted)> {
-        self.delaying_leave(now).map(|request| (request.source, request.deadline, request.accepted))
+    ) -> impl Iterator<Item = (Source, Time)> {
+        self.delaying_leave(now).map(|request| (request.source, request.deadline))
     }
 
     fn delaying_leave(&self, now: Time) -> impl Iterator<Item = &OpenRequest> {
