@@ -107,7 +107,11 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
     run.check(Promise::LeaveSucceeds, matches!(returned, Returned::Left), |run| {
         format!("the leave of {} returns {returned:?} after {took:?}", run.processes[leave.leaver])
     });
-    run.check_duration(Promise::LeaveIsQuick, leave.leaver, took, limit);
+    // joining.md: if no member confirms the map, it waits for one that has joined in the last 30 s
+    let has_newcomer = run.processes[leave.leaver].last_listing + secs(30) > leave.begun;
+    if !(run.mix.has_map && responding == 0 && !all_leave && has_newcomer) {
+        run.check_duration(Promise::LeaveIsQuick, leave.leaver, took, limit);
+    }
 }
 
 /// The last time at which a member stopped responding to the leaver.
