@@ -228,22 +228,31 @@ mod tests {
         (all, more.unwrap())
     }
 
+    fn expect_complete_in_order_and_up_to_the_limit(addr: &str) {
+        let (socket, sender) = pair(addr);
+        let lens = [3, 0, 1, 9000, 1400];
+        for (number, len) in (0..).zip(lens) {
+            sender.send_to(&vec![number; len], socket.local_addr().unwrap()).unwrap();
+        }
+
+        assert_eq!(taken(&socket, &sender, 2), (vec![(3, Some(0)), (0, None)], true));
+        assert_eq!(
+            taken(&socket, &sender, AT_ONCE),
+            (vec![(1, Some(2)), (9000, Some(3)), (1400, Some(4))], false)
+        );
+        let empty = receive(&socket, &mut [0; LONGEST], 1, |_| panic!("there is none"));
+        assert_eq!(empty.unwrap_err().kind(), WouldBlock);
+    }
+
     #[test]
     fn datagrams_arrive_complete_in_order_and_up_to_the_limit() {
-        for addr in ["127.0.0.1", "::1"] {
-            let (socket, sender) = pair(addr);
-            let lens = [3, 0, 1, 9000, 1400];
-            for (number, len) in (0..).zip(lens) {
-                sender.send_to(&vec![number; len], socket.local_addr().unwrap()).unwrap();
-            }
+        expect_complete_in_order_and_up_to_the_limit("127.0.0.1");
+    }
 
-            assert_eq!(taken(&socket, &sender, 2), (vec![(3, Some(0)), (0, None)], true));
-            assert_eq!(
-                taken(&socket, &sender, AT_ONCE),
-                (vec![(1, Some(2)), (9000, Some(3)), (1400, Some(4))], false)
-            );
-            let empty = receive(&socket, &mut [0; LONGEST], 1, |_| panic!("there is none"));
-            assert_eq!(empty.unwrap_err().kind(), WouldBlock);
+    #[test]
+    fn datagrams_arrive_over_ipv6_too() {
+        if gossip_testing::has_ipv6() {
+            expect_complete_in_order_and_up_to_the_limit("::1");
         }
     }
 

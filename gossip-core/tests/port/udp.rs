@@ -44,26 +44,35 @@ fn each_owner_gets_its_datagrams_without_the_prefix() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn an_answer_leaves_from_the_address_that_was_asked() {
-    let bound: [&[&str]; 3] =
-        [&["0.0.0.0:0"], &["0.0.0.0:0", "[::]:0"], &["127.0.0.1:0", "127.0.0.2:0", "127.0.0.3:0"]];
-    for addrs in bound {
-        let host = Host::start_with(|config| {
-            config.bind = addrs.iter().map(|addr| addr.parse().unwrap()).collect();
-        });
-        let packets = host.port.packets().unwrap();
-        // The peer of several addresses: the last one that it asked counts.
-        let peer = UdpSocket::bind("127.0.0.1:0").unwrap();
-        peer.set_read_timeout(Some(PATIENCE)).unwrap();
-        for last in [3, 1, 2] {
-            let asked = SocketAddr::from(([127, 0, 0, last], host.addr().port()));
-            peer.send_to(b"question", asked).unwrap();
-            let question = packets.recv(Some(PATIENCE)).unwrap();
-            packets.send_to(b"answer", question.from).unwrap();
+    expect_answers_from_the_address_that_was_asked(&["0.0.0.0:0"]);
+    expect_answers_from_the_address_that_was_asked(&["127.0.0.1:0", "127.0.0.2:0", "127.0.0.3:0"]);
+}
 
-            let (_, answered) = peer.recv_from(&mut [0; 9]).unwrap();
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
+fn an_ipv6_wildcard_does_not_change_the_address_of_an_answer() {
+    if gossip_testing::has_ipv6() {
+        expect_answers_from_the_address_that_was_asked(&["0.0.0.0:0", "[::]:0"]);
+    }
+}
 
-            assert_eq!(answered, asked, "{addrs:?}");
-        }
+fn expect_answers_from_the_address_that_was_asked(addrs: &[&str]) {
+    let host = Host::start_with(|config| {
+        config.bind = addrs.iter().map(|addr| addr.parse().unwrap()).collect();
+    });
+    let packets = host.port.packets().unwrap();
+    // The peer of several addresses: the last one that it asked counts.
+    let peer = UdpSocket::bind("127.0.0.1:0").unwrap();
+    peer.set_read_timeout(Some(PATIENCE)).unwrap();
+    for last in [3, 1, 2] {
+        let asked = SocketAddr::from(([127, 0, 0, last], host.addr().port()));
+        peer.send_to(b"question", asked).unwrap();
+        let question = packets.recv(Some(PATIENCE)).unwrap();
+        packets.send_to(b"answer", question.from).unwrap();
+
+        let (_, answered) = peer.recv_from(&mut [0; 9]).unwrap();
+
+        assert_eq!(answered, asked, "{addrs:?}");
     }
 }
 
@@ -294,6 +303,9 @@ fn reserved_first_bytes_and_oversized_datagrams_are_refused() {
 
 #[test]
 fn datagrams_leave_from_the_socket_of_their_family() {
+    if !gossip_testing::has_ipv6() {
+        return;
+    }
     let both = ["127.0.0.1:0".parse().unwrap(), "[::1]:0".parse().unwrap()];
     let host = Host::start_with(|config: &mut PortConfig| config.bind = both.to_vec());
     let sender = host.port.sender();

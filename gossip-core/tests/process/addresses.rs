@@ -98,6 +98,9 @@ fn expect_both_families_are_gossiped_with(both: &Gossip) {
 
 #[test]
 fn a_node_on_addresses_of_both_families_gossips_with_nodes_of_either() {
+    if !gossip_testing::has_ipv6() {
+        return;
+    }
     let (both, ..) = on("both", &["127.0.0.1", "::1"], |_| {});
 
     expect_both_families_are_gossiped_with(&both);
@@ -105,6 +108,9 @@ fn a_node_on_addresses_of_both_families_gossips_with_nodes_of_either() {
 
 #[test]
 fn a_node_on_both_wildcards_gossips_with_nodes_of_either_family() {
+    if !gossip_testing::has_ipv6() {
+        return;
+    }
     let (both, ..) = on("both", &["0.0.0.0", "::"], |config| config.advertise_addr = Some(ip("127.0.0.1")));
 
     expect_both_families_are_gossiped_with(&both);
@@ -113,7 +119,18 @@ fn a_node_on_both_wildcards_gossips_with_nodes_of_either_family() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn several_addresses_share_one_free_port_which_is_advertised() {
-    let addrs = ["127.0.0.1", "127.0.3.1", "::1"];
+    expect_one_advertised_port(["127.0.0.1", "127.0.3.1", "127.0.3.3"]);
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
+fn addresses_of_both_families_share_one_free_port() {
+    if gossip_testing::has_ipv6() {
+        expect_one_advertised_port(["127.0.0.1", "127.0.3.1", "::1"]);
+    }
+}
+
+fn expect_one_advertised_port(addrs: [&str; 3]) {
     let (a, pool_a, _) = on("a", &addrs, |_| {});
     let (_b, pool_b, _) = on("b", &["127.0.0.1"], |_| {});
 
@@ -207,7 +224,11 @@ fn a_wildcard_advertises_an_address_of_this_host_or_the_error_says_what_to_set()
     match Gossip::new(config) {
         Ok(gossip) => {
             let told = gossip.advertise_addr();
-            assert!(!told.ip().is_unspecified() && !told.ip().is_loopback(), "{told}");
+            let own = if_addrs::get_if_addrs().unwrap();
+            let has_network =
+                own.iter().any(|it| it.is_oper_up() && !it.is_loopback() && !it.is_link_local());
+            assert!(own.iter().any(|it| it.ip() == told.ip()), "{told}");
+            assert_eq!(told.ip().is_loopback(), !has_network, "{told}");
             assert_eq!(told.port(), gossip.local_addr().port());
         }
         Err(error) => assert!(error.to_string().ends_with("; set advertise_addr"), "{error}"),

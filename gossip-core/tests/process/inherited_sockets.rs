@@ -180,6 +180,9 @@ fn a_receive_buffer_that_is_a_little_too_small_is_enlarged() {
 
 #[test]
 fn an_ipv6_wildcard_that_takes_ipv4_too_is_both_wildcards() {
+    if !gossip_testing::has_ipv6() {
+        return;
+    }
     let dual = |addr: SocketAddr, kind| {
         let socket = Socket::new(Domain::IPV6, kind, None).unwrap();
         socket.set_only_v6(false).unwrap();
@@ -239,10 +242,6 @@ fn unsuitable_sockets_are_refused_with_the_reason() {
     let connected = UdpSocket::bind("127.0.4.5:0").unwrap();
     connected.connect(addr).unwrap();
     let connected_addr = connected.local_addr().unwrap();
-    let mapped = new(Domain::IPV6, Type::STREAM);
-    mapped.set_only_v6(false).unwrap();
-    mapped.bind(&"[::ffff:127.0.4.6]:0".parse::<SocketAddr>().unwrap().into()).unwrap();
-    let mapped_port = mapped.local_addr().unwrap().as_socket().unwrap().port();
     let datagrams = Socket::from(udp.try_clone().unwrap());
     let (t, u) = (|tcp: &TcpListener| tcp.try_clone().unwrap(), |udp: &UdpSocket| udp.try_clone().unwrap());
     const BOTH: &str = "each address needs a tcp and a udp socket";
@@ -280,13 +279,6 @@ fn unsuitable_sockets_are_refused_with_the_reason() {
         ),
         (vec![t(&tcp)], vec![connected], format!("inherited udp socket {connected_addr} is connected")),
         (
-            vec![mapped.into()],
-            vec![],
-            format!(
-                "inherited tcp socket [::ffff:127.0.4.6]:{mapped_port} is an IPv4-mapped address; bind the IPv4 address itself"
-            ),
-        ),
-        (
             vec![new(Domain::UNIX, Type::STREAM).into()],
             vec![],
             "inherited tcp socket: not an internet socket".into(),
@@ -298,6 +290,24 @@ fn unsuitable_sockets_are_refused_with_the_reason() {
         assert_eq!(error.to_string(), text);
     }
     Gossip::with_sockets(loopback("a"), sockets([(tcp, udp)])).unwrap();
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
+fn a_socket_on_a_mapped_address_is_refused_with_the_reason() {
+    let Ok(mapped) = Socket::new(Domain::IPV6, Type::STREAM, None) else {
+        return gossip_testing::machine_lacks("IPv6 in the kernel");
+    };
+    mapped.set_only_v6(false).unwrap();
+    mapped.bind(&"[::ffff:127.0.4.6]:0".parse::<SocketAddr>().unwrap().into()).unwrap();
+    let addr = mapped.local_addr().unwrap().as_socket().unwrap();
+
+    let error = Gossip::with_sockets(loopback("a"), Sockets { tcp: vec![mapped.into()], udp: vec![] });
+
+    assert_eq!(
+        error.unwrap_err().to_string(),
+        format!("inherited tcp socket {addr} is an IPv4-mapped address; bind the IPv4 address itself")
+    );
 }
 
 /// A started node over copies of sockets that the test keeps, and its native listener.

@@ -18,6 +18,7 @@ use gossip_core::wire::message::Ticket;
 use gossip_core::wire::stream::encode_user;
 use gossip_core::{Config, Request};
 
+use super::descriptors;
 use super::support::*;
 
 /// How long a callback would take without waits.
@@ -255,6 +256,7 @@ fn an_answer_that_comes_twice_counts_once() {
 #[test]
 fn hostile_peers_hold_bounded_resources_and_others_still_get_through() {
     const CONNECTIONS: u64 = 600;
+    let Some(_turn) = descriptors::many() else { return };
     let (a, pool_a, began, release) = stuck("a");
     let connect = |sequence: u64| {
         let mut stream = TcpStream::connect(a.local_addr()).unwrap();

@@ -15,6 +15,7 @@ use gossip_core::runtime::pool::Pool;
 use gossip_core::wire::stream::encode_user;
 use socket2::{Domain, Socket, Type};
 
+use super::descriptors;
 use super::support::*;
 
 /// A node that reports the messages that it accepts.
@@ -66,6 +67,7 @@ fn a_thousand_messages_at_once_arrive_on_a_few_connections() {
 /// More than the receiver serves at a time: it closes some, and their messages are sent again.
 #[test]
 fn messages_of_many_members_at_once_all_arrive() {
+    let Some(_turn) = descriptors::many() else { return };
     let (to, told) = receiver();
     let nodes: Vec<_> = (0..12).map(|number| started(&format!("n{number}"))).collect();
     nodes.iter().for_each(|(_, pool, _)| join(pool, &to));
@@ -81,6 +83,7 @@ fn messages_of_many_members_at_once_all_arrive() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn a_thousand_messages_of_memberlist_nodes_at_once_arrive() {
+    let Some(_turn) = descriptors::many() else { return };
     let (to, told) = receiver();
     let addr = to.local_addr().into();
     let send = |from: SocketAddr, text: &str| -> io::Result<()> {

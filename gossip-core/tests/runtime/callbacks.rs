@@ -14,6 +14,7 @@ use gossip_core::{
     PoolConfig, RemoteMigration, SubscribeOptions, UserMessage, WaitError, dial,
 };
 
+use super::descriptors;
 use super::support::*;
 
 /// The timeout of a call: long enough for a busy machine, and short enough for calls that time out.
@@ -495,6 +496,7 @@ fn collect(hook: &str, arriving: &Receiver<(&'static str, Outcome)>) -> Vec<Stri
 
 #[test]
 fn every_function_returns_from_every_callback() {
+    let Some(_turn) = descriptors::many() else { return };
     let failed: Vec<String> = std::thread::scope(|scope| {
         let trying: Vec<_> =
             CALLBACKS.iter().map(|(hook, provoke)| scope.spawn(|| try_all(hook, *provoke))).collect();

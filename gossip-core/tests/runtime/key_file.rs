@@ -218,7 +218,7 @@ fn a_save_keeps_the_access_control_list() {
     let folder = Folder::new("acl");
     let file = folder.file("keys", OLD, 0o600);
     if let Err(error) = setxattr(&file, NAME, &list, XattrFlags::empty()) {
-        return gossip_testing::skip(&format!("a file system with access control lists ({error})"));
+        return gossip_testing::machine_lacks(&format!("a file system with access control lists ({error})"));
     }
 
     start("a", with_file(1, &file)).1.add_key(new()).unwrap();

@@ -13,6 +13,7 @@ use gossip_core::runtime::config::Config;
 use gossip_core::runtime::error::Error;
 use gossip_core::wire::keyring::Key;
 
+use super::descriptors;
 use super::support::*;
 
 #[test]
@@ -191,6 +192,7 @@ fn a_request_of_two_bytes_is_there_without_a_third() {
 #[test]
 fn a_pool_takes_a_bounded_number_of_connections_and_more_when_they_have_ended() {
     const HELD: usize = 400;
+    let Some(_turn) = descriptors::many() else { return };
     // All from one source, and each has only the prefix of its owner.
     let config = Config { max_sniffing_per_source: 1024, ..loopback("a") };
     let a = gossip_core::Gossip::new(config).unwrap();

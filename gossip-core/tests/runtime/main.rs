@@ -11,6 +11,7 @@ mod config;
 mod crashes;
 mod delegate;
 mod delivery;
+mod descriptors;
 mod doctor;
 mod event_queues;
 mod events;

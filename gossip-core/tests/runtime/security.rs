@@ -8,6 +8,7 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::runtime::error::Error;
 use gossip_core::wire::keyring::{Key, Keyring};
 
+use super::descriptors;
 use super::support::*;
 
 fn key(byte: u8) -> Key {
@@ -41,6 +42,7 @@ fn an_encrypted_and_compressed_pool_works_like_any_other() {
 #[test]
 fn unfinished_connections_of_a_stranger_keep_no_member_out() {
     const SOON: Duration = Duration::from_secs(5);
+    let Some(_turn) = descriptors::many() else { return };
     let (a, pool_a, told_a) = started_with("a", encrypted(&[1]));
     let [(_b, pool_b, _), (_c, pool_c, _)] = ["b", "c"].map(|name| started_with(name, encrypted(&[1])));
     join(&pool_b, &a);

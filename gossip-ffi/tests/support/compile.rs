@@ -55,8 +55,10 @@ pub(crate) fn compile_stale(compiler: &mut Command, program: &Path) {
 fn is_older(sources: &Path, made: SystemTime) -> Option<bool> {
     let text = fs::read_to_string(sources).ok()?;
     let (_, files) = text.split_once(": ")?;
-    let mut files = files.split_whitespace().filter(|word| *word != "\\");
-    Some(files.all(|file| changed(Path::new(file)).is_some_and(|changed| changed < made)))
+    // A backslash escapes a space in a path, and continues a line.
+    let files = files.replace("\\ ", "\0");
+    let mut files = files.split_whitespace().filter(|word| *word != "\\").map(|file| file.replace('\0', " "));
+    Some(files.all(|file| changed(Path::new(&file)).is_some_and(|changed| changed < made)))
 }
 
 fn changed(file: &Path) -> Option<SystemTime> {

@@ -392,10 +392,10 @@ def test_a_terminal_is_used_with_rich_and_without(agent: StartAgent, tmp_path: P
 
 def test_a_reader_that_has_enough_is_no_error(agent: StartAgent) -> None:
     a = agent("a")
-    command = f"{sys.executable} -m gossip metrics --agent {a.ready['control']} | head -n 1"
+    command = [sys.executable, "-m", "gossip", "metrics", "--agent", a.ready["control"]]
     done = subprocess.run(
-        ["bash", "-o", "pipefail", "-c", command], capture_output=True, text=True, check=False,
-        env=environment(a.folder),
+        ["bash", "-o", "pipefail", "-c", '"$@" | head -n 1', "bash", *command],
+        capture_output=True, text=True, check=False, env=environment(a.folder),
     )  # fmt: skip
     assert done.stderr == "" and done.returncode == 0 and done.stdout.count("\n") == 1
 

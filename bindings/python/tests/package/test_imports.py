@@ -4,6 +4,7 @@ import shutil
 from pathlib import Path
 
 import gossip
+from machine import code_path as code_path
 from process.test_signals_and_forks import run
 
 USE = """
@@ -52,12 +53,12 @@ def test_errors_are_caught_after_a_second_import() -> None:
     assert ended.returncode == 0, ended.stderr
 
 
-def test_a_copy_under_another_name_works_alone(tmp_path: Path) -> None:
+def test_a_copy_under_another_name_works_alone(code_path: Path) -> None:
     assert gossip.__file__
-    shutil.copytree(Path(gossip.__file__).parent, tmp_path / "vendor" / "members", ignore_dangling_symlinks=True)
+    shutil.copytree(Path(gossip.__file__).parent, code_path / "vendor" / "members", ignore_dangling_symlinks=True)
     ended = run(f"""
     import sys, typing
-    sys.path.insert(0, {str(tmp_path)!r})
+    sys.path.insert(0, {str(code_path)!r})
     {USE}
     from vendor import members
     use(members)

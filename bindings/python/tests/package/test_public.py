@@ -15,6 +15,7 @@ from types import ModuleType
 
 import gossip
 import pytest
+from machine import code_path as code_path
 from support import PACKAGE, ROOT
 
 
@@ -78,15 +79,15 @@ def test_the_version_is_that_of_the_workspace() -> None:
     assert gossip.__version__ == gossip._core.__version__ == version
 
 
-def test_another_version_of_the_compiled_part_is_refused(tmp_path: Path) -> None:
-    copy = tmp_path / "gossip"
+def test_another_version_of_the_compiled_part_is_refused(code_path: Path) -> None:
+    copy = code_path / "gossip"
     shutil.copytree(PACKAGE / "src" / "gossip", copy, ignore=shutil.ignore_patterns("__pycache__"))
     init = copy / "__init__.py"
     init.write_text(init.read_text().replace('__version__ = "', '__version__ = "9'))
 
     ended = subprocess.run(
-        [sys.executable, "-c", "import gossip"], cwd=tmp_path, capture_output=True, text=True, check=False,
-        env={"PYTHONPATH": str(tmp_path)},
+        [sys.executable, "-c", "import gossip"], cwd=code_path, capture_output=True, text=True, check=False,
+        env={"PYTHONPATH": str(code_path)},
     )  # fmt: skip
 
     assert ended.returncode != 0

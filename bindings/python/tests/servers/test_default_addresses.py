@@ -5,12 +5,14 @@ import socket
 
 import pytest
 from gossip import Config, Gossip
+from machine import needs_ipv6
 from support import DEADLINE, reserved_port
 
 DEFAULT = Config(name="a", bind_port=0, advertise_addr="127.0.0.1")
 EXPLICIT = DEFAULT.replace(bind_addr="0.0.0.0,::")
 
 
+@needs_ipv6
 @pytest.mark.parametrize(("config", "values"), [(DEFAULT, 2), (pickle.loads(pickle.dumps(DEFAULT)), 2), (EXPLICIT, 4)])
 def test_addresses_are_pairs_unless_the_program_asks_for_ipv6(config: Config, values: int) -> None:
     with Gossip(config) as node, node.listen_tcp() as listener, node.packets() as packets:
@@ -30,6 +32,7 @@ def test_addresses_are_pairs_unless_the_program_asks_for_ipv6(config: Config, va
             assert peer == client.getsockname()[:values] and client.recv(9) == b"answer"
 
 
+@needs_ipv6
 def test_only_the_two_wildcards_do_without_ipv6() -> None:
     with reserved_port() as port, socket.create_server(("::1", port), family=socket.AF_INET6):
         with pytest.raises(OSError, match=rf"\[::\]:{port}"):
