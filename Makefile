@@ -7,14 +7,21 @@ CC     ?= cc
 CXX    ?= c++
 CARGO  ?= cargo
 
+# Cargo and tests/run.py use all cores by themselves, and several targets write the same files.
+.NOTPARALLEL:
+# With it, a script can't import the modules beside it.
+unexport PYTHONSAFEPATH
+
+# Paths may contain spaces, which $(abspath) and the names of targets can't handle.
 BUILD   = $(or $(CARGO_TARGET_DIR),target)
+ABSOLUTE_BUILD = $(if $(filter /%,$(firstword $(BUILD))),,$(CURDIR)/)$(BUILD)
 OUT     = $(BUILD)/demo
-PYPATH  = PYTHONPATH=$(CURDIR)/bindings/python/src
+PYPATH  = PYTHONPATH="$(CURDIR)/bindings/python/src"
 SONAME  = libgossip.so.$(shell sed -n 's/^version = "\([0-9]*\.[0-9]*\).*/\1/p' Cargo.toml | head -n 1)
 # Compiles a program against the library just built, which it finds by its run path.
 C99     = $(CC) -std=c99 -Wall -Wextra -pedantic -Iinclude
 CXX17   = $(CXX) -std=c++17 -Wall -Wextra -pedantic -Iinclude
-LINK    = -L$(BUILD)/debug -lgossip -Wl,-rpath,$(abspath $(BUILD)/debug)
+LINK    = -L"$(BUILD)/debug" -lgossip -Xlinker -rpath -Xlinker "$(ABSOLUTE_BUILD)/debug"
 
 # The libraries and the examples. The examples depend on tests/support, so the tests use the same build of the core.
 TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
@@ -24,9 +31,8 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 .PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
 .PHONY: function-order header abi calls-table overload-table lifeguard test-compat test-upgrade test-scale crowd capacity licences docs lint lint-rust clean
 
-demo: $(OUT)/demo_node
-	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node tests/demo/demo_node.py \
-		$(BUILD)/debug/demo_node
+demo: demo-node
+	@$(PYPATH) $(PYTHON) tests/demo/demo.py "$(OUT)/demo_node" tests/demo/demo_node.py "$(BUILD)/debug/demo_node"
 
 define HELP
 Common
@@ -84,10 +90,11 @@ help:
 	@: $(info $(HELP))
 
 # Everything that the demo runs: the C library and program, the Python module, the Rust program.
-$(OUT)/demo_node: built tests/demo/demo_node.c
-	@mkdir -p $(OUT)
-	@ln -sf libgossip.so $(BUILD)/debug/$(SONAME)
-	@$(C99) tests/demo/demo_node.c -o $@ $(LINK) -pthread
+.PHONY: demo-node
+demo-node: built
+	@mkdir -p "$(OUT)"
+	@[ -L "$(BUILD)/debug/$(SONAME)" ] || ln -sf libgossip.so "$(BUILD)/debug/$(SONAME)"
+	@$(C99) tests/demo/demo_node.c -o "$(OUT)/demo_node" $(LINK) -pthread
 
 .PHONY: built
 built:
@@ -103,12 +110,12 @@ OPTIMISED = $(if $(filter-out 0 1,$(OPTIMISE)),$(error OPTIMISE must be 0 or 1),
 PREFIX        ?= /usr/local
 INSTALL_BUILD ?= $(BUILD)/cmake-release
 library:
-	cmake -S . -B $(INSTALL_BUILD) -DCMAKE_INSTALL_PREFIX=$(PREFIX) -DGOSSIP_TARGET_DIR=$(abspath $(BUILD)) \
+	cmake -S . -B "$(INSTALL_BUILD)" -DCMAKE_INSTALL_PREFIX="$(PREFIX)" -DGOSSIP_TARGET_DIR="$(ABSOLUTE_BUILD)" \
 		-DGOSSIP_OPTIMISE=$(if $(OPTIMISED),ON,OFF) $(CMAKE_FLAGS)
-	cmake --build $(INSTALL_BUILD)
+	cmake --build "$(INSTALL_BUILD)"
 
 install: library
-	DESTDIR=$(DESTDIR) cmake --install $(INSTALL_BUILD)
+	DESTDIR=$(DESTDIR) cmake --install "$(INSTALL_BUILD)"
 
 # tests/run.py builds everything once and runs the jobs of tests/parts.py in parallel.
 TESTS = PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
@@ -136,7 +143,7 @@ advisories:
 	$(CARGO) deny --locked --workspace check advisories
 
 # The programs of the README, the guides and the tutorial.
-readme: $(OUT)/demo_node
+readme: demo-node
 	@$(PYPATH) $(PYTHON) tests/demo/readme.py $(C99) -- $(CXX17) -- $(LINK)
 	@$(PYPATH) $(PYTHON) tests/demo/guides.py
 	@$(PYPATH) $(PYTHON) tests/demo/tutorial.py $(C99) -- $(LINK)

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from counts import Count, count
+from environment import for_tests
 
 ROOT = Path(__file__).resolve().parents[1]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
@@ -83,7 +84,7 @@ def run(job: Job, limit: float, logs: Path = LOGS) -> Result:
                 stdout=out,
                 stderr=subprocess.STDOUT,
                 cwd=job.folder,
-                env={**os.environ, "GOSSIP_TEST_SKIPS": "1", **job.environment},
+                env={**for_tests(os.environ), "GOSSIP_TEST_SKIPS": "1", **job.environment},
                 process_group=0,
             )
         except OSError as error:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -19,7 +20,7 @@ PARTS = {
     "ffi": "other languages and servers that call the C interface",
     "compat": "programs of earlier releases",
     "bench": "the programs, tables and pictures of the benchmarks",
-    "project": "linters, advisories, other platforms, and this runner",
+    "project": "linters, advisories, other platforms, an ordinary user, and this runner",
 }
 
 # The usual duration in seconds of the Rust programs that take long.
@@ -73,6 +74,11 @@ def quick(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("python", "pytest", python("quick"), lane="pytest", seconds=100)
     yield Job("demo", "readme", make("--old-file=built", "demo", "readme"), seconds=30)
     yield Job("project", "runner", [PYTHON, "tests/test_runner.py"])
+
+
+def with_prefix(job: Job) -> Job:
+    """Starts a job of `make test` through the command with which .ci/run imitates a login."""
+    return replace(job, command=[*shlex.split(os.environ.get("GOSSIP_TEST_QUICK_PREFIX", "")), *job.command])
 
 
 def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
@@ -169,6 +175,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
     # Each of these keeps all cores busy.
     for job in (
         Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random")),
+        Job("project", "ordinary", [PYTHON, "tests/ordinary.py"], needs=["git", "ip", "setpriv"]),
         Job("core", "planted", make("planted")),
         Job("bench", "overload-table", make("overload-table")),
         Job("compat", "former", make("test-compat")),

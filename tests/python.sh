@@ -1,5 +1,5 @@
 #!/bin/sh
-# The jobs for Python: python.sh quick-tools | tools | quick | slow | newest | free-threaded | types | reference | package
+# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | newest | free-threaded | types | reference | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -13,6 +13,8 @@ newest=3.15
 free_threaded=3.14
 # The tests start Python hundreds of times. Without bytecode, each start would compile its modules again.
 unset PYTHONDONTWRITEBYTECODE
+# Some users configure pip to install into their home, which it refuses to do in a virtual environment.
+export PIP_USER=0
 
 skip() {
     echo "SKIPPED: $1" >&2
@@ -58,14 +60,26 @@ run_pytest() {
         exit 1
     fi
     cd bindings/python
+    # The path of a UNIX socket has at most 107 bytes (unix(7)), and pytest's own folder would add the user's name.
+    export TMPDIR="${TMPDIR:-/tmp}"
+    if [ -w /tmp ] && { [ ${#TMPDIR} -gt 16 ] || [ ! -w "$TMPDIR" ]; }; then
+        TMPDIR=/tmp
+    fi
+    files=$(mktemp -d "$TMPDIR/gossip-XXXXXX")
     # Most tests wait, so their number doesn't depend on the cores.
-    "$venv/bin/python" -m pytest -q -n 4 --dist worksteal tests "$@"
+    "$venv/bin/python" -m pytest -q -n 4 --dist worksteal --basetemp="$files" tests "$@"
+    rm -rf "$files"
 }
 
 case ${1:-} in
 quick-tools)
     make_venv
     "$venv/bin/pip" install --quiet --no-compile --constraint "$tools" pytest pytest-xdist rich
+    ;;
+quick-wheels)
+    # The same packages, as files in the folder $2, for a machine without a network.
+    make_venv
+    "$venv/bin/pip" download --quiet --dest "$2" --constraint "$tools" pytest pytest-xdist rich
     ;;
 tools)
     make_venv

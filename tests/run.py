@@ -22,6 +22,7 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 
 import parts
 from counts import SKIPPED, Count
+from environment import for_tests
 from jobs import LOGS, ROOT, Job, Result, forward_signals, run
 from programs import build_all, build_quick
 
@@ -94,11 +95,11 @@ def build(tiers: Sequence[str]) -> dict[str, list[Job]]:
     """Builds what these tiers need while pip installs their tools, and returns their jobs."""
     is_quick = set(tiers) == {"quick"}
     print("building the libraries and their tests; the first time takes some minutes", flush=True)
-    with subprocess.Popen(parts.python("quick-tools" if is_quick else "tools")):
+    with subprocess.Popen(parts.python("quick-tools" if is_quick else "tools"), env=for_tests(os.environ)):
         programs = build_quick()
         others = [] if is_quick else [program for program in build_all() if program not in programs]
     jobs = {
-        "quick": parts.quick(programs),
+        "quick": map(parts.with_prefix, parts.quick(programs)),
         "ci": parts.ci(programs, others),
         "release": parts.release([*programs, *others]),
     }
@@ -133,7 +134,9 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("names", nargs="*", metavar="NAME", help="a part or a job")
     parser.add_argument("--tier", action="append", default=[], choices=TIERS, help="can be given several times")
     parser.add_argument("--list", action="store_true", help="build, and list the jobs without running them")
-    parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1) + 2, help="programs at a time")
+    # A container may get only some of the host's cores.
+    cores = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+    parser.add_argument("--jobs", type=int, default=2 * cores + 2, help="programs at a time")
     parser.add_argument("--timeout", type=float, help="seconds after which a job is killed")
     return parser.parse_args()
 

@@ -1,14 +1,16 @@
 """The runner counts tests correctly, and ends a job that hangs."""
 
 import os
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 from unittest.mock import patch
 
 from counts import Count, count
+from environment import for_tests
 from jobs import Job, Result, run
-from parts import together
+from parts import together, with_prefix
 from programs import tier_of
 from run import Runner, has_failed, lanes
 
@@ -89,6 +91,34 @@ class Running(unittest.TestCase):
     def test_an_ignored_test_runs_in_ci_unless_it_names_a_target(self) -> None:
         reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: make crowd"]
         self.assertEqual([tier_of(reason) for reason in reasons], ["ci", "ci", "ci", "release", None])
+
+    def test_a_prefix_sets_the_conditions_of_a_job(self) -> None:
+        job = Job("core", "login", ["sh", "-c", 'echo "$http_proxy"'])
+        with patch.dict(os.environ, GOSSIP_TEST_QUICK_PREFIX="env 'http_proxy=a b'"):
+            self.assertEqual(self.result(with_prefix(job)).text, "a b\n")
+
+    def test_a_job_checks_its_assertions_even_if_the_user_has_turned_them_off(self) -> None:
+        with patch.dict(os.environ, PYTHONOPTIMIZE="1"):
+            self.assertTrue(has_failed(self.result(Job("python", "false", [sys.executable, "-c", "assert False"]))))
+
+
+class Variables(unittest.TestCase):
+    def test_the_settings_for_downloads_and_tools_stay(self) -> None:
+        user = dict.fromkeys(["https_proxy", "PIP_INDEX_URL", "PYTHON", "PYTHONHOME", "GOSSIP_SEED"], "x")
+        self.assertLessEqual(user.items(), for_tests(user).items())
+
+    def test_the_settings_of_an_agent_and_a_service_go(self) -> None:
+        user = dict.fromkeys(["GOSSIP_KEY_FILE", "GOSSIP_SEEDS", "NOTIFY_SOCKET", "FORCE_COLOR"], "x")
+        self.assertEqual(for_tests(user), for_tests({}))
+
+    def test_loopback_is_added_to_the_hosts_without_a_proxy(self) -> None:
+        self.assertEqual(for_tests({})["no_proxy"], "localhost,127.0.0.1")
+        self.assertEqual(for_tests({"NO_PROXY": "mirror"})["no_proxy"], "mirror,localhost,127.0.0.1")
+        self.assertEqual(for_tests({"no_proxy": "*"})["no_proxy"], "*")
+
+    def test_a_job_gets_a_locale_without_translations(self) -> None:
+        self.assertEqual(for_tests({"LANG": "de_DE", "LANGUAGE": "de"})["LC_ALL"], "C.UTF-8")
+        self.assertEqual(for_tests({"LC_ALL": "C"})["LC_ALL"], "C")
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ say, and then kills one. Ends within a minute, with status 0 only if every step 
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import queue
@@ -278,6 +279,9 @@ def main() -> int:
         return 2
     c_program, python_program, rust_program = sys.argv[1:]
     commands = {"C": [c_program], "Python": [sys.executable, python_program], "Rust": [rust_program]}
+    # The terminal's encoding may lack the ticks and arrows.
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="replace")
     nodes: list[Node] = []
     started = time.monotonic()
     print(bold("gossip: membership and your own protocols on one port, from any language"))

@@ -17,6 +17,7 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
 SUFFIX = {"c": "c", "cpp": "cpp", "python": "py"}
 PAGES = ("README.md", "docs/install.md", "docs/map.md", "docs/cpp.md")
 BLOCK = re.compile(r"<!-- tested: (c|cpp|python) -->\n```\w+\n(.*?)```", re.DOTALL)
@@ -49,7 +50,8 @@ def main(arguments: list[str]) -> int:
     if {language for language, _ in blocks} != {"c", "cpp", "python"}:
         print(f"{PAGES} should hold a C, a C++ and a Python program, not {blocks}", file=sys.stderr)
         return 1
-    with tempfile.TemporaryDirectory() as folder:
+    # Some systems run no programs from /tmp.
+    with tempfile.TemporaryDirectory(dir=TARGET) as folder:
         for language, text in blocks:
             tool = compilers.get(language, [sys.executable])[0]
             if shutil.which(tool) is None:

@@ -8,6 +8,7 @@ Each program is run beside one in the other language, so that both do both parts
 
 from __future__ import annotations
 
+import os
 import queue
 import re
 import socket
@@ -19,7 +20,9 @@ import time
 import urllib.request
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "tutorial.md"
+ROOT = Path(__file__).resolve().parents[2]
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
+PAGE = ROOT / "docs" / "tutorial.md"
 BLOCK = re.compile(r"<!-- tutorial: (\w+) -->\n```\w+\n(.*?)```", re.DOTALL)
 PATIENCE = 60
 
@@ -168,7 +171,8 @@ def main(arguments: list[str]) -> None:
         print("SKIPPED: the tutorial; it needs more loopback addresses")
         return
 
-    with tempfile.TemporaryDirectory() as folder:
+    # Some systems run no programs from /tmp.
+    with tempfile.TemporaryDirectory(dir=TARGET) as folder:
         for first, second in (("python", "c"), ("c", "python")):
             port = free_port()
             ada = build(Path(folder), first, programs[first].replace(*SHORT_WAITS[first]), port, compiler)
