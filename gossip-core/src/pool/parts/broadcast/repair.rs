@@ -131,8 +131,8 @@ impl Broadcast {
         let has_gaps = self.table.gaps().next().is_some();
         let replaces_gossip = self.repair.lacks_udp() && self.repair.listings > 0;
         let is_retry = std::mem::take(&mut self.repair.is_unanswered);
-        let reachable = self.repair.reachable.filter(|_| is_retry);
-        let source = reachable.or(self.repair.source.take()).filter(|_| has_gaps);
+        let preferred = self.repair.source.take();
+        let source = self.repair.reachable.filter(|_| is_retry).or(preferred).filter(|_| has_gaps);
         if !has_gaps && !replaces_gossip {
             return;
         }
