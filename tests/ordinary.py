@@ -25,7 +25,8 @@ WORK = TARGET / "ordinary"
 SOURCES = "zoë's files/gossip main"
 # /etc/passwd doesn't list it, as with `docker run --user`.
 USER = 54321
-COMMANDS = ("make -j16 demo", "make -j16 test", "cargo test --locked --no-fail-fast")
+# rustdoc runs its examples from TMPDIR, and no program can run from this machine's /tmp.
+COMMANDS = ("make -j16 demo", "make -j16 test", 'TMPDIR="$PWD/target/tmp" cargo test --locked --no-fail-fast')
 # This machine lacks nothing else that the tests need.
 EXPECTED_SKIP = re.compile("needs IPv6|this processor has no")
 
