@@ -10,17 +10,18 @@ import pytest
 from support import ROOT
 
 
-def _has_ipv6() -> bool:
-    # `socket.has_ipv6` says only how Python was built, and `::` can be bound even if IPv6 is turned off.
+def _can_bind(host: str) -> bool:
     try:
         with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as probe:
-            probe.bind(("::1", 0))
+            probe.bind((host, 0))
     except OSError:
         return False
     return True
 
 
-needs_ipv6 = pytest.mark.skipif(not _has_ipv6(), reason="needs IPv6 on loopback")
+# `socket.has_ipv6` says only how Python was built. The wildcard can be bound even if no interface has IPv6.
+needs_ipv6 = pytest.mark.skipif(not _can_bind("::1"), reason="needs IPv6 on loopback")
+needs_ipv6_sockets = pytest.mark.skipif(not _can_bind("::"), reason="needs IPv6 in the kernel")
 
 
 @pytest.fixture

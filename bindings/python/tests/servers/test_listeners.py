@@ -18,6 +18,7 @@ import gossip
 import pytest
 from gossip import aio
 from loops import Main, until
+from machine import needs_ipv6_sockets
 from support import DEADLINE, bound, config, eventually
 
 from servers.test_servers import certificate
@@ -356,6 +357,7 @@ def test_a_handler_that_fails_a_test_has_its_connection_closed(run: Callable[[Ma
     run(main)
 
 
+@needs_ipv6_sockets
 def test_a_dial_to_a_link_local_address_keeps_its_interface(
     run: Callable[[Main], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:
