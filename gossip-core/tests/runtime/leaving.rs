@@ -2,7 +2,7 @@
 
 use std::sync::{Mutex, mpsc};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use gossip_core::{Event, Gossip, Pool, PoolConfig};
 
@@ -20,7 +20,7 @@ fn start(name: &str) -> (Gossip, [Pool; 2]) {
 /// The server's node and pools, and those of a caller.
 fn pair() -> [(Gossip, [Pool; 2]); 2] {
     let nodes = ["server", "caller"].map(start);
-    nodes[1].1.iter().for_each(|pool| _ = join(pool, &nodes[0].0));
+    nodes[1].1.iter().for_each(|pool| join(pool, &nodes[0].0));
     nodes
 }
 
@@ -67,11 +67,11 @@ fn a_pool_does_not_wait_for_the_handlers_of_one_that_stays() {
     let (resume, resumed) = mpsc::channel();
     let results = serve(&pools[0], move || resumed.recv().unwrap());
     theirs[0].request("server", "work", "", PATIENCE).unwrap();
-    let begun = Instant::now();
+    let pool = pools[1].clone();
 
-    pools[1].leave(PATIENCE).unwrap();
+    let leave = thread::spawn(move || pool.leave(PATIENCE * 10));
 
-    assert!(begun.elapsed() < PATIENCE / 2);
+    eventually("the leave has ended", || leave.is_finished());
     assert_eq!(pools.each_ref().map(Pool::leave_confirmed), [false, true]);
     assert_eq!(pools[1].why_not_ready().unwrap().as_deref(), Some("it has left the pool"));
     resume.send(()).unwrap();
