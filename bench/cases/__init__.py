@@ -14,6 +14,7 @@ from .datagrams import datagrams
 from .dial import dial
 from .distance import distance
 from .flood import flood
+from .headers import headers
 from .idle import idle
 from .join import join
 from .map_join import map_join
@@ -53,6 +54,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "pyrequests": (python_requests, 60),
     "requests": (requests, 30),
     "call": (call, 15),
+    "headers": (headers, 20),
     "distance": (distance, 15),
     # Late, because it leaves thousands of sockets in TIME_WAIT.
     "messages": (messages, 30),

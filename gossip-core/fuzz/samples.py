@@ -72,6 +72,15 @@ def relayed() -> Iterator[bytes]:
         yield message + b"".join(steps) + acknowledged
 
 
+def requests() -> Iterator[bytes]:
+    """Headers, and the frame of a link that has a request with them. `LINKS.md` has the format."""
+    for headers in (b"a\0\0", b"traceparent\0" + b"00-1\0" + "x-user\0Zoë\0".encode()):
+        head = b"\5" + (7).to_bytes(8) + (2).to_bytes(4) + (1000).to_bytes(4) + b"\3get"
+        body = bytes(9) + head + len(headers).to_bytes(2) + headers + b"\0\2hi"
+        yield headers
+        yield len(body).to_bytes(4) + body
+
+
 def main() -> None:
     """A folder for each target."""
     heard = sorted({one for path in RECORDED.glob("*.json") for one in recorded(json.loads(path.read_text("utf-8")))})
@@ -82,6 +91,7 @@ def main() -> None:
         "port": [b"\xfe\x01" + one for one in heard],
         # The length of the pieces that it comes in.
         "stream": [b"\x07" + one for one in heard],
+        "link": [b"\x07" + one for one in requests()],
         "machine": [step for one in heard for step in steps(one[:2047])] + list(relayed()),
         "setters": list(settings()),
     }

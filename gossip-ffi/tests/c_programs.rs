@@ -136,6 +136,11 @@ fn services() {
 }
 
 #[test]
+fn headers() {
+    passes("headers");
+}
+
+#[test]
 fn service_settings() {
     passes("service_settings");
 }

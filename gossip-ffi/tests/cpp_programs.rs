@@ -114,6 +114,11 @@ fn services() {
 }
 
 #[test]
+fn headers() {
+    passes("headers", &[]);
+}
+
+#[test]
 fn the_shared_map() {
     passes("map", &[]);
 }

@@ -250,6 +250,26 @@ public:
     std::string_view topic() const & noexcept { return gossip_event_topic(c_handle()); }
     std::string_view topic() const && = delete;
 
+    /// The value of a request's header, whatever the case of `name`. Empty if it has no such header.
+    std::optional<std::string_view> header(string_arg name) const &
+    {
+        const detail::c_text text(name.view());
+        const char *value = text ? gossip_event_header(c_handle(), text.get()) : nullptr;
+        return value == nullptr ? std::nullopt : std::optional<std::string_view>(value);
+    }
+    std::optional<std::string_view> header(string_arg) const && = delete;
+
+    /// The names and values of a request's headers, in the caller's order. They are valid as long as the event.
+    std::vector<std::pair<std::string_view, std::string_view>> headers() const &
+    {
+        std::vector<std::pair<std::string_view, std::string_view>> all;
+        const char *name = nullptr, *value = nullptr;
+        while (gossip_event_header_at(c_handle(), all.size(), &name, &value) == GOSSIP_OK)
+            all.emplace_back(name, value);
+        return all;
+    }
+    std::vector<std::pair<std::string_view, std::string_view>> headers() const && = delete;
+
     /// The source address of a message or request. Empty for other events.
     address from() const noexcept { return detail::address_of(gossip_event_from, c_handle()); }
 

@@ -26,6 +26,25 @@ struct member_reply {
     gossip::failure failure;
 };
 
+/// A name and a value for `pool::with_headers`. It owns copies of both.
+class header {
+public:
+    /// A null pointer, such as the result of `getenv` for an unset variable, makes `with_headers` fail.
+    header(string_arg name, string_arg value)
+        : name_(name.view()), value_(value.view()), has_null_(name.is_null() || value.is_null())
+    {
+    }
+
+    /// An element of a `std::map`, or of `event::headers`.
+    template <class Name, class Value> header(const std::pair<Name, Value> &both) : header(both.first, both.second) {}
+
+private:
+    friend class pool;
+
+    std::string name_, value_;
+    bool has_null_;
+};
+
 /// The options of `pool::serve` with a handler.
 struct serve_options {
     /// How many requests may be queued or running. Further callers get `not_taken`.
@@ -674,6 +693,28 @@ public:
         return request_to_all(handles.empty() ? &nobody : handles.data(), handles.size(), topic, data, timeout, fail);
     }
 
+    /// Another handle for this pool, whose requests all carry `headers` instead of those of this handle. A
+    /// handler reads them with `event::header`.
+    ///
+    ///     pool.with_headers({{"traceparent", parent}}).call("orders", data, 1s);
+    ///
+    /// A name has 1 to 64 ASCII letters, digits, `-`, `_` or `.`, is turned into lower case, and must be
+    /// unique. A member with version 0.1.3 or older gets the request without headers, so a header must not
+    /// change what a request means.
+    ///
+    /// Errors: invalid_arg, invalid_utf8, null_arg; too_large above 64 headers or 16 KiB in all.
+    [[nodiscard]] pool with_headers(std::initializer_list<header> headers, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return with_these(headers.begin(), headers.size(), fail);
+    }
+
+    /// As above, for a container of headers or pairs, such as a `std::map` or the result of `event::headers`.
+    template <class Headers> [[nodiscard]] pool with_headers(const Headers &headers, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const std::vector<header> copies(std::begin(headers), std::end(headers));
+        return with_these(copies.data(), copies.size(), fail);
+    }
+
     /// Serves `topic`, which has 1 to 255 bytes, for as long as the result exists. `handler` runs on the
     /// server's own threads, and has one of two forms:
     ///
@@ -1107,6 +1148,26 @@ private:
                Arguments... arguments) const
     {
         fail.ok(function(c_handle(), arguments..., detail::c_timeout(timeout), results.c_handle(), tag, fail.c_handle()));
+    }
+
+    pool with_these(const header *headers, std::size_t count, on_error &fail) const
+    {
+        std::vector<const char *> pairs;
+        for (const header *one = headers; one != headers + count; one++) {
+            if (one->has_null_) {
+                fail.ok(GOSSIP_ERR_NULL_ARG, detail::null_text);
+                return {};
+            }
+            if (one->name_.find('\0') != std::string::npos || one->value_.find('\0') != std::string::npos) {
+                fail.ok(GOSSIP_ERR_INVALID_ARG, "a header must not contain a NUL");
+                return {};
+            }
+            pairs.insert(pairs.end(), {one->name_.c_str(), one->value_.c_str()});
+        }
+        pairs.push_back(nullptr);
+        gossip_pool_t *made = nullptr;
+        fail.ok(gossip_pool_with_headers(c_handle(), pairs.data(), &made, fail.c_handle()));
+        return pool(made);
     }
 
     static std::uint32_t flags_of(const migration_options &options) noexcept

@@ -57,6 +57,19 @@ pub(super) fn decode_extension<T>(
     Ok(found)
 }
 
+/// The bits of the key `Can` in the record of a TCP ack. Only a welcome has the key.
+pub(super) fn decode_abilities(ack: &[u8]) -> Result<u8, Refused> {
+    let mut bits = 0;
+    Reader::new(ack).record(&[], |key, value| {
+        if key != b"Can" {
+            return value.skip();
+        }
+        bits = value.bits()?;
+        Ok(())
+    })?;
+    Ok(bits)
+}
+
 trait Decode<'a>: Default {
     /// The fields of Go's struct, in its order: a record may be an array of them, without keys.
     const FIELDS: &'static [&'static [u8]];

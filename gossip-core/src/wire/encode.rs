@@ -1,6 +1,6 @@
 //! Writes messages: the type byte, then a record with its keys in ascending order.
 
-use super::link::Hello;
+use super::link::{CAN_READ_HEADERS, Hello, Welcome};
 use super::message::{
     Ack, Alive, Dead, ErrorReply, IndirectPing, Message, MessageType, Nack, NodeRecord, Ping, PushPullHeader,
     Source, Suspect, UserHeader, blob_bytes,
@@ -136,6 +136,16 @@ pub fn encode_watch(seq: u32, node: &[u8], request: &WatchRequest, out: &mut Vec
 pub fn encode_hello(seq: u32, node: &[u8], hello: &Hello, out: &mut Vec<u8>) {
     out.push(MessageType::Ping as u8);
     Writer::record(out, 3).text("Link", &hello.encode()).text("Node", node).unsigned("SeqNo", seq);
+}
+
+/// The ack that accepts a hello.
+pub fn encode_welcome(seq: u32, welcome: &Welcome, boot_id: u64, out: &mut Vec<u8>) {
+    out.push(MessageType::Ack as u8);
+    Writer::record(out, 3 + u8::from(boot_id != 0))
+        .unsigned("Can", CAN_READ_HEADERS.into())
+        .blob("Payload", &Some(welcome.encode().into()))
+        .unsigned("SeqNo", seq)
+        .boot_id(boot_id);
 }
 
 /// Without a type byte.

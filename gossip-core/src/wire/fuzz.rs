@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use super::budget::Budget;
 use super::error::Refused;
+use super::headers::Headers;
 use super::keyring::{Key, Keyring};
 use super::layers::Wire;
-use super::link::{Direction, FrameCipher, Hello, LinkReader, Welcome};
+use super::link::{Direction, FrameCipher, Head, Hello, LinkReader, Welcome};
 use super::message::Message;
 use super::stream::FrameReader;
 use super::{compress, decode, encode, limits, lzw, packet};
@@ -46,13 +47,17 @@ pub fn stream(bytes: &[u8], piece: usize) {
     }
 }
 
-/// Any bytes as a hello, as a welcome, and as the frames of a link that come in pieces of `piece` bytes.
+/// Any bytes as a hello, as a welcome, as headers, and as the frames of a link that come in pieces of `piece` bytes.
 pub fn link(bytes: &[u8], piece: usize) {
     if let Some(hello) = Hello::decode(bytes) {
         debug_assert_eq!(hello.encode(), bytes);
     }
     if let Some(welcome) = Welcome::decode(bytes) {
         debug_assert_eq!(welcome.encode(), bytes);
+    }
+    if let Some(headers) = Headers::decode(bytes) {
+        debug_assert_eq!(headers.encoded().as_bytes(), bytes);
+        check_headers(&headers);
     }
     let key = Key::new(&[7; 16]).ok();
     for direction in [Direction::Calls, Direction::Results] {
@@ -63,9 +68,19 @@ pub fn link(bytes: &[u8], piece: usize) {
             for chunk in bytes.chunks(piece.max(1)) {
                 let Ok(batch) = reader.push(Time::ZERO, chunk) else { break };
                 debug_assert!(batch.is_none() || !is_encrypted, "a frame was forged");
+                for record in batch.unwrap_or_default().records {
+                    if let Head::Call { headers, .. } = record.head {
+                        check_headers(&headers);
+                    }
+                }
             }
         }
     }
+}
+
+/// A handler can pass on whatever headers it gets.
+fn check_headers(headers: &Headers) {
+    debug_assert_eq!(Headers::new(headers).as_ref(), Ok(headers));
 }
 
 /// Any bytes as an LZW stream, whose measured length must be the decoded length.

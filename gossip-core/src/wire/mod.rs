@@ -53,6 +53,7 @@ pub mod error;
 mod frame;
 #[cfg_attr(doc, doc(hidden))]
 pub mod fuzz;
+pub(crate) mod headers;
 #[cfg_attr(doc, doc(hidden))]
 pub mod keyring;
 #[cfg_attr(doc, doc(hidden))]

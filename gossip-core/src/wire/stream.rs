@@ -11,7 +11,9 @@ use bytes::Bytes;
 
 use super::budget::Reservation;
 use super::compress::{self, Coder};
-use super::decode::{decode_ack, decode_error_reply, decode_extension, decode_ping, decode_user_header};
+use super::decode::{
+    decode_abilities, decode_ack, decode_error_reply, decode_extension, decode_ping, decode_user_header,
+};
 use super::error::Refused;
 use super::frame::{ENCRYPT, UNIT_HEAD_LEN, unit_aad};
 use super::keyring::Key;
@@ -79,6 +81,8 @@ pub enum Frame {
         payload: Bytes,
         /// The sender's boot id, which only the welcome of a link has; otherwise 0.
         boot_id: u64,
+        /// What the sender of a welcome can read, such as [`CAN_READ_HEADERS`](super::link::CAN_READ_HEADERS).
+        abilities: u8,
     },
     /// A request, and its response.
     PushPull(RemoteState),
@@ -491,7 +495,12 @@ impl FrameReader {
             MessageType::Ack => {
                 let ack = decode_ack(record)?;
                 let payload = Bytes::copy_from_slice(blob_bytes(&ack.payload));
-                Frame::Ack { seq: ack.seq, payload, boot_id: ack.boot_id }
+                Frame::Ack {
+                    seq: ack.seq,
+                    payload,
+                    boot_id: ack.boot_id,
+                    abilities: decode_abilities(record)?,
+                }
             }
             _ => Frame::Error(String::from_utf8_lossy(&decode_error_reply(record)?.text).into_owned()),
         })))

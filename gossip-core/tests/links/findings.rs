@@ -23,6 +23,7 @@ checks! {
     NotTaken: "3. a call that wasn't taken is never delivered",
     Deadline: "4. every call ends by its deadline, and doesn't time out before it",
     Contents: "4. calls arrive unchanged, and results match their requests",
+    Headers: "4. a handler gets exactly the caller's headers, also after a resumption or a failover, and on its own node",
     Death: "4. a member's death ends the requests to it",
     Cause: "5. a call fails only for one of the listed causes",
     Latency: "5. without a fault, calls and results take a few round trips",

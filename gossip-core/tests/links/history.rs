@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::base::rng::Rng;
-use gossip_core::{MAX_REQUEST_LEN, Refusal, Time};
+use gossip_core::{Headers, MAX_HEADERS, MAX_HEADERS_LEN, MAX_REQUEST_LEN, Refusal, Time};
 
 use crate::plan::{Host, PlannedCall, Response, Setup};
 
@@ -214,6 +214,23 @@ impl fmt::Display for Call {
         }
         write!(f, ")")
     }
+}
+
+/// Headers that differ for each `id`. A third of the requests have none, and a few have as many as are allowed.
+pub fn headers_of(id: usize) -> Headers {
+    if id % 48 == 7 {
+        numbered_headers(id, MAX_HEADERS, MAX_HEADERS_LEN / MAX_HEADERS - 3)
+    } else {
+        short_headers_of(id)
+    }
+}
+
+pub fn short_headers_of(id: usize) -> Headers {
+    numbered_headers(id, id % 3, id % 8)
+}
+
+fn numbered_headers(id: usize, count: usize, len: usize) -> Headers {
+    Headers::new((0..count).map(|index| (format!("h{index:02}"), format!("{:len$}", id + index)))).unwrap()
 }
 
 /// `len` bytes that differ for each `id`. Some can be compressed, and some can't.

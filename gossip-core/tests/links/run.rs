@@ -7,18 +7,21 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use gossip_core::pool::api::request::OutgoingRequest;
 use gossip_core::pool::core::Task as Command;
 use gossip_core::pool::stats::Stats;
 use gossip_core::sim::app::{GuestEvent, Script};
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::report::Failure;
-use gossip_core::sim::{HostId, Rejection, RequestError, RequestId, World};
+use gossip_core::sim::{HostId, IncomingRequest, Rejection, RequestError, RequestId, World};
 use gossip_core::{Asks, ExchangeError, Notice, Outcome, Refusal, State, TaskId, Time, UserMessage};
 
 use crate::findings::{Check, Findings};
 use crate::forgery::Forger;
-use crate::history::{Call, CallResult, Delivery, Departure, FaultKind, History, Process, ProcessId};
+use crate::history::{
+    Call, CallResult, Delivery, Departure, FaultKind, History, Process, ProcessId, headers_of,
+};
 use crate::plan::{self, Host, PlannedCall, Response, SECOND, STUCK, Setup, Step, Topic};
 use crate::run::faults::Rotations;
 use crate::{checks, load};
@@ -292,7 +295,10 @@ impl<'a> Run<'a> {
         self.log(|| format!("{call} begins"));
         let data = call.data();
         let task = match plan.topic {
-            Some(topic) => self.world.request(from, to, topic.name(), data, plan.timeout).unwrap(),
+            Some(topic) => {
+                let request = OutgoingRequest::new(to.into(), topic.name(), data).unwrap();
+                self.world.begin_request(from, request.with_headers(headers_of(call.id)), plan.timeout)
+            }
             None => self.world.begin_task(from, Command::Send(to, data), Some(plan.timeout)).unwrap(),
         };
         self.add_task(plan.from, task, Task::Call(call.id));
@@ -343,7 +349,7 @@ impl<'a> Run<'a> {
                     self.deliver(host.index(), &message, None);
                 }
                 GuestEvent::Requested { host, request, .. } => {
-                    self.deliver(host.index(), &request.message, Some((request.id, &request.topic)));
+                    self.deliver(host.index(), &request.message, Some(&request));
                 }
                 GuestEvent::Told {
                     host, notice: Notice::Left(member) | Notice::Restarted(member), ..
@@ -376,7 +382,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn deliver(&mut self, host: Host, message: &UserMessage, request: Option<(RequestId, &str)>) {
+    fn deliver(&mut self, host: Host, message: &UserMessage, request: Option<&IncomingRequest>) {
         let (at, process) = (self.world.now(), self.programs[host].process);
         let id = u64::from_be_bytes(*message.bytes.first_chunk().unwrap()) as usize;
         self.log(|| format!("call {id} is delivered at {host}"));
@@ -385,10 +391,14 @@ impl<'a> Run<'a> {
         let caller = self.world.name(self.programs[call.plan.from].id);
         let is_intact = message.bytes == call.data()
             && host == call.plan.to
-            && request.map(|(_, topic)| topic) == call.plan.topic.map(Topic::name)
+            && request.map(|request| &*request.topic) == call.plan.topic.map(Topic::name)
             && message.sender.as_ref().is_none_or(|sender| *sender == caller)
             && message.encrypted == self.history.setup.has_key;
         self.findings.check(Check::Contents, is_intact, || format!("{call} has changed on the way"));
+        if let Some(request) = request {
+            let is_exact = request.headers == headers_of(id);
+            self.findings.check(Check::Headers, is_exact, || format!("{call} has {:?}", request.headers));
+        }
         let is_refused = is_leaving && request.is_some() && call.plan.from != host;
         self.findings.require(Check::Leave, !is_refused, || format!("{call} was taken during a leave"));
         let finished =
@@ -402,9 +412,9 @@ impl<'a> Run<'a> {
             is_from_member: message.sender.is_some(),
             finished,
         });
-        if let Some((request, _)) = request {
+        if let Some(request) = request {
             let due = at + call.plan.handling;
-            self.schedule(due, Item::Respond { call: id, process, request });
+            self.schedule(due, Item::Respond { call: id, process, request: request.id });
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod changes;
 mod endings;
+mod headers;
 mod leaves;
 mod limits;
 mod security;

@@ -5,7 +5,7 @@ use std::ffi::CString;
 use std::io;
 
 use gossip_core::{
-    CommandError, ConfigError, Error, ExchangeError, KeyringError, Missing, NetError, Problem,
+    CommandError, ConfigError, Error, ExchangeError, HeaderError, KeyringError, Missing, NetError, Problem,
     RequestSubject, RouteError, SeedError, WaitError,
 };
 
@@ -243,6 +243,7 @@ fn join_status(seeds: &[SeedError]) -> Status {
 fn command_status(error: &CommandError) -> Status {
     match error {
         CommandError::TooLarge { .. } => GOSSIP_ERR_TOO_LARGE,
+        CommandError::Headers(HeaderError::TooMany | HeaderError::TooLarge(_)) => GOSSIP_ERR_TOO_LARGE,
         CommandError::QueueFull { .. } => GOSSIP_ERR_AGAIN,
         CommandError::DoctorBusy | CommandError::MigrationBusy => GOSSIP_ERR_AGAIN,
         CommandError::MapFull { .. } => GOSSIP_ERR_MAP_FULL,

@@ -6,6 +6,7 @@ pub mod config;
 pub mod delegate;
 pub mod diagnose;
 pub mod dial;
+pub mod headers;
 pub mod interrupt;
 pub mod join;
 pub mod keyring;

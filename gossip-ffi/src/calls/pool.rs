@@ -29,6 +29,11 @@ impl gossip_pool_t {
     pub(crate) fn new(pool: Shared<Pool>) -> Self {
         Self { pool, members: ListCache::default() }
     }
+
+    /// A handle for another `Pool` of the same node.
+    pub(crate) fn sibling(&self, pool: Pool) -> Self {
+        Self::new(self.pool.sibling(pool))
+    }
 }
 
 pub(crate) fn pool_of(pool: Option<&gossip_pool_t>) -> Result<Pool, Failure> {

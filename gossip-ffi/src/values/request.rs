@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use gossip_core::{Error, MAX_TOPIC_LEN, Responder};
+use gossip_core::{Error, Headers, MAX_TOPIC_LEN, Responder};
 
 use crate::boundary::failure::Failure;
 use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_STATE, GOSSIP_ERR_TIMEOUT};
@@ -14,18 +14,23 @@ pub(crate) struct IncomingRequest {
     responder: Mutex<Option<Responder>>,
     /// A NUL-terminated copy, which outlives the responder.
     topic: [u8; MAX_TOPIC_LEN + 1],
+    headers: Headers,
 }
 
 impl IncomingRequest {
     pub(crate) fn new(responder: Responder) -> Self {
         let (name, mut topic) = (responder.topic().as_bytes(), [0; MAX_TOPIC_LEN + 1]);
         topic[..name.len()].copy_from_slice(name);
-        Self { responder: Mutex::new(Some(responder)), topic }
+        Self { headers: responder.headers().clone(), responder: Mutex::new(Some(responder)), topic }
     }
 
     /// The topic, padded with NULs.
     pub(crate) fn topic(&self) -> &[u8] {
         &self.topic
+    }
+
+    pub(crate) fn headers(&self) -> &Headers {
+        &self.headers
     }
 
     /// The time until the caller's timeout, unless the request has been answered.

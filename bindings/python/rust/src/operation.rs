@@ -15,7 +15,7 @@ use pyo3::types::{PyBytes, PyString};
 use crate::convert::{self, Peer};
 use crate::migration::{self, MigrationRequest};
 use crate::payload::{Excess, Limit, Payload};
-use crate::{diagnosis, errors};
+use crate::{diagnosis, errors, headers};
 
 /// A call that has not begun, for `Pool.run`, `Calls.start` or `SimulatedPool.start`.
 #[pyclass(frozen, module = "gossip._core")]
@@ -60,29 +60,41 @@ impl Operation {
     }
 
     #[staticmethod]
-    fn request(to: Peer, topic: &str, data: Payload<'_>) -> PyResult<Self> {
-        Self::checked(OutgoingRequest::new(
-            Target::from(to).into(),
-            topic,
-            data.copy_for_call(Limit::REQUEST)?,
-        ))
+    fn request(to: Peer, topic: &str, data: Payload<'_>, headers: Option<&Bound<'_, PyAny>>) -> PyResult<Self> {
+        Self::checked(OutgoingRequest::new(Target::from(to).into(), topic, data.copy_for_call(Limit::REQUEST)?), headers)
     }
 
     #[staticmethod]
-    fn request_first(members: Vec<Peer>, topic: &str, data: Payload<'_>) -> PyResult<Self> {
-        Self::checked(OutgoingRequest::to_first(callees(members), topic, data.copy_for_call(Limit::REQUEST)?))
+    fn request_first(
+        members: Vec<Peer>,
+        topic: &str,
+        data: Payload<'_>,
+        headers: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<Self> {
+        Self::checked(OutgoingRequest::to_first(callees(members), topic, data.copy_for_call(Limit::REQUEST)?), headers)
     }
 
     #[staticmethod]
-    fn call(topic: &str, key: Option<&[u8]>, data: Payload<'_>) -> PyResult<Self> {
-        Self::checked(OutgoingRequest::to_server(topic, key, data.copy_for_call(Limit::REQUEST)?))
+    fn call(
+        topic: &str,
+        key: Option<&[u8]>,
+        data: Payload<'_>,
+        headers: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<Self> {
+        Self::checked(OutgoingRequest::to_server(topic, key, data.copy_for_call(Limit::REQUEST)?), headers)
     }
 
     #[staticmethod]
-    fn request_all(members: Option<Vec<Peer>>, topic: &str, data: Payload<'_>) -> PyResult<Self> {
+    fn request_all(
+        members: Option<Vec<Peer>>,
+        topic: &str,
+        data: Payload<'_>,
+        headers: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<Self> {
         let members = members.map(callees);
-        let request = RequestToAll::new(members, topic, data.copy_for_call(Limit::REQUEST)?);
-        Ok(CoreOperation::RequestAll(request.map_err(|error| errors::to_python(error.into()))?).into())
+        let request =
+            RequestToAll::new(members, topic, data.copy_for_call(Limit::REQUEST)?).map_err(|error| errors::to_python(error.into()))?;
+        Ok(CoreOperation::RequestAll(request.with_headers(headers::from_python(headers)?)).into())
     }
 
     #[staticmethod]
@@ -123,8 +135,12 @@ impl From<CoreOperation> for Operation {
 }
 
 impl Operation {
-    fn checked(request: Result<OutgoingRequest, CommandError>) -> PyResult<Self> {
-        Ok(CoreOperation::Request(request.map_err(|error| errors::to_python(error.into()))?).into())
+    fn checked(
+        request: Result<OutgoingRequest, CommandError>,
+        headers: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<Self> {
+        let request = request.map_err(|error| errors::to_python(error.into()))?;
+        Ok(CoreOperation::Request(request.with_headers(headers::from_python(headers)?)).into())
     }
 
     fn in_packet(data: Payload<'_>, make: impl FnOnce(Bytes) -> CoreOperation) -> PyResult<Self> {

@@ -5,16 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_core::{
-    Error, Event, Events, Pool, Responder as CoreResponder, Server as CoreServer, UserMessage, WaitError,
+    Error, Event, Events, Headers, Pool, Responder as CoreResponder, Server as CoreServer, UserMessage,
+    WaitError,
 };
 use parking_lot::Mutex;
 use pyo3::prelude::*;
-use pyo3::types::{PyList, PyTuple};
+use pyo3::types::{PyDict, PyList, PyTuple};
 
 use crate::convert::CallData;
 use crate::fork::PerProcess;
 use crate::notice::{self, Source};
-use crate::{errors, exit, wait};
+use crate::{errors, exit, headers, wait};
 
 /// Serves a topic until it is closed or dropped.
 #[pyclass(frozen, module = "gossip._core")]
@@ -114,12 +115,16 @@ fn to_python<'py>(
     (message, responder): (UserMessage, CoreResponder),
     last: &mut Option<Source<'py>>,
 ) -> PyResult<Request<'py>> {
-    Ok((notice::message(py, &message, last)?, Responder(PerProcess::new(Mutex::new(Some(responder))))))
+    let headers = responder.headers().clone();
+    Ok((
+        notice::message(py, &message, last)?,
+        Responder(PerProcess::new(Mutex::new(Some(responder))), headers),
+    ))
 }
 
 /// Answers one request. Only the first answer counts, and dropping it without one fails the request.
 #[pyclass(frozen, module = "gossip._core")]
-pub(crate) struct Responder(PerProcess<Mutex<Option<CoreResponder>>>);
+pub(crate) struct Responder(PerProcess<Mutex<Option<CoreResponder>>>, Headers);
 
 #[pymethods]
 impl Responder {
@@ -145,6 +150,11 @@ impl Responder {
     /// Reports the request as not taken, because its server has stopped.
     fn refuse(&self) -> PyResult<()> {
         self.answer(CoreResponder::refuse)
+    }
+
+    /// The caller's headers, also after the answer.
+    fn headers<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        headers::to_python(py, &self.1)
     }
 
     /// The seconds for which the caller will still wait.

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 from enum import Enum, IntEnum
 from typing import Any, NamedTuple, TypeAlias, final
 
+from ._headers import Headers
 from ._record import record, with_fields
 
 __all__ = [
@@ -220,6 +221,15 @@ class Message(_WithResponder):
         """In a handler, the seconds until the caller's timeout, or 0 after it. Infinite if this isn't a request."""
         responder = getattr(self, "_responder", None)
         return float("inf" if responder is None else responder.time_left())
+
+    @property
+    def headers(self) -> Mapping[str, str]:
+        """In a handler, the caller's headers. Their names are in lower case, but a lookup ignores the case.
+
+        It is empty if this isn't a request, or if the caller has sent none. Any member can send any header.
+        """
+        responder = getattr(self, "_responder", None)
+        return Headers(() if responder is None else responder.headers())
 
     @classmethod
     def _from_core(cls, pool_id: int, fields: tuple[Any, ...], responder: object = None, /) -> "Message":

@@ -75,6 +75,9 @@ pub enum CommandError {
     /// This pool already serves the topic.
     #[error("topic {0:?} is already served; stop its server first")]
     TopicServed(String),
+    /// The headers for a request are invalid.
+    #[error(transparent)]
+    Headers(#[from] crate::wire::headers::HeaderError),
     /// The keyring refused the change.
     #[error(transparent)]
     Keyring(#[from] crate::wire::keyring::KeyringError),

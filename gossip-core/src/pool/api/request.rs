@@ -17,6 +17,7 @@ use crate::pool::api::rendezvous::fnv1a;
 use crate::pool::api::topic_format::REPORT_TOPIC;
 use crate::pool::exchange::Refusal;
 use crate::swim::node::Member;
+use crate::wire::headers::Headers;
 use crate::wire::link::{REQUEST_MAX, TOPIC_MAX};
 
 /// The longest request or reply, in bytes.
@@ -37,6 +38,7 @@ pub struct OutgoingRequest {
     pub(crate) to: Callees,
     pub(crate) topic: ShortBytes,
     pub(crate) data: Bytes,
+    pub(crate) headers: Headers,
 }
 
 #[derive(Debug, Clone)]
@@ -189,7 +191,17 @@ impl OutgoingRequest {
 
     /// Asks a member for its `TopicReport`.
     pub(crate) fn for_report(to: Callee) -> Self {
-        Self { to: Callees::One(to), topic: REPORT_TOPIC.into(), data: Bytes::new() }
+        Self {
+            to: Callees::One(to),
+            topic: REPORT_TOPIC.into(),
+            data: Bytes::new(),
+            headers: Headers::default(),
+        }
+    }
+
+    /// The same request with these headers.
+    pub fn with_headers(self, headers: Headers) -> Self {
+        Self { headers, ..self }
     }
 
     /// Whether the pool chooses the member.
@@ -200,7 +212,7 @@ impl OutgoingRequest {
     fn checked(to: Callees, topic: &str, data: Bytes) -> Result<Self, CommandError> {
         check_topic(topic)?;
         fits("request", data.len(), MAX_REQUEST_LEN)?;
-        Ok(Self { to, topic: topic.into(), data })
+        Ok(Self { to, topic: topic.into(), data, headers: Headers::default() })
     }
 }
 
@@ -211,6 +223,7 @@ pub struct RequestToAll {
     pub(crate) members: Option<Vec<Callee>>,
     pub(crate) topic: ShortBytes,
     pub(crate) data: Bytes,
+    pub(crate) headers: Headers,
 }
 
 impl RequestToAll {
@@ -219,7 +232,12 @@ impl RequestToAll {
     pub fn new(members: Option<Vec<Callee>>, topic: &str, data: Bytes) -> Result<Self, CommandError> {
         check_topic(topic)?;
         fits("request", data.len(), MAX_REQUEST_LEN)?;
-        Ok(Self { members, topic: topic.into(), data })
+        Ok(Self { members, topic: topic.into(), data, headers: Headers::default() })
+    }
+
+    /// The same request with these headers.
+    pub fn with_headers(self, headers: Headers) -> Self {
+        Self { headers, ..self }
     }
 }
 
@@ -247,6 +265,8 @@ pub struct IncomingRequest {
     pub topic: Arc<str>,
     /// The data and the caller.
     pub message: UserMessage,
+    /// The caller's headers.
+    pub headers: Headers,
     /// When the caller stops waiting.
     pub deadline: Time,
 }

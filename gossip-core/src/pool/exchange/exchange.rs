@@ -253,7 +253,7 @@ impl Exchange {
     /// push/pull, `answer` is the reason why it is refused.
     pub fn handle_reply(&mut self, now: Time, answer: &[u8]) {
         if let ExchangeStage::WatchOffered { seq } = self.stage {
-            self.send_last(&encode_ack(seq, Some(answer), 0), Ok(()));
+            self.send_last(&encode_ack(seq, Some(answer)), Ok(()));
             if WatchResponse::decode(answer) == WatchResponse::Accepted {
                 self.begin_watch();
             }
@@ -276,7 +276,7 @@ impl Exchange {
     fn acknowledge(&mut self, now: Time, payload: Option<&[u8]>, after: AfterAck) {
         if let ExchangeStage::AwaitingVerdict { seq } = self.stage {
             self.deadline = now + self.timeout;
-            self.put(Position::Later, &encode_ack(seq, payload, 0));
+            self.put(Position::Later, &encode_ack(seq, payload));
             self.stage = match after {
                 AfterAck::KeepOpen => ExchangeStage::Acknowledging,
                 AfterAck::Close => ExchangeStage::Ending(Ok(())),
@@ -605,8 +605,8 @@ fn encode_ping(seq: u32, node: &NodeName) -> Vec<u8> {
     plain
 }
 
-fn encode_ack(seq: u32, payload: Option<&[u8]>, boot_id: u64) -> Vec<u8> {
+fn encode_ack(seq: u32, payload: Option<&[u8]>) -> Vec<u8> {
     let mut plain = Vec::new();
-    encode(&Message::Ack(Ack { seq, payload: payload.map(Into::into), boot_id, sum: 0 }), &mut plain);
+    encode(&Message::Ack(Ack { seq, payload: payload.map(Into::into), ..Ack::default() }), &mut plain);
     plain
 }

@@ -12,6 +12,7 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::request::{MAX_REQUEST_LEN, Rejection, RequestId};
 use crate::pool::exchange::Refusal;
 use crate::runtime::error::Error;
+use crate::wire::headers::Headers;
 
 thread_local! {
     static OWN_HANDLER: Cell<Option<Arc<()>>> = const { Cell::new(None) };
@@ -46,6 +47,7 @@ pub(crate) trait RequestReceiver: Send + Sync {
 pub struct Responder {
     id: RequestId,
     topic: Arc<str>,
+    headers: Headers,
     deadline: Time,
     /// Whether the program has taken it from its queue.
     is_taken: bool,
@@ -59,11 +61,12 @@ impl Responder {
     pub(crate) fn new(
         id: RequestId,
         topic: Arc<str>,
+        headers: Headers,
         deadline: Time,
         handlers: Weak<()>,
         pool: Arc<impl RequestReceiver + 'static>,
     ) -> Self {
-        Self { id, topic, deadline, is_taken: false, handlers, pool: Some(pool) }
+        Self { id, topic, headers, deadline, is_taken: false, handlers, pool: Some(pool) }
     }
 
     pub(super) fn mark_taken(&mut self) {
@@ -95,6 +98,11 @@ impl Responder {
     /// The topic of the request.
     pub fn topic(&self) -> &str {
         &self.topic
+    }
+
+    /// The headers of the request; see [`Pool::with_headers`](crate::Pool::with_headers).
+    pub fn headers(&self) -> &Headers {
+        &self.headers
     }
 
     /// How long the caller will still wait. It is zero after the pool's end.

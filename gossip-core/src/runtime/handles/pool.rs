@@ -30,6 +30,7 @@ use crate::runtime::threads::callers::{CallbackOwner, ShutdownWait};
 use crate::runtime::view::View;
 use crate::swim::diagnosis::explanation::Explanation;
 use crate::swim::node::Member;
+use crate::wire::headers::Headers;
 
 /// One pool of a node. Clones are the same pool.
 ///
@@ -63,7 +64,7 @@ pub struct Pool(pub(crate) AsyncPool);
 /// # }
 /// ```
 #[derive(Clone)]
-pub struct AsyncPool(pub(crate) Arc<PoolInner>);
+pub struct AsyncPool(pub(crate) Arc<PoolInner>, pub(super) Headers);
 
 immediate!(
     /// The pool's id on its node.
@@ -183,7 +184,7 @@ brief!(
 
 impl Pool {
     pub(crate) fn of(shared: Arc<PoolInner>) -> Self {
-        Self(AsyncPool(shared))
+        Self(AsyncPool(shared, Headers::default()))
     }
 
     pub(crate) fn shared(&self) -> &Arc<PoolInner> {

@@ -8,6 +8,9 @@ use crate::wire::watch::NAME_MAX;
 /// The random bytes that each side contributes to the keys of a connection.
 pub type Random = [u8; 16];
 
+/// A bit of the key `Can` in the ack that carries a welcome: the receiver reads requests with headers.
+pub const CAN_READ_HEADERS: u8 = 1;
+
 /// The value of the key `Link` in a TCP ping. A node without links ignores the key, and sends an ordinary ack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hello {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
+use crate::wire::headers::Headers;
 
 /// The longest request or reply, in bytes.
 pub const REQUEST_MAX: usize = 1 << 20;
@@ -38,6 +39,8 @@ pub(super) mod kind {
     pub(in crate::wire::link) const RESULT: u8 = 3;
     /// A further piece of the latest record.
     pub(in crate::wire::link) const MORE: u8 = 4;
+    /// A request with headers, for a receiver that has announced [`CAN_READ_HEADERS`](crate::wire::link::CAN_READ_HEADERS).
+    pub(in crate::wire::link) const REQUEST_WITH_HEADERS: u8 = 5;
     /// A bit that is added if the data of the piece is compressed.
     pub(in crate::wire::link) const COMPRESSED: u8 = 0x80;
 }
@@ -76,9 +79,18 @@ pub enum Head {
         topic: Option<ShortBytes>,
         /// When the caller stops waiting.
         deadline: Time,
+        /// Empty for a message.
+        headers: Headers,
     },
     /// The result of a call.
     Result(Status),
+}
+
+impl Head {
+    /// The bytes of a request's headers.
+    pub fn headers_len(&self) -> usize {
+        if let Self::Call { headers, .. } = self { headers.bytes() } else { 0 }
+    }
 }
 
 /// How a call has ended at its receiver.

@@ -9,6 +9,7 @@ use super::*;
 use crate::base::time::Time;
 use crate::wire::budget::Budget;
 use crate::wire::error::Refused;
+use crate::wire::headers::{Headers, MAX_HEADERS_LEN};
 use crate::wire::keyring::Key;
 
 const RANDOMS: [Random; 2] = [[0xaa; 16], [0xbb; 16]];
@@ -27,8 +28,16 @@ fn reader(cipher: Option<FrameCipher>) -> LinkReader {
 }
 
 fn call(number: u64, topic: Option<&'static str>, data: impl Into<Bytes>) -> LinkRecord {
-    let head = Head::Call { topic: topic.map(Into::into), deadline: Time::ZERO + Duration::from_secs(1) };
-    LinkRecord { number, head, data: data.into() }
+    call_with(Headers::default(), number, topic, data)
+}
+
+fn call_with(headers: Headers, number: u64, topic: Option<&str>, data: impl Into<Bytes>) -> LinkRecord {
+    let deadline = Time::ZERO + Duration::from_secs(1);
+    LinkRecord {
+        number,
+        head: Head::Call { topic: topic.map(Into::into), deadline, headers },
+        data: data.into(),
+    }
 }
 
 fn batch(records: Vec<LinkRecord>) -> Batch {
@@ -67,9 +76,11 @@ fn frames_match_the_vectors_of_the_specification() {
         written.extend(frames(&mut caller, Batch { asks: true, confirmed: 1, ..Batch::default() }));
         let reply = LinkRecord { number: 7, head: Head::Result(Status::Done), data: "ok".into() };
         written.extend(frames(&mut writer(Direction::Results), batch(vec![reply])));
+        let request = call_with(Headers::new([("id", "42")]).unwrap(), 8, Some("get"), "hi");
+        written.extend(frames(&mut caller, Batch { confirmed: 1, ..batch(vec![request]) }));
     }
 
-    assert_eq!(written.len(), 6);
+    assert_eq!(written.len(), 8);
     for frame in written {
         let hex: String =
             frame.iter().flat_map(|byte| format!("{byte:02x}").into_bytes()).map(char::from).collect();
@@ -101,6 +112,36 @@ fn records_of_any_length_arrive_whole_in_chunks_of_any_length() {
         let read = |chunk| reader.push(Time::ZERO, chunk).unwrap().unwrap_or_default().records;
         let received: Vec<_> = sent.chunks(rng.usize(1..100_000)).flat_map(read).collect();
         assert!(received == records, "seed {seed}");
+    }
+}
+
+#[test]
+fn the_longest_headers_arrive_wherever_the_record_before_them_ends() {
+    let headers = Headers::new([("h", "v".repeat(MAX_HEADERS_LEN - 1))]).unwrap();
+    let topic = "t".repeat(TOPIC_MAX);
+    let edge = BODY_MAX - MAX_HEADERS_LEN - TOPIC_MAX;
+    for before in (edge - 80..edge).chain([0, BODY_MAX - 400, BODY_MAX]) {
+        let records =
+            vec![call(1, None, vec![1; before]), call_with(headers.clone(), 2, Some(&topic), vec![2; 99])];
+
+        let sent = frames(&mut LinkWriter::new(cipher(Direction::Calls), false), batch(records.clone()));
+
+        let received = reader(cipher(Direction::Calls)).push(Time::ZERO, &sent.concat());
+        assert!(received.unwrap().unwrap().records == records, "after {before} bytes");
+    }
+}
+
+#[test]
+fn invalid_headers_make_their_frame_invalid() {
+    let request = call_with(Headers::new([("id", "42")]).unwrap(), 1, Some("get"), "hi");
+    let frame = frames(&mut LinkWriter::new(None, false), batch(vec![request])).concat();
+    let start = frame.windows(2).position(|pair| pair == b"id").unwrap();
+    assert_eq!(numbers(reader(None), &[&frame]), (vec![1], false));
+
+    for headers in [b"iD\x0042\0", b"i \x0042\0", b"id\0\xff2\0", b"id\x00421", b"id\x004\0\0"] {
+        let mut changed = frame.clone();
+        changed[start..start + headers.len()].copy_from_slice(headers);
+        assert_eq!(reader(None).push(Time::ZERO, &changed), Err(Refused::RecordForm));
     }
 }
 

@@ -5,12 +5,14 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossip_core::pool::api::request::OutgoingRequest;
 use gossip_core::sim::app::Script;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, IncomingRequest, RequestError, RequestId, World};
 use gossip_core::{DEFAULT_SERVE_LIMIT, PoolConfig, TaskId, Time};
 
 use crate::findings::{Check, Findings};
+use crate::history::short_headers_of;
 use crate::plan::MILLISECOND;
 
 /// Each host's limit on memory, and the size that then corresponds to a call of 1 MiB.
@@ -40,6 +42,8 @@ pub struct Request {
     pub work: Option<Duration>,
     /// Where and when a handler has begun it.
     pub runs: Vec<(HostId, Time)>,
+    /// Whether a handler has got headers other than the caller's.
+    pub has_other_headers: bool,
     pub ended: Time,
     pub result: Option<Result<(), RequestError>>,
     pub chosen: Option<usize>,
@@ -156,8 +160,9 @@ impl Service {
         timeout: Duration,
     ) -> usize {
         let (index, begun) = (self.requests.len(), self.world.now());
-        let to: Vec<_> = to.iter().map(|&host| self.world.target(host)).collect();
-        let task = self.world.request_first(from, to, topic, numbered(index, len), timeout).unwrap();
+        let to: Vec<_> = to.iter().map(|&host| self.world.target(host).into()).collect();
+        let request = OutgoingRequest::to_first(to, topic, numbered(index, len)).unwrap();
+        let task = self.world.begin_request(from, request.with_headers(short_headers_of(index)), timeout);
         self.open.insert(index, (from, task));
         let deadline = begun + timeout;
         self.requests.push(Request {
@@ -167,6 +172,7 @@ impl Service {
             cancelled: Time::FAR,
             work: None,
             runs: Vec::new(),
+            has_other_headers: false,
             ended: Time::FAR,
             result: None,
             chosen: None,
@@ -208,6 +214,9 @@ impl Service {
 
     /// The checks that hold in every trial.
     pub fn judge(&self, findings: &mut Findings) {
+        for request in self.requests.iter().filter(|request| !request.runs.is_empty()) {
+            findings.check(Check::Headers, !request.has_other_headers, || format!("{request:?}"));
+        }
         for request in &self.requests {
             let what = || format!("{request:?}");
             findings.require(Check::Once, request.runs.len() <= 1, what);
@@ -241,9 +250,12 @@ impl Server {
     /// Reads requests until `count` of them wait for a worker.
     fn begin(&mut self, world: &mut World, requests: &mut [Request], count: usize) {
         while self.begun.len() < count
-            && let Some(IncomingRequest { id, message, .. }) = world.next_request(self.host, self.topic)
+            && let Some(IncomingRequest { id, message, headers, .. }) =
+                world.next_request(self.host, self.topic)
         {
-            let request = &mut requests[number_of(&message.bytes)];
+            let index = number_of(&message.bytes);
+            let request = &mut requests[index];
+            request.has_other_headers |= headers != short_headers_of(index);
             request.runs.push((self.host, world.now()));
             self.begun.push_back((id, request.work));
         }

@@ -9,7 +9,7 @@ use gossip_core::{AskId, EventKinds, Events, Notice, PoolId, Question, Time};
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyTuple};
 
-use crate::{errors, kinds, notice};
+use crate::{errors, headers, kinds, notice};
 
 /// Hook name, host, boot number, the fields of the event, and the number of the question.
 pub(crate) type Row<'py> = (Bound<'py, PyString>, usize, u32, Bound<'py, PyTuple>, Option<u64>);
@@ -124,10 +124,16 @@ pub(crate) fn to_python(py: Python<'_>, Item { host, life, content }: Item) -> P
             (hook.ok_or_else(|| errors::internal("an event of an unknown kind"))?, None)
         }
         Content::Question(AskId(ask), question) => (notice::question(py, &question)?, Some(ask)),
-        Content::Request(IncomingRequest { id, topic, message, deadline, .. }) => {
+        Content::Request(IncomingRequest { id, topic, message, headers, deadline, .. }) => {
             let deadline = deadline.since(Time::ZERO).as_secs_f64();
-            let args =
-                (&*topic, notice::message(py, &message, &mut None)?, id.0, deadline).into_pyobject(py)?;
+            let args = (
+                &*topic,
+                notice::message(py, &message, &mut None)?,
+                id.0,
+                deadline,
+                headers::to_python(py, &headers)?,
+            )
+                .into_pyobject(py)?;
             ((PyString::intern(py, "request"), args), None)
         }
         Content::Alarm(number) => ((PyString::intern(py, "alarm"), (number,).into_pyobject(py)?), None),

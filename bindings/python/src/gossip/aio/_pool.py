@@ -2,7 +2,7 @@
 
 import asyncio
 import socket
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Literal, overload
 
@@ -204,23 +204,29 @@ class Pool(BasePool, EventSource):
         sent = await self._calls.run(self._core, Operation.send_reliable(to, message), seconds_until(deadline))
         return Delivery.ACKNOWLEDGED if sent else Delivery.CLOSED
 
-    async def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
+    async def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None) -> bytes:
         """Sends a request to a member, which may be this node, and returns the reply of its handler for `topic`.
 
         `member` is a `Member`, or a member's name or IP address and port. Request and reply have up to 1 MiB. The default
-        timeout is `tcp_timeout`. The handler runs at most once:
+        timeout is `tcp_timeout`.
+
+        The handler reads `headers` as `request.headers`. There can be 64, with 16 KiB in all. A name has 1 to 64 ASCII
+        letters, digits, `-`, `_` or `.`, and is turned into lower case. Other headers raise `ValueError`. A member with
+        version 0.1.3 or older gets the request without them, so a header must not change what a request means.
+
+        The handler runs at most once:
 
         - `NotTakenError`: it never runs, so you can safely ask another member.
         - `RequestError`: it has failed.
         - `TimeoutError` or `ConnectionError`: it may have run, or may still run. The same holds after a cancellation or a shutdown.
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.request(self._callee(member), check_topic(topic), data)
+        operation = Operation.request(self._callee(member), check_topic(topic), data, headers)
         reply: bytes = await self._calls.run(self._core, operation, wait)
         return reply
 
     async def request_first(
-        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None
+        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
     ) -> Reply:
         """Sends a request to the first of `members` that takes it, and returns that member and its reply.
 
@@ -232,11 +238,11 @@ class Pool(BasePool, EventSource):
         `NotTakenError` means that no member has taken the request.
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.request_first(self._callees(members), check_topic(topic), data)
+        operation = Operation.request_first(self._callees(members), check_topic(topic), data, headers)
         return Reply._from_core(await self._calls.run(self._core, operation, wait))
 
     async def call(
-        self, topic: str, data: Buffer, *, key: str | Buffer | None = None, timeout: Seconds | None = None
+        self, topic: str, data: Buffer, *, key: str | Buffer | None = None, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
     ) -> Reply:
         """Sends a request to the owner of `key` among the `servers` of `topic`, and returns that member and its reply.
 
@@ -250,11 +256,11 @@ class Pool(BasePool, EventSource):
         raises `NotTakenError` with the reason `Refusal.NO_SERVER`, and a text that names the cause.
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.call(check_topic(topic), None if key is None else key_bytes(key), data)
+        operation = Operation.call(check_topic(topic), None if key is None else key_bytes(key), data, headers)
         return Reply._from_core(await self._calls.run(self._core, operation, wait))
 
     async def request_all(
-        self, topic: str, data: Buffer, *, members: Iterable[Target] | None = None, timeout: Seconds | None = None
+        self, topic: str, data: Buffer, *, members: Iterable[Target] | None = None, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
     ) -> list[RequestResult]:
         """Sends a request to all `servers` of `topic` at once, or to these `members`, and returns one result for each.
 
@@ -267,7 +273,7 @@ class Pool(BasePool, EventSource):
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
         asked = None if members is None else self._callees(members)
-        operation = Operation.request_all(asked, check_topic(topic), data)
+        operation = Operation.request_all(asked, check_topic(topic), data, headers)
         return results_of(await self._calls.run(self._core, operation, wait))
 
     def serve(

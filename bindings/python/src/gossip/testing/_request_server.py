@@ -18,8 +18,9 @@ __all__ = ["Topics"]
 class _Responder:
     """Answers one request, like `_core.Responder`."""
 
-    def __init__(self, topics: "Topics", number: int, deadline: float) -> None:
+    def __init__(self, topics: "Topics", number: int, deadline: float, headers: dict[str, str]) -> None:
         self._deadline = deadline
+        self._headers = headers
         self._topics = topics
         self._number: int | None = number
 
@@ -37,6 +38,9 @@ class _Responder:
 
     def refuse(self) -> None:
         self._answer("respond", None, None)
+
+    def headers(self) -> dict[str, str]:
+        return self._headers
 
     def time_left(self) -> float:
         return 0.0 if self._number is None else max(0.0, self._deadline - self._topics._loop.time())
@@ -131,11 +135,11 @@ class Topics:
             server.close()
         return servers
 
-    def deliver(self, topic: str, fields: tuple[Any, ...], number: int, deadline: float) -> None:
+    def deliver(self, topic: str, fields: tuple[Any, ...], number: int, deadline: float, headers: dict[str, str]) -> None:
         """Passes a request to its handler."""
         if (source := self._sources.get(topic)) is None:
-            return _Responder(self, number, deadline).refuse()
-        source.requests.append((fields, _Responder(self, number, deadline)))
+            return _Responder(self, number, deadline, headers).refuse()
+        source.requests.append((fields, _Responder(self, number, deadline, headers)))
         source.on_readable()
 
     def begin_request(self, topic: str) -> int | None:

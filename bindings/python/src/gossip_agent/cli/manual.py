@@ -93,10 +93,11 @@ HTTP = {
     "whether it is complete. For example: curl --unix-socket /run/gossip/agent-7946.sock "
     """http://localhost/control/send -d '{"pool": 1, "to": "b", "data": "aGVsbG8=", "reliable": true}'""",
     "POST /control/send": "to, data, reliable (then the response has delivery: acknowledged or closed)",
-    "POST /control/request": "to, topic, data, timeout (default 10 s, at most 300). The response has result: replied "
+    "POST /control/request": "to, topic, data, headers (an object of texts), timeout (default 10 s, at most 300). "
+    "The response has result: replied "
     "with reply_base64; failed or not_taken with error and reason; or in_doubt with error. At most 16 run at a time",
-    "POST /control/call": "topic, data, timeout, and optionally key, as text. The response is that of a request, and to "
-    "names the server. With all: true, its field results has to and the result of each server",
+    "POST /control/call": "topic, data, headers, timeout, and optionally key, as text. The response is that of a request, "
+    "and to names the server. With all: true, its field results has to and the result of each server",
     "POST /control/broadcast, /control/meta": "data",
     "POST /control/ping, /control/explain, /control/forget": "to",
     "POST /control/doctor": "to, timeout (default 5 s, at most 15)",

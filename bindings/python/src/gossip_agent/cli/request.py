@@ -7,6 +7,7 @@ import os
 import sys
 from typing import Any
 
+from ..binding import check_headers
 from ..daemon.requests import REQUEST_LONGEST, REQUEST_TIMEOUT
 from ..status import DONE, HANDLER_FAILED, IN_DOUBT, NOT_TAKEN, USAGE, Failure
 from .client import find
@@ -24,10 +25,12 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def ask(arguments: argparse.Namespace, command: str, **more: Any) -> dict[str, Any]:
-    """Sends a command with the topic, the data and the timeout to the agent."""
+    """Sends a command with the topic, the data, the headers and the timeout to the agent."""
     timeout = REQUEST_TIMEOUT if arguments.timeout is None else arguments.timeout
     if not 0 < timeout <= REQUEST_LONGEST:
         raise Failure(f"--timeout is {timeout:g}, must be more than 0 and at most {REQUEST_LONGEST:g} seconds", USAGE)
+    if arguments.header:
+        more["headers"] = _headers(arguments.header)
     data = base64.b64encode(_data(arguments.message)).decode()
     fields = {"pool": arguments.pool, "topic": arguments.topic, "data": data, "timeout": timeout, **more}
     return find(arguments.agent, arguments.token_file).command(command, extra_time=timeout, **fields)
@@ -46,6 +49,23 @@ def print_result(arguments: argparse.Namespace, answer: dict[str, Any], replied:
     else:
         sys.stdout.buffer.write(base64.b64decode(answer["reply_base64"]))
     return status
+
+
+def _headers(options: list[str]) -> dict[str, str]:
+    """Errors don't repeat an option, because its value may be a secret."""
+    headers: dict[str, str] = {}
+    for option in options:
+        name, has_value, value = option.partition("=")
+        if not has_value or ":" in name:
+            raise Failure("--header must be NAME=VALUE, with an equals sign after the name", USAGE)
+        if name.strip() in headers:
+            raise Failure(f"--header {name.strip()!r} is given twice", USAGE)
+        headers[name.strip()] = value
+    try:
+        check_headers(headers)
+    except ValueError as error:
+        raise Failure(f"--header: {error}", USAGE) from None
+    return headers
 
 
 def _data(given: str | None) -> bytes:

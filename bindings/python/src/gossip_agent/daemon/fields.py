@@ -6,7 +6,7 @@ from typing import Any
 
 from ..config.values import seconds_in
 
-__all__ = ["as_seconds", "data_field", "text_field", "timeout_field"]
+__all__ = ["as_seconds", "data_field", "headers_field", "text_field", "timeout_field"]
 
 
 def text_field(body: dict[str, Any], field: str) -> str:
@@ -32,6 +32,14 @@ def as_seconds(value: Any) -> Any:
     """Converts text with a unit, such as `1m30s`. The caller checks the result."""
     has_unit = isinstance(value, str) and value.rstrip()[-1:].isalpha()
     return found if has_unit and (found := seconds_in(value)) is not None else value
+
+
+def headers_field(body: dict[str, Any]) -> dict[str, str]:
+    """The optional field `headers`. Errors don't show its values."""
+    headers = body.get("headers", {})
+    if not isinstance(headers, dict) or not all(isinstance(value, str) for value in headers.values()):
+        raise ValueError("headers must be an object whose values are text")
+    return headers
 
 
 def timeout_field(body: dict[str, Any], default: float, longest: float) -> float:

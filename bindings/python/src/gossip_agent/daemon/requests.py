@@ -10,7 +10,7 @@ from typing import Any
 from gossip import ClosedError, NotTakenError, Pool, RequestError
 
 from ..dashboard.http import HttpError
-from .fields import data_field, text_field, timeout_field
+from .fields import data_field, headers_field, text_field, timeout_field
 
 __all__ = ["REQUEST_LONGEST", "REQUEST_TIMEOUT", "Requests"]
 
@@ -34,14 +34,14 @@ class Requests:
     async def run(self, pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
         """Returns each of the four results. An exception means that no request was made."""
         to, topic, data = text_field(body, "to"), text_field(body, "topic"), data_field(body)
-        timeout = timeout_field(body, REQUEST_TIMEOUT, REQUEST_LONGEST)
-        result = await self._on_thread(lambda: _request(pool, to, topic, data, timeout))
+        timeout, headers = timeout_field(body, REQUEST_TIMEOUT, REQUEST_LONGEST), headers_field(body)
+        result = await self._on_thread(lambda: _request(pool, to, topic, data, timeout, headers))
         return {"pool": pool.id, "to": to, "topic": topic, **result}
 
     async def call(self, pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
         """Like `run`, for one server of a topic. With `all`, it returns a result for each server."""
         topic, data = text_field(body, "topic"), data_field(body)
-        timeout = timeout_field(body, REQUEST_TIMEOUT, REQUEST_LONGEST)
+        timeout, headers = timeout_field(body, REQUEST_TIMEOUT, REQUEST_LONGEST), headers_field(body)
         key, to_all = body.get("key"), body.get("all", False)
         if not isinstance(key, str | None):
             raise ValueError(f"key is {key!r}, must be text")
@@ -50,9 +50,9 @@ class Requests:
         if to_all and key is not None:
             raise ValueError("key must not be used with all")
         if to_all:
-            result = await self._on_thread(lambda: _call_all(pool, topic, data, timeout))
+            result = await self._on_thread(lambda: _call_all(pool, topic, data, timeout, headers))
         else:
-            result = await self._on_thread(lambda: _call(pool, topic, key, data, timeout))
+            result = await self._on_thread(lambda: _call(pool, topic, key, data, timeout, headers))
         return {"pool": pool.id, "topic": topic, **result}
 
     async def _on_thread(self, request: Callable[[], dict[str, Any]]) -> dict[str, Any]:
@@ -67,25 +67,25 @@ class Requests:
         return {**result, "took_ms": round((time.monotonic() - begun) * 1000, 3)}
 
 
-def _request(pool: Pool, to: str, topic: str, data: bytes, timeout: float) -> dict[str, Any]:
+def _request(pool: Pool, to: str, topic: str, data: bytes, timeout: float, headers: dict[str, str]) -> dict[str, Any]:
     try:
-        return _replied(pool.request(to, topic, data, timeout=timeout))
+        return _replied(pool.request(to, topic, data, timeout=timeout, headers=headers))
     except NO_REPLY as error:
         return _no_reply(error)
 
 
-def _call(pool: Pool, topic: str, key: str | None, data: bytes, timeout: float) -> dict[str, Any]:
+def _call(pool: Pool, topic: str, key: str | None, data: bytes, timeout: float, headers: dict[str, str]) -> dict[str, Any]:
     try:
-        member, reply = pool.call(topic, data, key=key, timeout=timeout)
+        member, reply = pool.call(topic, data, key=key, timeout=timeout, headers=headers)
     except NO_REPLY as error:
         tried = getattr(error, "member", None)
         return {"to": tried and tried.name, **_no_reply(error)}
     return {"to": member.name, **_replied(reply)}
 
 
-def _call_all(pool: Pool, topic: str, data: bytes, timeout: float) -> dict[str, Any]:
+def _call_all(pool: Pool, topic: str, data: bytes, timeout: float, headers: dict[str, str]) -> dict[str, Any]:
     try:
-        results = pool.request_all(topic, data, timeout=timeout)
+        results = pool.request_all(topic, data, timeout=timeout, headers=headers)
     except ClosedError as error:
         return {"results": [{"to": None, **_no_reply(error)}]}
     rows, room = [], REPLIES_LIMIT

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::{Exchange, Position, encode_ack};
+use super::{Exchange, Position};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::exchange::error::ExchangeError;
 use crate::pool::exchange::link::{Channel, Handshake, LinkInput, LinkNews, Welcomed};
 use crate::pool::exchange::news::ExchangeNews;
 use crate::pool::exchange::stage::{ExchangeStage, Expected, Greeting};
-use crate::wire::encode::encode_hello;
+use crate::wire::encode::{encode_hello, encode_welcome};
 use crate::wire::error::Refused;
-use crate::wire::link::{Hello, Random, Welcome, WriteBuffer};
+use crate::wire::link::{CAN_READ_HEADERS, Hello, Random, Welcome, WriteBuffer};
 
 impl Exchange {
     /// Lets the peer of an inbound exchange open a link. Otherwise its hello gets an ordinary ack.
@@ -56,6 +56,7 @@ impl Exchange {
         seq: u32,
         payload: &[u8],
         boot_id: u64,
+        abilities: u8,
     ) {
         if seq != greeting.seq {
             return self.end(Err(ExchangeError::WrongSeq { expected: greeting.seq, found: seq }));
@@ -70,7 +71,8 @@ impl Exchange {
         // A busy host makes either of the two longer than the path.
         let rtt = now.since(greeting.sent).min(greeting.connecting);
         let Welcome { echo, random, link, highest, name } = welcome;
-        let welcomed = Welcomed { link, highest, name, boot_id, key: self.reader.key().cloned(), rtt };
+        let (key, reads_headers) = (self.reader.key().cloned(), abilities & CAN_READ_HEADERS != 0);
+        let welcomed = Welcomed { link, highest, name, boot_id, reads_headers, key, rtt };
         self.news.push_back(ExchangeNews::Link(LinkNews::Welcomed(welcomed.into())));
         self.begin_link(now, [echo, random], Some(rtt));
     }
@@ -83,7 +85,9 @@ impl Exchange {
             ) => {
                 let random = self.random();
                 let welcome = Welcome { echo, random, link, highest, name: self.name.clone() };
-                self.put(Position::Later, &encode_ack(seq, Some(&welcome.encode()), boot_id));
+                let mut plain = Vec::new();
+                encode_welcome(seq, &welcome, boot_id, &mut plain);
+                self.put(Position::Later, &plain);
                 self.begin_link(now, [echo, random], None);
             }
             (ExchangeStage::Linked(channel), input) => {

@@ -49,11 +49,11 @@ impl Exchange {
                 if node.is_empty() || node == self.name =>
             {
                 self.deadline = now + self.timeout;
-                self.send_last(&encode_ack(seq, None, 0), Ok(()));
+                self.send_last(&encode_ack(seq, None), Ok(()));
             }
             Frame::PadAck { seq, len } => {
                 self.deadline = now + self.timeout;
-                self.send_last(&encode_ack(seq, Some(&padding(len)), 0), Ok(()));
+                self.send_last(&encode_ack(seq, Some(&padding(len))), Ok(()));
             }
             Frame::User { payload, ticket } => {
                 let encrypted = self.reader.is_encrypted();
@@ -88,7 +88,7 @@ impl Exchange {
             }
             Frame::UnknownStep { ticket: Some(ticket) } => {
                 self.deadline = now + self.timeout;
-                self.send_last(&encode_ack(ticket.seq(), None, 0), Ok(()));
+                self.send_last(&encode_ack(ticket.seq(), None), Ok(()));
             }
             Frame::UnknownStep { ticket: None } => self.end(Ok(())),
             Frame::Ping { .. } | Frame::Watch { .. } | Frame::Hello { .. } => {
@@ -113,8 +113,8 @@ impl Exchange {
             (Expected::Ack { seq: expected, .. }, Frame::Ack { seq: found, .. }) => {
                 self.end(Err(ExchangeError::WrongSeq { expected, found }));
             }
-            (Expected::Welcome(greeting), Frame::Ack { seq, payload, boot_id }) => {
-                self.handle_welcome(now, greeting, seq, &payload, boot_id);
+            (Expected::Welcome(greeting), Frame::Ack { seq, payload, boot_id, abilities }) => {
+                self.handle_welcome(now, greeting, seq, &payload, boot_id, abilities);
             }
             (Expected::State, frame) => self.refuse_type(MessageType::PushPull, &frame),
             (Expected::Ack { .. } | Expected::Welcome(_), frame) => {

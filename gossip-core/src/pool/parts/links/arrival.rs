@@ -11,6 +11,7 @@ use crate::pool::api::action::UserMessage;
 use crate::pool::context::Context;
 use crate::pool::exchange::Refusal;
 use crate::pool::parts::links::call::OVERHEAD;
+use crate::wire::headers::Headers;
 use crate::wire::link::Status;
 
 /// The holder of a share at a receiver: a link, or `None` for the node itself, and a topic.
@@ -40,11 +41,12 @@ pub(super) struct Arrival {
     pub(super) topic: Option<ShortBytes>,
     pub(super) deadline: Time,
     pub(super) message: UserMessage,
+    pub(super) headers: Headers,
 }
 
 impl Arrival {
     pub(super) fn bytes(&self) -> usize {
-        self.message.bytes.len() + OVERHEAD
+        self.message.bytes.len() + self.headers.bytes() + OVERHEAD
     }
 }
 

@@ -10,6 +10,7 @@ use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
 use crate::pool::exchange::Refusal;
 use crate::pool::parts::links::route::Route;
+use crate::wire::headers::Headers;
 use crate::wire::link::{Head, LinkRecord};
 
 /// What a call or a result counts towards a limit on memory, besides its data.
@@ -20,6 +21,7 @@ pub(crate) struct Call {
     /// `None` for a message.
     pub(super) topic: Option<ShortBytes>,
     pub(crate) data: Bytes,
+    pub(super) headers: Headers,
     pub(super) begun: Time,
     pub(crate) deadline: Time,
     /// `None` until the call is handed to a connection. From then on, the receiver may have it.
@@ -36,12 +38,14 @@ impl Call {
         to: Target,
         topic: Option<ShortBytes>,
         data: Bytes,
+        headers: Headers,
         timeout: Duration,
     ) -> Self {
         Self {
             to,
             topic,
             data,
+            headers,
             begun: now,
             deadline: now + timeout,
             number: None,
@@ -55,11 +59,13 @@ impl Call {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.data.len() + OVERHEAD
+        self.data.len() + self.headers.bytes() + OVERHEAD
     }
 
-    pub(super) fn record(&self, number: u64) -> LinkRecord {
-        let head = Head::Call { topic: self.topic.clone(), deadline: self.deadline };
+    /// Headers would make an older receiver close the connection, so it gets the request without them.
+    pub(super) fn record(&self, number: u64, reads_headers: bool) -> LinkRecord {
+        let headers = if reads_headers { self.headers.clone() } else { Headers::default() };
+        let head = Head::Call { topic: self.topic.clone(), deadline: self.deadline, headers };
         LinkRecord { number, head, data: self.data.clone() }
     }
 }
@@ -75,6 +81,7 @@ impl fmt::Debug for Call {
 pub(super) struct UnservedCall {
     pub(super) topic: ShortBytes,
     pub(super) data: Bytes,
+    pub(super) headers: Headers,
     pub(super) begun: Time,
     pub(super) deadline: Time,
     pub(super) route: Box<Route>,

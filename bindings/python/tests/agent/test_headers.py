@@ -1,0 +1,47 @@
+"""The option `--header` of `gossip call` and `gossip request`."""
+
+import json
+
+import gossip
+import pytest
+from cli import StartAgent
+from conftest import MakeNode
+from gossip_agent.cli import request
+from gossip_agent.daemon.fields import headers_field
+from gossip_agent.status import USAGE, Failure
+from support import eventually
+
+
+def test_the_handler_gets_the_headers(agent: StartAgent, make_node: MakeNode) -> None:
+    pool = make_node("one").register_pool(gossip.PoolConfig.lan(1, suspicion_mult=100))
+    pool.serve("report", lambda request: json.dumps(request.headers).encode())
+    a = agent("a", "--seed", pool.local_node.endpoint, pool="1,suspicion_mult=100")
+    options, seen = ("--header", "X-Id=a=b: c", "--header", "empty="), json.dumps({"x-id": "a=b: c", "empty": ""})
+
+    eventually(lambda: a.tell("call", "report", "", *options).stdout == seen)
+    assert a.tell("call", "report", "", "--all", *options).stdout == f"one: {seen}\n"
+    assert a.tell("request", "one", "report", "", *options).stdout == seen
+
+
+@pytest.mark.parametrize(
+    ("options", "text"),
+    [
+        (["secret"], "must be NAME=VALUE"),
+        (["Authorization: Basic secret=="], "must be NAME=VALUE"),
+        (["a=secret", "a=secret"], "'a' is given twice"),
+        (["a=secret", "A=secret"], '"A" is given twice'),
+        (["a b=secret"], 'name "a b" must have'),
+        (["a=secret\udcff"], "cannot be encoded as UTF-8"),
+        (["a=" + "v" * 20000], "16384"),
+    ],
+)
+def test_a_bad_header_is_an_invalid_option(options: list[str], text: str) -> None:
+    with pytest.raises(Failure, match=text) as raised:
+        request._headers(options)
+    assert raised.value.status == USAGE and "secret" not in str(raised.value)
+
+
+@pytest.mark.parametrize("headers", [["a"], {"a": 1}, "a=1", None])
+def test_the_route_refuses_other_json(headers: object) -> None:
+    with pytest.raises(ValueError, match="headers must be an object"):
+        headers_field({"headers": headers})
