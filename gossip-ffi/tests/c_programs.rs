@@ -136,6 +136,11 @@ fn services() {
 }
 
 #[test]
+fn leave_confirmed() {
+    passes("leave_confirmed");
+}
+
+#[test]
 fn headers() {
     passes("headers");
 }

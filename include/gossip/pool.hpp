@@ -383,6 +383,14 @@ public:
         return kept_member(gossip::members(detail::output<gossip_members_t *>(fail, gossip_pool_local_node, c_handle())));
     }
 
+    /// Whether the latest leave has succeeded and is confirmed: a member that stays has confirmed all shared
+    /// entries and broadcasts that this node holds, or no member may stay. Otherwise data may be lost. It is
+    /// false before a leave, and again after a join. It also works after the shutdown.
+    bool leave_confirmed(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::output<std::int32_t>(fail, gossip_pool_leave_confirmed, c_handle()) != 0;
+    }
+
     /// This node's health score. 0 is healthy, and failed probes raise it.
     std::int32_t health_score(on_error fail GOSSIP_HPP_OR_THROW) const
     {

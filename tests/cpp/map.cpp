@@ -50,4 +50,8 @@ int main()
     THROWS(gossip::errc::invalid_arg, pool.put(binary, "x"));
     THROWS(gossip::errc::invalid_arg, pool.put("k", "x", gossip::entry_kind::shared, 0ms));
     THROWS(gossip::errc::config, node.register_pool(fast_pool(2)).get("k"));
+
+    CHECK(!pool.leave_confirmed());
+    pool.leave(patience);
+    CHECK(pool.leave_confirmed());
 }

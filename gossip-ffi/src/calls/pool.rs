@@ -150,6 +150,21 @@ pub extern "C-unwind" fn gossip_pool_local_node(
     })
 }
 
+/// Returns 1 if the pool's latest leave has succeeded and is confirmed, and otherwise 0. During that
+/// leave, a member that stays has confirmed all shared entries and broadcasts that this node holds, or
+/// no member may stay. A successful leave that isn't confirmed logs a warning, because data may be
+/// lost. It is 0 before a leave, and again after a join. It also works after the shutdown.
+///
+/// Memory: `confirmed` is written on success. Threads: any. Blocks: no.
+/// Status: NULL_ARG, FORKED.
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_pool_leave_confirmed(
+    pool: Option<&gossip_pool_t>,
+    confirmed: Option<&mut MaybeUninit<i32>>,
+) -> gossip_status_t {
+    cancellable(None, || write_out(confirmed, "confirmed", pool_of(pool)?.leave_confirmed().into()))
+}
+
 /// Returns this node's health score. 0 is healthy, and failed probes raise it.
 ///
 /// Memory: `score` is written on success. Threads: any. Blocks: no.

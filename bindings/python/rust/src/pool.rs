@@ -289,6 +289,15 @@ impl Pool {
         wait::attached(|| pool.health_score())
     }
 
+    fn leave_confirmed(&self) -> PyResult<bool> {
+        Ok(self.pool.get()?.leave_confirmed())
+    }
+
+    fn why_not_ready(&self, py: Python<'_>) -> PyResult<Option<String>> {
+        let pool = self.pool.get()?;
+        wait::detached(py, || pool.why_not_ready())
+    }
+
     fn set_local_state(&self, py: Python<'_>, state: Payload<'_>) -> PyResult<()> {
         let (pool, state) = (self.pool.get()?, state.copy(Limit::STATE)?);
         wait::detached(py, || pool.set_local_state(&state))

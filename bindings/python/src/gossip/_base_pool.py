@@ -76,6 +76,17 @@ class BasePool:
         return self._core.health_score()
 
     @property
+    def leave_confirmed(self) -> bool:
+        """Whether the latest `leave` has succeeded and is confirmed.
+
+        During that leave, a member that stays has confirmed all shared entries and broadcasts that this node holds, or
+        no member may stay. A successful leave that isn't confirmed logs a warning, because data may be lost.
+
+        It is false before a leave, and again after a join. You can still read it after the shutdown.
+        """
+        return self._core.leave_confirmed()
+
+    @property
     def protocol_version(self) -> int:
         """The memberlist protocol version that this node speaks in the pool."""
         return self._config.protocol_version

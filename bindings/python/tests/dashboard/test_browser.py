@@ -314,6 +314,19 @@ def test_an_isolated_node_says_so_above_everything_else(served: Served, watch: A
     banner.wait_for(state="hidden")
 
 
+def test_a_node_that_is_not_ready_says_why_until_it_is(start: Any, watch: Any) -> None:
+    a = start("a", pool=f"{FAST_POOL},min_members=2")
+    page = watch(a).page
+    banner, tiles = page.get_by_role("alert"), page.locator("#tiles")
+    banner.get_by_text("This node is not ready: min_members needs 1 more.").wait_for()
+    tiles.get_by_text("not ready").wait_for()
+
+    start("b", "--seed", a.address)
+
+    banner.wait_for(state="hidden")
+    tiles.get_by_text("not ready").wait_for(state="detached")
+
+
 def test_a_node_that_was_declared_dead_says_so(served: Served, watch: Any) -> None:
     page = watch(served).page
     served.call(lambda: served.view._declared_dead(1))

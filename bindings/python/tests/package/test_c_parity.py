@@ -90,6 +90,7 @@ LEDGER = {
     "pool_send_to_address": "Pool.send",
     "pool_ping": "Pool.ping",
     "pool_ping_to": "Pool.ping",
+    "pool_leave_confirmed": "Pool.leave_confirmed",
     "pool_health_score": "Pool.health_score",
     "pool_protocol_version": "Pool.protocol_version",
     "pool_set_local_state": "Pool.set_local_state",

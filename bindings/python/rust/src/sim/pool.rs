@@ -231,6 +231,10 @@ impl SimulatedPool {
         self.machine(Machine::health)
     }
 
+    fn leave_confirmed(&self) -> PyResult<bool> {
+        self.world.read(|sim| sim.leave_confirmed(self.host))
+    }
+
     fn max_broadcast_size(&self) -> PyResult<usize> {
         self.machine(Machine::broadcast_limit)
     }

@@ -26,6 +26,8 @@ pub(crate) struct SimState {
     pub(crate) router: Router,
     pub(crate) cuts: BTreeMap<u64, RuleGuard>,
     cuts_made: u64,
+    /// For each host that has been stopped, whether its last process had a confirmed leave.
+    confirmed_leaves: BTreeMap<usize, bool>,
     failure: Option<Failure>,
 }
 
@@ -44,6 +46,7 @@ impl SharedWorld {
             router: Router::default(),
             cuts: BTreeMap::new(),
             cuts_made: 0,
+            confirmed_leaves: BTreeMap::new(),
             failure: None,
         })))
     }
@@ -147,7 +150,16 @@ impl SimState {
         self.router.take_from(&mut self.world);
         self.router.close(host);
         if self.world.is_up(self.hosts[host]) {
+            self.confirmed_leaves.insert(host, self.leave_confirmed(host));
             end(&mut self.world, self.hosts[host]);
+        }
+    }
+
+    /// Like a real pool, a host still says this after its end. It may also be about to start.
+    pub(crate) fn leave_confirmed(&self, host: usize) -> bool {
+        match self.hosts.get(host).filter(|id| self.world.is_up(**id)) {
+            Some(id) => self.world.leave_confirmed(*id),
+            None => self.confirmed_leaves.get(&host) == Some(&true),
         }
     }
 }

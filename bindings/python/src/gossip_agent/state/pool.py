@@ -7,7 +7,7 @@ from statistics import median
 
 from gossip import Explanation, Member, MemberState, PathState, Pool, UnknownMemberError
 
-from ..binding import members_by_name
+from ..binding import members_by_name, why_not_ready
 from .formats import Event, describe, now
 from .topics import Survey
 
@@ -151,6 +151,7 @@ class PoolView:
             "encrypted": self.verifies_outgoing and len(self.pool.keyring) > 0,
             "health_score": stats.health_score,
             "isolated": bool(stats.counters["isolated"]) or self.probes_fail or self._suspects_everyone(),
+            "not_ready": why_not_ready(self.pool),
             "udp_blocked": sorted(self.udp_blocked),
             "declared_dead": self.declared_dead,
             "stats": {

@@ -91,7 +91,7 @@ function takeNumbers(event) {
   for (const [id, news] of Object.entries(event.pools)) {
     const shown = state.pools.get(Number(id));
     if (!shown) continue;
-    Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, encrypted: news.encrypted, declared_dead: news.declared_dead });
+    Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, not_ready: news.not_ready, encrypted: news.encrypted, declared_dead: news.declared_dead });
     // The curves start from this when the user switches to the pool.
     shown.history = [...shown.history.slice(1 - SECONDS), [event.time, news.stats.packets_received, news.stats.packets_sent]];
     const blocked = new Set(news.udp_blocked);
@@ -137,6 +137,8 @@ function draw() {
   if (!shown) return;
   if (state.isStale) say($("stale"), `The agent has not answered since ${clock(state.silent)}. This page shows the last known state and keeps trying to reconnect.`);
   $("isolated").hidden = !shown.isolated || state.isStale;
+  $("not-ready").hidden = !shown.not_ready || state.isStale;
+  if (shown.not_ready) say($("not-ready"), `This node is not ready: ${visible(shown.not_ready)}.`);
   $("to-map").hidden = !shown.map_size;
   $("to-map").href = `map.html?pool=${shown.id}`;
   const about = [`at ${state.node.addresses.join(", ")}`];
@@ -159,7 +161,7 @@ function draw() {
   say($("only"), `${state.only} only ×`);
   for (const tab of $("pools").children) {
     const other = state.pools.get(Number(tab.dataset.pool));
-    say(tab.querySelector(".mark"), [...other.members.values(), ...other.gone.values()].some((member) => isTroubled(member, now())) ? "!" : "");
+    say(tab.querySelector(".mark"), other.not_ready || [...other.members.values(), ...other.gone.values()].some((member) => isTroubled(member, now())) ? "!" : "");
   }
 }
 
@@ -171,6 +173,7 @@ function drawTiles(shown, all) {
   }
   drawTile("trip", "round trip", trips.length ? trip(trips[trips.length >> 1]) : "–", "");
   if (shown.isolated) drawTile("self", "this node", "isolated", "dead");
+  else if (shown.not_ready) drawTile("self", "this node", "not ready", "suspect");
   else if (shown.health_score) drawTile("self", "this node", `degraded (${shown.health_score})`, "suspect");
   else drawTile("self", "this node", "healthy", "");
 }
