@@ -104,6 +104,11 @@ fn null_strings() {
 }
 
 #[test]
+fn leaving() {
+    passes("leaving", &[]);
+}
+
+#[test]
 fn service_settings() {
     passes("service_settings", &[]);
 }

@@ -143,6 +143,7 @@ private:
 
     static void handle_request(const shared &state, event &request) noexcept
     {
+        (void)gossip_event_set_running(request.c_handle());
 #if GOSSIP_HPP_EXCEPTIONS
         try {
             state.handler(request);
@@ -154,6 +155,7 @@ private:
 #else
         state.handler(request);
 #endif
+        (void)gossip_event_set_running(nullptr);
     }
 
     /// Replies with the result of a handler that takes the event, if it contains bytes and the request is open.

@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::sync::PoisonError;
 
 use bytes::Bytes;
-use gossip_core::runtime::buffers;
+use gossip_core::runtime::{buffers, set_own_handler};
 use gossip_core::{Answer, MAX_REQUEST_LEN, Reply};
 
 use crate::boundary::entry::{or_on_panic, uncancellable};
@@ -161,6 +161,26 @@ pub unsafe extern "C-unwind" fn gossip_event_reject(
             Some(request) => request.answer(|responder| responder.reject(reason)),
             None => Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "event", "is not a request")),
         }
+    })
+}
+
+/// Says that the calling thread now runs the handler of an unanswered REQUEST. Call it with NULL when
+/// the handler has returned. Until then a leave waits for the thread, within its timeout, even if the
+/// request is answered or its caller gives up. That also ends if the thread exits, or begins a leave
+/// itself. `gossip_pool_serve_with` and the C++ `pool::serve` with a handler do this for you.
+///
+/// Memory: borrows `event`, which you may free at any time. Threads: any. Blocks: no.
+/// Status: FORKED; INVALID_ARG for other events.
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_event_set_running(event: Option<&gossip_event_t>) -> gossip_status_t {
+    uncancellable(None, || {
+        let work = match event.map(gossip_event_t::incoming_request).transpose()? {
+            Some(Some(request)) => request.begin_handler(),
+            Some(None) => return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "event", "is not a request")),
+            None => None,
+        };
+        set_own_handler(work);
+        Ok(())
     })
 }
 

@@ -1,6 +1,6 @@
 //! The part of a REQUEST event that sends the answer.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use gossip_core::{Error, Headers, MAX_TOPIC_LEN, Responder};
@@ -36,6 +36,11 @@ impl IncomingRequest {
     /// The time until the caller's timeout, unless the request has been answered.
     pub(crate) fn time_left(&self) -> Option<Duration> {
         self.responder().as_ref().map(Responder::time_left)
+    }
+
+    /// A leave waits while the result exists, unless the request has been answered.
+    pub(crate) fn begin_handler(&self) -> Option<Arc<()>> {
+        self.responder().as_ref().and_then(Responder::begin_handler)
     }
 
     /// Answers the request with `send`, unless it has been answered.

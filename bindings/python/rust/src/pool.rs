@@ -75,7 +75,7 @@ impl Pool {
     }
 
     fn leave(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
-        let left = wait::for_leaves(py, slice::from_ref(self.pool.get()?), convert::limit(timeout))?;
+        let left = wait::for_leaves(py, slice::from_ref(self.pool.get()?), convert::limit(timeout), || ())?;
         left.into_iter().try_for_each(|left| left.map(drop).map_err(errors::to_python))
     }
 

@@ -4,6 +4,7 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossip_core::runtime::set_own_handler;
 use gossip_core::{
     Error, Event, Events, Headers, Pool, Responder as CoreResponder, Server as CoreServer, UserMessage,
     WaitError,
@@ -25,6 +26,9 @@ struct Topic {
     queue: Arc<Events>,
     server: Mutex<Option<CoreServer>>,
 }
+
+/// A leave waits while it exists.
+type Work = Option<Arc<()>>;
 
 /// The fields of a `gossip.Message`, and its responder.
 type Request<'py> = (Bound<'py, PyTuple>, Responder);
@@ -58,7 +62,10 @@ impl Server {
         let (topic, requests, mut source) = (self.0.get()?, PyList::empty(py), None);
         for _ in 0..limit {
             match wait::attached(|| topic.next(Some(Duration::ZERO)))? {
-                Ok(request) => requests.append(to_python(py, request, &mut source)?)?,
+                Ok(request) => {
+                    let work = request.1.begin_handler();
+                    requests.append(to_python(py, request, work, &mut source)?)?;
+                }
                 Err(WaitError::Closed) if requests.is_empty() => return Ok(None),
                 Err(_) => break,
             }
@@ -79,16 +86,21 @@ impl Server {
     fn wait<'py>(&self, py: Python<'py>, timeout: Option<f64>) -> PyResult<Option<Bound<'py, PyTuple>>> {
         exit::mark_hook_thread();
         let topic = self.0.get()?;
+        // The thread's last handler has returned. A leave waits for the next one even before it has the interpreter.
+        set_own_handler(None);
+        let begin = |timeout| {
+            topic.next(timeout).inspect(|(_, responder)| set_own_handler(responder.begin_handler()))
+        };
         // While requests are queued, the thread keeps the interpreter.
-        let next = match wait::attached(|| topic.next(Some(Duration::ZERO)))? {
+        let next = match wait::attached(|| begin(Some(Duration::ZERO)))? {
             Err(WaitError::Timeout) => {
                 let timeout = timeout.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-                wait::detached(py, || Ok::<_, Error>(topic.next(timeout)))?
+                wait::detached(py, || Ok::<_, Error>(begin(timeout)))?
             }
             next => next,
         };
         match next {
-            Ok(request) => to_python(py, request, &mut None)?.into_pyobject(py).map(Some),
+            Ok(request) => to_python(py, request, None, &mut None)?.into_pyobject(py).map(Some),
             Err(WaitError::Timeout) => Ok(Some(PyTuple::empty(py))),
             Err(WaitError::Closed) => Ok(None),
         }
@@ -113,18 +125,21 @@ impl Server {
 fn to_python<'py>(
     py: Python<'py>,
     (message, responder): (UserMessage, CoreResponder),
+    work: Work,
     last: &mut Option<Source<'py>>,
 ) -> PyResult<Request<'py>> {
     let headers = responder.headers().clone();
     Ok((
         notice::message(py, &message, last)?,
-        Responder(PerProcess::new(Mutex::new(Some(responder))), headers),
+        Responder(PerProcess::new(Mutex::new(Some((responder, work)))), headers),
     ))
 }
 
 /// Answers one request. Only the first answer counts, and dropping it without one fails the request.
+///
+/// A leave waits for the handler of a task until it has answered.
 #[pyclass(frozen, module = "gossip._core")]
-pub(crate) struct Responder(PerProcess<Mutex<Option<CoreResponder>>>, Headers);
+pub(crate) struct Responder(PerProcess<Mutex<Option<(CoreResponder, Work)>>>, Headers);
 
 #[pymethods]
 impl Responder {
@@ -157,19 +172,45 @@ impl Responder {
         headers::to_python(py, &self.1)
     }
 
+    /// From now on, a leave waits for the request only while its caller does.
+    fn release(&self) -> PyResult<()> {
+        self.0.get()?.lock().iter_mut().for_each(|(_, work)| *work = None);
+        Ok(())
+    }
+
     /// The seconds for which the caller will still wait.
     fn time_left(&self) -> PyResult<f64> {
-        Ok(self.0.get()?.lock().as_ref().map_or(0.0, |responder| responder.time_left().as_secs_f64()))
+        Ok(self.0.get()?.lock().as_ref().map_or(0.0, |(responder, _)| responder.time_left().as_secs_f64()))
     }
 }
 
 impl Responder {
     fn answer(&self, answer: impl FnOnce(CoreResponder) -> Result<(), Error>) -> PyResult<()> {
-        let Some(responder) = self.0.get()?.lock().take() else { return Ok(()) };
+        let Some((responder, _work)) = self.0.get()?.lock().take() else { return Ok(()) };
         match wait::attached(|| answer(responder))? {
             // A handler that outlives its pool has made no mistake.
             Ok(()) | Err(Error::Closed) => Ok(()),
             Err(error) => Err(errors::to_python(error)),
         }
+    }
+}
+
+/// Keeps the leave of one pool from overtaking those of the node's other pools.
+#[pyclass(frozen, module = "gossip._core")]
+pub(crate) struct HeldLeaves(PerProcess<Mutex<Option<Release>>>);
+
+type Release = Box<dyn FnOnce() + Send>;
+
+impl HeldLeaves {
+    pub(crate) fn new(release: Release) -> Self {
+        Self(PerProcess::new(Mutex::new(Some(release))))
+    }
+}
+
+#[pymethods]
+impl HeldLeaves {
+    fn release(&self) -> PyResult<()> {
+        let release = self.0.get()?.lock().take();
+        release.map_or(Ok(()), wait::attached)
     }
 }

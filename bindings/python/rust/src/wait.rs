@@ -75,6 +75,7 @@ pub(crate) fn for_leaves(
     py: Python<'_>,
     pools: &[Pool],
     timeout: Duration,
+    on_begun: impl FnOnce(),
 ) -> PyResult<Vec<Result<Output, Error>>> {
     let begin = |pool: &Pool| {
         let slot = ResultSlot::new();
@@ -85,6 +86,7 @@ pub(crate) fn for_leaves(
         slot
     };
     let slots: Vec<_> = detached(py, || Ok::<_, Error>(pools.iter().map(begin).collect()))?;
+    attached(on_begun)?;
     slots.iter().map(|slot| slot.wait(py)).collect()
 }
 

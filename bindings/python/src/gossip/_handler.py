@@ -1,13 +1,14 @@
 """Calls the handler of a topic, and answers the request. Threads, asyncio and the simulator all use it."""
 
 from collections.abc import Callable
+from contextvars import ContextVar
 from typing import Any, Protocol
 
 from ._base_pool import BasePool
 from ._types import Message
 from .errors import Declined, ForkedError, Rejected
 
-__all__ = ["CLOSE_TIMEOUT", "RequestSource", "Responder", "TopicHandler"]
+__all__ = ["CLOSE_TIMEOUT", "RequestSource", "Responder", "TopicHandler", "release_own_handler"]
 
 CLOSE_TIMEOUT = 5.0
 """Seconds that the end of a server's block waits for the requests that it has taken."""
@@ -25,7 +26,18 @@ class Responder(Protocol):
     def decline(self) -> None: ...
     def refuse(self) -> None: ...
     def headers(self) -> dict[str, str]: ...
+    def release(self) -> None: ...
     def time_left(self) -> float: ...
+
+
+_own_request: ContextVar[Responder | None] = ContextVar("gossip_own_request", default=None)
+"""The request whose asyncio handler runs in this context."""
+
+
+def release_own_handler() -> None:
+    """Keeps a leave from waiting for the handler that calls it, once the caller of that handler has given up."""
+    if responder := _own_request.get():
+        responder.release()
 
 
 class RequestSource(Protocol):
@@ -64,6 +76,7 @@ class TopicHandler:
 
     def begin(self, fields: tuple[Any, ...], responder: Responder) -> Any:
         """Calls the handler, and returns its result, which may be a coroutine."""
+        _own_request.set(responder)
         return self._function(Message._from_core(self.pool_id, fields, responder))
 
     def finish(self, responder: Responder, reply: object) -> None:

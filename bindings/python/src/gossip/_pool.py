@@ -96,9 +96,9 @@ class Pool(BasePool, EventSource):
         """Finishes the accepted requests, hands over the map, and notifies the members, so that they report no failure.
 
         You needn't stop serving first. New requests are not taken, nor are queued ones that can't finish in time.
-        Handlers can still write, broadcast and call in this pool, and a successful leave loses none of that. They have
-        until the last quarter of the timeout, or its last second if that is later. A leave inside a handler waits for
-        that handler, and so times out.
+        Handlers can still write, broadcast and call until they return, also in other pools that are leaving, and a
+        successful leave loses none of that. They have until the last quarter of the timeout, or its last second if that
+        is later. A leave inside a handler waits for that handler while its caller waits, and so may time out.
 
         You can `join` again afterwards.
         """

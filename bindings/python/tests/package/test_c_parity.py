@@ -202,6 +202,7 @@ LEDGER = {
     "event_header_at": "Message.headers",
     "event_topic": "RequestServer.topic",
     "event_decline": "Declined",
+    "event_set_running": "Pool.serve",
     "event_reject": "Rejected",
     "event_reply_bytes": "Delegate.local_state",
     "event_reply_verdict": "Delegate.notify_alive",

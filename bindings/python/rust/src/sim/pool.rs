@@ -80,6 +80,18 @@ impl SimulatedPool {
         self.world.on_running_host(self.host, |sim, id| sim.world.next_request(id, topic).map(|it| it.id.0))
     }
 
+    /// Whether a leave would wait for a handler of this request.
+    fn precedes_leave(&self, request: u64) -> PyResult<bool> {
+        self.machine(|machine| machine.precedes_leave(RequestId(request)))
+    }
+
+    /// Whether such a handler is running.
+    fn set_busy(&self, is_busy: bool) -> PyResult<()> {
+        self.world.on_running_host(self.host, |sim, id| {
+            sim.world.command(id, |machine, _| machine.set_host_busy(is_busy));
+        })
+    }
+
     fn stop_serving(&self, topic: &str) -> PyResult<()> {
         self.world.on_running_host(self.host, |sim, id| sim.world.stop_serving(id, topic))
     }

@@ -14,6 +14,7 @@ from .._config import Config, PoolConfig
 from .._delegate import Delegate as SyncDelegate
 from .._dispatcher import HOOKS_END, AnyDispatcher
 from .._dispatcher import Dispatcher as SyncDispatcher
+from .._handler import release_own_handler
 from .._hooks import overridden as sync_overridden
 from .._logging import warn_of_failed_leave
 from .._node import Gossip as SyncGossip
@@ -169,10 +170,14 @@ class Gossip(BaseNode, EventSource):
         If some pools fail to leave, the first error is raised after all have finished.
         """
         wait = optional_seconds(self.config.leave_timeout if timeout is None else timeout)
+        release_own_handler()
+        held = self._sync._core.hold_leaves()
         # This includes pools that were registered through `sync`.
         leaves = [self._calls.run(pool._core, _core.Operation.leave(), wait) for pool in self._sync.pools.values()]
-        outcomes = await asyncio.gather(*leaves, return_exceptions=True)
-        for outcome in outcomes:
+        outcomes = asyncio.gather(*leaves, return_exceptions=True)
+        # This runs after the first step of each task, which begins its leave.
+        asyncio.get_running_loop().call_soon(held.release)
+        for outcome in await outcomes:
             # It isn't an error if a pool has already left.
             if isinstance(outcome, BaseException) and not isinstance(outcome, NotJoinedError):
                 raise outcome

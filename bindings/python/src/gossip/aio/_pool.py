@@ -25,7 +25,7 @@ from .._dial import as_socket, dial_operation
 from .._dispatcher import HOOKS_END
 from .._dispatcher import Dispatcher as SyncDispatcher
 from .._events import CHANGES
-from .._handler import TopicHandler
+from .._handler import TopicHandler, release_own_handler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._owners import key_bytes
 from .._pool import Pool as SyncPool
@@ -117,12 +117,13 @@ class Pool(BasePool, EventSource):
         """Finishes the accepted requests, hands over the map, and notifies the members, so that they report no failure.
 
         You needn't stop serving first. New requests are not taken, nor are queued ones that can't finish in time.
-        Handlers can still write, broadcast and call in this pool, and a successful leave loses none of that. They have
-        until the last quarter of the timeout, or its last second if that is later. A leave inside a handler waits for
-        that handler, and so times out.
+        Handlers can still write, broadcast and call until they return, also in other pools that are leaving, and a
+        successful leave loses none of that. They have until the last quarter of the timeout, or its last second if that
+        is later. A leave inside a handler waits for that handler while its caller waits, and so may time out.
 
         You can `join` again afterwards. If the call is cancelled, the notification still spreads.
         """
+        release_own_handler()
         await self._calls.run(self._core, Operation.leave(), optional_seconds(timeout))
 
     async def shutdown(self, timeout: Seconds | None = 5.0) -> None:

@@ -19,7 +19,7 @@ from .._core import Operation
 from .._diagnosis import Diagnosis, Explanation
 from .._dispatcher import HOOKS_END, current_hook_runner
 from .._events import RawEvent
-from .._handler import TopicHandler
+from .._handler import TopicHandler, release_own_handler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._owners import key_bytes
 from .._results import RequestResult, results_of
@@ -168,6 +168,7 @@ class SimulatedPool(aio.Pool):
 
     def leave(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Finishes the accepted requests, and leaves the pool. The process keeps running, and can `join` again."""
+        release_own_handler()
         return self._task("leave", self._pool.start(Operation.leave(), optional_seconds(timeout)))
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:

@@ -24,6 +24,14 @@ class _Responder:
         self._topics = topics
         self._number: int | None = number
 
+    def begin(self) -> None:
+        if self._number is not None:
+            self._topics.on_handler_begun(self._number)
+
+    def release(self) -> None:
+        if self._number is not None:
+            self._topics.on_handler_ended(self._number)
+
     def reply(self, data: Buffer) -> None:
         self._answer("respond", data, None)
 
@@ -46,6 +54,7 @@ class _Responder:
         return 0.0 if self._number is None else max(0.0, self._deadline - self._topics._loop.time())
 
     def _answer(self, method: str, *args: object) -> None:
+        self.release()
         number, self._number = self._number, None
         if number is not None:
             self._topics.command(method, number, *args)
@@ -65,7 +74,12 @@ class _Source:
     def take(self, limit: int) -> list[Any] | None:
         if self._is_closed and not self.requests:
             return None
-        return [self.requests.popleft() for _ in range(min(limit, len(self.requests)))]
+        return [self._begin_oldest() for _ in range(min(limit, len(self.requests)))]
+
+    def _begin_oldest(self) -> tuple[tuple[Any, ...], _Responder]:
+        request = self.requests.popleft()
+        request[1].begin()
+        return request
 
     def pending(self) -> int | None:
         return None if self._is_closed and not self.requests else len(self.requests)
@@ -88,7 +102,7 @@ class _Queue(_Source):
             while self.requests and self.requests[0][1]._number != number:
                 self.requests.popleft()
             if self.requests:
-                taken.append(self.requests.popleft())
+                taken.append(self._begin_oldest())
         return taken
 
 
@@ -100,6 +114,8 @@ class Topics:
         self._is_running = False
         self._loop = loop
         self._sources: dict[str, _Source] = {}
+        # The requests whose handlers a leave waits for.
+        self._handled: set[int] = set()
         # The order of a set would differ between runs.
         self._in_order: list[aio.RequestServer] = []
         # The attribute of a real pool, in which its servers register.
@@ -145,6 +161,18 @@ class Topics:
     def begin_request(self, topic: str) -> int | None:
         """The number of the oldest request that the pool hasn't withdrawn."""
         return self._pool.begin_request(topic) if self._is_running else None
+
+    def on_handler_begun(self, number: int) -> None:
+        """A task has taken a request."""
+        if self._is_running and self._pool.precedes_leave(number):
+            self._handled.add(number)
+            self.command("set_busy", True)
+
+    def on_handler_ended(self, number: int) -> None:
+        """A leave needn't wait for this handler any more."""
+        if number in self._handled:
+            self._handled.remove(number)
+            self.command("set_busy", bool(self._handled))
 
     def remove(self, topic: str) -> None:
         """Stops serving a topic."""
