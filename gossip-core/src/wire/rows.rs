@@ -10,6 +10,7 @@ use crate::base::name::NodeName;
 const ALL_ROWS: u8 = 1;
 const NOT_STAYING: u8 = 2;
 const MORE: u8 = 4;
+const LACKING: u8 = 8;
 
 /// Sequence numbers of one sender.
 pub(crate) type Numbers = RangeInclusive<u64>;
@@ -22,6 +23,8 @@ pub(crate) struct RowsMessage {
     pub(crate) will_forget: bool,
     /// The response had no room for further messages.
     pub(crate) has_more: bool,
+    /// The sender of the response lacks messages that the sender of the request may store.
+    pub(crate) is_lacking: bool,
     /// The boot id of the process that a request is for. A recording is useless against a later process.
     pub(crate) receiver: u64,
     /// The response leaves out messages that are older than this.
@@ -53,6 +56,7 @@ impl RowsMessage {
             has_all_rows: false,
             will_forget: false,
             has_more: false,
+            is_lacking: false,
             receiver: 0,
             age_max: Duration::ZERO,
             sender,
@@ -67,7 +71,8 @@ impl RowsMessage {
         out.put_u8(
             flag(self.has_all_rows, ALL_ROWS)
                 | flag(self.will_forget, NOT_STAYING)
-                | flag(self.has_more, MORE),
+                | flag(self.has_more, MORE)
+                | flag(self.is_lacking, LACKING),
         );
         out.put_u64(self.receiver);
         put_millis(self.age_max, &mut out);
@@ -99,6 +104,7 @@ impl RowsMessage {
             has_all_rows: flags & ALL_ROWS != 0,
             will_forget: flags & NOT_STAYING != 0,
             has_more: flags & MORE != 0,
+            is_lacking: flags & LACKING != 0,
             receiver: bytes.try_get_u64().ok()?,
             age_max: get_millis(&mut bytes)?,
             sender: (*get_bytes(&mut bytes)?).into(),

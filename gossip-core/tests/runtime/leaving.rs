@@ -1,5 +1,7 @@
 //! What a leave waits for on real threads, and what it reports. The simulator tests the rules.
 
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::Duration;
@@ -88,4 +90,37 @@ fn a_handler_that_leaves_after_its_response_does_not_wait_for_itself() {
 
     results.recv_timeout(PATIENCE / 2).unwrap().unwrap();
     server.shutdown(PATIENCE).unwrap();
+}
+
+#[test]
+fn two_pools_that_call_themselves_do_not_keep_each_other_from_leaving() {
+    let (node, pools) = start("ada");
+    let (is_over, replies) = (AtomicBool::new(false), [(); 2].map(|()| AtomicUsize::new(0)));
+    for pool in &pools {
+        let handler = |event| {
+            // The calls must overlap.
+            thread::sleep(Duration::from_millis(20));
+            let Event::Requested { responder, .. } = event else { return };
+            let _ = responder.reply("");
+        };
+        pool.serve_on_threads("work", 4, handler).unwrap();
+    }
+
+    let took = thread::scope(|scope| {
+        for (pool, replies) in pools.iter().zip(&replies).cycle().take(6) {
+            scope.spawn(|| {
+                while !is_over.load(Relaxed) {
+                    let end = pool.call_service("work", None, "", Duration::from_millis(500));
+                    replies.fetch_add(usize::from(end.is_ok_and(|end| end.result.is_ok())), Relaxed);
+                }
+            });
+        }
+        eventually("both pools are busy", || replies.iter().all(|count| count.load(Relaxed) > 6));
+        let begun = Instant::now();
+        let result = node.leave(PATIENCE);
+        is_over.store(true, Relaxed);
+        result.map(|()| begun.elapsed())
+    });
+
+    assert!(took.unwrap() < PATIENCE / 2);
 }

@@ -70,6 +70,40 @@ fn a_member_without_a_map_confirms_no_entries() {
     }
 }
 
+#[test]
+fn a_member_that_has_only_the_number_of_another_writers_broadcast_confirms_nothing() {
+    for_each_seed(4, |world| {
+        let [writer, holder, late] = pool(world, 3, &config())[..] else { unreachable!() };
+        world.run_for(SECOND * 15);
+        let cut = world.isolate(late);
+        world.broadcast(writer, b"news").unwrap();
+        world.run_for(SECOND * 6 / 10);
+        world.kill(writer);
+        world.run_for(SECOND / 20);
+        drop(cut);
+
+        let is_confirmed = leave(world, holder, SECOND * 5);
+
+        world.kill(holder);
+        world.run_for(SECOND * 5);
+        assert!(!is_confirmed || world.app(late).messages.len() == 1);
+    });
+}
+
+#[test]
+fn a_leave_is_confirmed_while_the_others_keep_broadcasting() {
+    for_each_seed(25, |world| {
+        let nodes = pool(world, 6, &config());
+        for tick in 0..400 {
+            let writer = nodes[1 + tick as usize % 5];
+            world.after(SECOND / 100 * tick, move |world| world.broadcast(writer, b"news").unwrap());
+        }
+        world.run_for(SECOND * 2);
+
+        assert!(leave(world, nodes[0], SECOND * 5));
+    });
+}
+
 /// The only member with the entries of a writer that has left, and a new member that is frozen before it has them.
 fn holder_and_frozen_successor(world: &mut World) -> [HostId; 2] {
     let [writer, holder] = pool(world, 2, &config())[..] else { unreachable!() };
@@ -97,11 +131,11 @@ fn the_last_holder_waits_for_a_member_that_is_loading() {
 
 #[test]
 fn that_wait_does_not_make_the_leave_fail() {
-    for seconds in [2, 3, 30] {
+    for tenths in [10, 13, 20, 30, 300] {
         for_each_seed(3, |world| {
             let [holder, _] = holder_and_frozen_successor(world);
 
-            assert!(!leave(world, holder, SECOND * seconds));
+            assert!(!leave(world, holder, SECOND * tenths / 10));
         });
     }
 }

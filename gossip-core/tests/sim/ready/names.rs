@@ -76,3 +76,23 @@ fn a_restart_waits_only_for_the_check_of_a_former_address() {
         });
     }
 }
+
+#[test]
+fn a_conflict_ends_when_the_whole_pool_has_left() {
+    for_each_seed(3, |world| {
+        let pods = three_pods(world);
+        world.set_dns("service", &pods);
+        let clone = world.spawn_as(pods[1], &pod());
+        assert_eq!(wait(world, clone, DEADLINE), Readiness::Incomplete);
+
+        for host in [pods[1], pods[0], pods[2]] {
+            world.leave(host);
+            world.run_for(SECOND / 100);
+            world.kill(host);
+        }
+        world.run_for(SECOND * 30);
+
+        let why = world.machine(clone).why_not_ready();
+        assert!(why.as_ref().is_none_or(|why| !why.contains("name conflict")), "{why:?}");
+    });
+}

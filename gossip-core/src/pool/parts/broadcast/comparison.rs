@@ -102,10 +102,21 @@ impl Broadcast {
         }
         let mut response = self.response(context, &request);
         response.will_forget = !is_for_this_process || context.swim.has_left();
+        response.is_lacking = request.rows.iter().any(|row| self.lacks_some_of(row));
         // Not `Action::Reply`: hosts without a map or migrations needn't handle that.
         let state = OwnState { relay: response.encode(), ..OwnState::default() };
         self.served.push((id, state.relay.len()));
         context.act(Action::Answer { id, state });
+    }
+
+    /// Whether this node has a gap where the node that has sent `row` has none.
+    fn lacks_some_of(&self, row: &WireRow) -> bool {
+        self.table.gaps_within(row.instance, row.dropped.saturating_add(1), row.highest).any(|gap| {
+            let (first, last) =
+                (*gap.start().max(&row.dropped.saturating_add(1)), *gap.end().min(&row.highest));
+            let theirs = row.ranges.get(row.ranges.partition_point(|theirs| *theirs.end() < first));
+            first <= last && theirs.is_none_or(|theirs| first < *theirs.start() || *theirs.end() < last)
+        })
     }
 
     /// The rows in which the other node lacks numbers, and the stored messages among those.
@@ -172,7 +183,7 @@ impl Broadcast {
         let Some(from) = context.streams.get(&id).map(|stream| stream.peer) else { return };
         let Some(response) = RowsMessage::decode(bytes) else { return on_invalid(context, from) };
         self.repair.is_unanswered = false;
-        self.on_handed_over(context, id, from, !response.will_forget);
+        self.on_handed_over(context, id, from, &response);
         if context.swim.has_announced_leave() {
             return;
         }

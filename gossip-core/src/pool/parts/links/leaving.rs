@@ -109,6 +109,12 @@ impl Links {
         false
     }
 
+    /// Whether a request from before the leave is open.
+    #[cfg(feature = "net")]
+    pub(crate) fn has_earlier(&self, now: Time) -> bool {
+        self.dispatch.has_earlier(now)
+    }
+
     /// Whether a caller is still waiting for the response to a request that the application has.
     pub(crate) fn owes_replies(&self, now: Time) -> bool {
         self.dispatch.sources_waiting(now).any(|(source, deadline)| match source {

@@ -49,9 +49,13 @@ impl Dispatch {
         }
     }
 
+    pub(in crate::pool::parts::links) fn has_earlier(&self, now: Time) -> bool {
+        self.delaying_leave(now).any(|open| open.accepted == Accepted::BeforeLeave)
+    }
+
     /// `None` if no handler is likely to need a call of `topic`.
     fn need_for(&self, now: Time, topic: &[u8], is_host_busy: bool) -> Option<Accepted> {
-        if is_host_busy || self.delaying_leave(now).any(|open| open.accepted == Accepted::BeforeLeave) {
+        if is_host_busy || self.has_earlier(now) {
             return Some(Accepted::ForEarlier);
         }
         let may_call =
