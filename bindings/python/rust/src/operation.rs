@@ -60,8 +60,16 @@ impl Operation {
     }
 
     #[staticmethod]
-    fn request(to: Peer, topic: &str, data: Payload<'_>, headers: Option<&Bound<'_, PyAny>>) -> PyResult<Self> {
-        Self::checked(OutgoingRequest::new(Target::from(to).into(), topic, data.copy_for_call(Limit::REQUEST)?), headers)
+    fn request(
+        to: Peer,
+        topic: &str,
+        data: Payload<'_>,
+        headers: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<Self> {
+        Self::checked(
+            OutgoingRequest::new(Target::from(to).into(), topic, data.copy_for_call(Limit::REQUEST)?),
+            headers,
+        )
     }
 
     #[staticmethod]
@@ -71,7 +79,10 @@ impl Operation {
         data: Payload<'_>,
         headers: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<Self> {
-        Self::checked(OutgoingRequest::to_first(callees(members), topic, data.copy_for_call(Limit::REQUEST)?), headers)
+        Self::checked(
+            OutgoingRequest::to_first(callees(members), topic, data.copy_for_call(Limit::REQUEST)?),
+            headers,
+        )
     }
 
     #[staticmethod]
@@ -92,8 +103,8 @@ impl Operation {
         headers: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<Self> {
         let members = members.map(callees);
-        let request =
-            RequestToAll::new(members, topic, data.copy_for_call(Limit::REQUEST)?).map_err(|error| errors::to_python(error.into()))?;
+        let request = RequestToAll::new(members, topic, data.copy_for_call(Limit::REQUEST)?)
+            .map_err(|error| errors::to_python(error.into()))?;
         Ok(CoreOperation::RequestAll(request.with_headers(headers::from_python(headers)?)).into())
     }
 

@@ -94,12 +94,10 @@ class TopicHandler:
         if isinstance(error, ForkedError | SystemExit):
             # This raises `ForkedError` in a child of the handler, which has returned or exited: nothing to report.
             responder.time_left()
-        from ._logging import delegates, log_safely
-
         self._pool._caller.errors.add()
         try:
-            text = "pool %d: the handler of topic %r raised an exception; the request has failed"
-            log_safely(lambda: delegates.error(text, self.pool_id, self.topic, exc_info=error))
+            text = f"the handler of topic {self.topic!r} raised an exception; the request has failed"
+            self._pool._caller.log("a handler raised an exception", text, error, topic=self.topic)
         finally:
             responder.fail(f"{type(error).__name__}: {_text_of(error)}".removesuffix(": "))
 

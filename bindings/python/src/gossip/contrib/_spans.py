@@ -108,7 +108,7 @@ class ClientSpan(_Span):
     """The span of a call."""
 
     def __init__(self, pool: Any, topic: object, own: Mapping[str, str] | None) -> None:
-        super().__init__(getattr(pool._caller, "_node", None), pool.id)
+        super().__init__(pool._caller._node, pool.id)
         is_valid = own is None or _are_valid(own)
         headers = {name.lower(): value for name, value in own.items()} if own and is_valid else {}
         parent = context.get_current()

@@ -150,7 +150,7 @@ def _following(task: Any, span: ClientSpan, loop: AbstractEventLoop) -> Any:
 def _traced_serve(base: Any) -> Callable[..., Any]:
     @wraps(base.serve)
     def serve(pool: Any, topic: str, handler: Callable[[Message], Any], **options: Any) -> Any:
-        tracer, node = pool._tracer, getattr(pool._caller, "_node", None)
+        tracer, node = pool._tracer, pool._caller._node
 
         def blocking(request: Message) -> Any:
             with ServerSpan(tracer, node, topic, request) as span:
