@@ -225,6 +225,10 @@ typedef enum {
     GOSSIP_SERVE_LIMIT = 1024,
 } gossip_request_limit_t;
 typedef enum {
+    GOSSIP_HEADERS_MAX = 64,
+    GOSSIP_HEADERS_SIZE_MAX = 16384,
+} gossip_header_limit_t;
+typedef enum {
     GOSSIP_REFUSAL_NONE = 0,
     GOSSIP_REFUSAL_QUEUE_FULL = 1,
     GOSSIP_REFUSAL_UNHEARD = 2,
@@ -477,6 +481,8 @@ gossip_status_t gossip_pool_members(const gossip_pool_t *pool,
 gossip_status_t gossip_pool_num_members(const gossip_pool_t *pool, size_t *count);
 gossip_status_t gossip_pool_local_node(const gossip_pool_t *pool,
                                        gossip_members_t **members);
+gossip_status_t gossip_pool_leave_confirmed(const gossip_pool_t *pool,
+                                            int32_t *confirmed);
 gossip_status_t gossip_pool_health_score(const gossip_pool_t *pool, int32_t *score);
 gossip_status_t gossip_pool_wall_clock(const gossip_pool_t *pool,
                                        uint64_t received_ns,
@@ -704,6 +710,16 @@ gossip_status_t gossip_pool_request_all(const gossip_pool_t *pool,
                                         int32_t timeout_ms,
                                         gossip_event_t **results,
                                         gossip_error_t **err);
+gossip_status_t gossip_pool_with_headers(const gossip_pool_t *pool,
+                                         const char *const *headers,
+                                         gossip_pool_t **result,
+                                         gossip_error_t **err);
+const char *gossip_event_header(const gossip_event_t *event,
+                                const char *name);
+gossip_status_t gossip_event_header_at(const gossip_event_t *event,
+                                       size_t index,
+                                       const char **name,
+                                       const char **value);
 gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
                                 const char *key,
                                 const void *value,
@@ -812,6 +828,7 @@ gossip_status_t gossip_event_reply_bytes(const gossip_event_t *event,
                                          size_t len);
 gossip_status_t gossip_event_reject(const gossip_event_t *event,
                                     const char *reason);
+gossip_status_t gossip_event_set_running(const gossip_event_t *event);
 gossip_status_t gossip_event_decline(const gossip_event_t *event);
 gossip_status_t gossip_pool_join_async(const gossip_pool_t *pool,
                                        const char *const *seeds,

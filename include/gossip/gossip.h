@@ -174,10 +174,10 @@
 //     gossip_list_pools gossip_new_with_sockets gossip_sockets_from_systemd
 // Pools
 //     gossip_pool_id gossip_pool_get_config gossip_pool_protocol_version gossip_pool_leave
-//     gossip_pool_members gossip_pool_num_members gossip_pool_local_node gossip_pool_health_score
-//     gossip_pool_wall_clock gossip_pool_update_node gossip_pool_set_local_state
-//     gossip_pool_set_ack_payload gossip_pool_forget gossip_pool_disable_tcp_pings_for
-//     gossip_pool_shutdown gossip_pool_free
+//     gossip_pool_members gossip_pool_num_members gossip_pool_local_node
+//     gossip_pool_leave_confirmed gossip_pool_health_score gossip_pool_wall_clock
+//     gossip_pool_update_node gossip_pool_set_local_state gossip_pool_set_ack_payload
+//     gossip_pool_forget gossip_pool_disable_tcp_pings_for gossip_pool_shutdown gossip_pool_free
 // Joining
 //     gossip_pool_join gossip_pool_add_seeds gossip_pool_wait_ready gossip_joined_len
 //     gossip_joined_reached gossip_joined_untried gossip_joined_at gossip_joined_free
@@ -200,6 +200,8 @@
 // Services
 //     gossip_pool_serve_with gossip_pool_servers gossip_pool_call gossip_pool_call_async
 //     gossip_pool_request_all
+// Headers
+//     gossip_pool_with_headers gossip_event_header gossip_event_header_at
 // The shared map
 //     gossip_pool_put gossip_pool_put_many gossip_pool_get gossip_pool_entries gossip_pool_each
 //     gossip_pool_map_is_complete gossip_entries_len gossip_entries_get gossip_entries_free
@@ -219,7 +221,7 @@
 //     gossip_event_state_sender gossip_event_rtt_ns gossip_event_dropped gossip_event_returned
 //     gossip_event_missing gossip_event_joined gossip_event_entry gossip_event_record
 //     gossip_event_free gossip_event_deadline_ms gossip_event_reply_verdict
-//     gossip_event_reply_bytes gossip_event_reject gossip_event_decline
+//     gossip_event_reply_bytes gossip_event_reject gossip_event_set_running gossip_event_decline
 // Asynchronous calls
 //     gossip_pool_join_async gossip_pool_wait_ready_async gossip_pool_leave_async
 //     gossip_pool_update_node_async gossip_pool_send_reliable_async
@@ -731,6 +733,14 @@ typedef enum {
     /// A `limit` for `gossip_pool_serve` that suits most programs.
     GOSSIP_SERVE_LIMIT = 1024,
 } gossip_request_limit_t;
+
+/// The limits of headers.
+typedef enum {
+    /// The maximum number of headers of a request.
+    GOSSIP_HEADERS_MAX = 64,
+    /// The maximum size of all their names and values in bytes, without the NULs.
+    GOSSIP_HEADERS_SIZE_MAX = 16384,
+} gossip_header_limit_t;
 
 /// Why a reliable message or a request was not taken. Later versions may add reasons.
 typedef enum {
@@ -1582,6 +1592,17 @@ GOSSIP_API
 gossip_status_t gossip_pool_local_node(const gossip_pool_t *pool,
                                        gossip_members_t **members);
 
+/// Returns 1 if the pool's latest leave has succeeded and is confirmed, and otherwise 0. During that
+/// leave, a member that stays has confirmed all shared entries and broadcasts that this node holds, or
+/// no member may stay. A successful leave that isn't confirmed logs a warning, because data may be
+/// lost. It is 0 before a leave, and again after a join. It also works after the shutdown.
+///
+/// Memory: `confirmed` is written on success. Threads: any. Blocks: no.
+/// Status: NULL_ARG, FORKED.
+GOSSIP_API
+gossip_status_t gossip_pool_leave_confirmed(const gossip_pool_t *pool,
+                                            int32_t *confirmed);
+
 /// Returns this node's health score. 0 is healthy, and failed probes raise it.
 ///
 /// Memory: `score` is written on success. Threads: any. Blocks: no.
@@ -2222,7 +2243,8 @@ gossip_status_t gossip_pool_serve(const gossip_pool_t *pool,
 /// The handler responds before it returns, for example with `gossip_event_reply_bytes`, and doesn't
 /// free the event. If it doesn't respond, the caller gets REQUEST_FAILED. It is a callback: it must
 /// not unwind, and may call any function except a shutdown of its pool or node, which returns
-/// DEADLOCK. A leave waits for the responses to all requests, so respond before you leave.
+/// DEADLOCK. A leave waits until the handler returns, even if its caller has given up. If the handler
+/// itself leaves, it must respond first.
 ///
 /// To stop serving, call `gossip_pool_serve` with a NULL queue, which doesn't wait: the threads
 /// still handle the queued requests. A shutdown drops those, and waits for the running handlers. A
@@ -2327,6 +2349,47 @@ gossip_status_t gossip_pool_request_all(const gossip_pool_t *pool,
                                         int32_t timeout_ms,
                                         gossip_event_t **results,
                                         gossip_error_t **err);
+
+// =================================================================================================
+// Headers
+// =================================================================================================
+
+/// Returns another handle for the same pool, whose requests all carry `headers` instead of those of
+/// `pool`. `headers` has names and values in turn, and ends with NULL; it may be NULL itself. A
+/// handler reads them with `gossip_event_header`.
+///
+/// A name has 1 to 64 ASCII letters, digits, `-`, `_` or `.`, is turned into lower case, and must be
+/// unique. A member with version 0.1.3 or older gets the request without headers, so a header must not
+/// change what a request means.
+///
+/// Memory: copies `headers`; free `result` with gossip_pool_free. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for an invalid or repeated name; TOO_LARGE
+/// above GOSSIP_HEADERS_MAX or GOSSIP_HEADERS_SIZE_MAX.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_with_headers(const gossip_pool_t *pool,
+                                         const char *const *headers,
+                                         gossip_pool_t **result,
+                                         gossip_error_t **err);
+
+/// Returns the value of the header `name` of a REQUEST, whatever the case of `name`. It returns NULL
+/// if the request has no such header, and for other events.
+///
+/// Memory: the string lives as long as `event`. Threads: any. Blocks: no.
+GOSSIP_API
+const char *gossip_event_header(const gossip_event_t *event,
+                                const char *name);
+
+/// Returns the name and the value of a REQUEST's header number `index`, counted from 0 in the caller's
+/// order. `name` and `value` may be NULL.
+///
+/// Memory: the strings live as long as `event`. Threads: any. Blocks: no.
+/// Status: NULL_ARG; NOT_FOUND after the last header, and for other events.
+GOSSIP_API
+gossip_status_t gossip_event_header_at(const gossip_event_t *event,
+                                       size_t index,
+                                       const char **name,
+                                       const char **value);
 
 // =================================================================================================
 // The shared map
@@ -2780,6 +2843,16 @@ gossip_status_t gossip_event_reply_bytes(const gossip_event_t *event,
 GOSSIP_API
 gossip_status_t gossip_event_reject(const gossip_event_t *event,
                                     const char *reason);
+
+/// Says that the calling thread now runs the handler of an unanswered REQUEST. Call it with NULL when
+/// the handler has returned. Until then a leave waits for the thread, within its timeout, even if the
+/// request is answered or its caller gives up. That also ends if the thread exits, or begins a leave
+/// itself. `gossip_pool_serve_with` and the C++ `pool::serve` with a handler do this for you.
+///
+/// Memory: borrows `event`, which you may free at any time. Threads: any. Blocks: no.
+/// Status: FORKED; INVALID_ARG for other events.
+GOSSIP_API
+gossip_status_t gossip_event_set_running(const gossip_event_t *event);
 
 /// Declines a REQUEST that you haven't acted on, for example because too little time is left. The
 /// caller gets NOT_TAKEN, and may send the request to another member.

@@ -34,7 +34,8 @@ pub type gossip_handler_cb_t =
 /// The handler responds before it returns, for example with `gossip_event_reply_bytes`, and doesn't
 /// free the event. If it doesn't respond, the caller gets REQUEST_FAILED. It is a callback: it must
 /// not unwind, and may call any function except a shutdown of its pool or node, which returns
-/// DEADLOCK. A leave waits for the responses to all requests, so respond before you leave.
+/// DEADLOCK. A leave waits until the handler returns, even if its caller has given up. If the handler
+/// itself leaves, it must respond first.
 ///
 /// To stop serving, call `gossip_pool_serve` with a NULL queue, which doesn't wait: the threads
 /// still handle the queued requests. A shutdown drops those, and waits for the running handlers. A

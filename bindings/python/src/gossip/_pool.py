@@ -170,7 +170,15 @@ class Pool(BasePool, EventSource):
         acknowledged = self._core.run(Operation.send_reliable(peer, message), seconds_until(deadline))
         return Delivery.ACKNOWLEDGED if acknowledged else Delivery.CLOSED
 
-    def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None) -> bytes:
+    def request(
+        self,
+        member: Target,
+        topic: str,
+        data: Buffer,
+        *,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> bytes:
         """Sends a request to a member, which may be this node, and returns the reply of its handler for `topic`.
 
         `member` is a `Member`, or a member's name or IP address and port. Request and reply have up to 1 MiB. The default
@@ -198,7 +206,13 @@ class Pool(BasePool, EventSource):
         return reply
 
     def request_first(
-        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        members: Iterable[Target],
+        topic: str,
+        data: Buffer,
+        *,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> Reply:
         """Sends a request to the first of `members` that takes it, and returns that member and its reply.
 
@@ -214,7 +228,13 @@ class Pool(BasePool, EventSource):
         return Reply._from_core(self._core.run(operation, wait))
 
     def call(
-        self, topic: str, data: Buffer, *, key: str | Buffer | None = None, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        topic: str,
+        data: Buffer,
+        *,
+        key: str | Buffer | None = None,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> Reply:
         """Sends a request to the owner of `key` among the `servers` of `topic`, and returns that member and its reply.
 
@@ -232,7 +252,13 @@ class Pool(BasePool, EventSource):
         return Reply._from_core(self._core.run(operation, wait))
 
     def request_all(
-        self, topic: str, data: Buffer, *, members: Iterable[Target] | None = None, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        topic: str,
+        data: Buffer,
+        *,
+        members: Iterable[Target] | None = None,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> list[RequestResult]:
         """Sends a request to all `servers` of `topic` at once, or to these `members`, and returns one result for each.
 
@@ -241,7 +267,8 @@ class Pool(BasePool, EventSource):
         default, but changes no other result. Without a server, the list is empty.
 
         A node that is still joining waits up to half of the timeout for the servers to be listed. If no seed responds,
-        it lists no other server; `wait_ready` tells that from a topic without servers.
+        it lists no other server; `wait_ready` tells that from a topic without servers. If a seed refuses the node, the
+        only result has its own name, and a `NotTakenError` with that reason.
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
         asked = None if members is None else self._callees(members)

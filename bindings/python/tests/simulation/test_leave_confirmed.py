@@ -7,8 +7,9 @@ import pytest
 from cli import FAST_POOL, StartAgent
 from gossip import aio
 from gossip.testing import Simulation
-from simulation.test_real_and_simulated import CONFIG, Pools, connect
 from support import DEADLINE
+
+from simulation.test_real_and_simulated import CONFIG, Pools, connect
 
 WITH_MAP = replace(CONFIG, map_size=1 << 20)
 WARNING = "no member that stays has confirmed its data"

@@ -154,7 +154,9 @@ class ClientSpan(_Span):
         codes = {_code_of(error) or "FAILED" for error in errors} or {"OK"}
         code = codes.pop() if len(codes) == 1 else "IN_DOUBT" if "IN_DOUBT" in codes else "FAILED"
         failures = [error for error in errors if error is not None]
-        self._set_status(code, next((error for error in failures if _code_of(error) == code), next(iter(failures), None)))
+        self._set_status(
+            code, next((error for error in failures if _code_of(error) == code), next(iter(failures), None))
+        )
 
 
 class ServerSpan(_Span):

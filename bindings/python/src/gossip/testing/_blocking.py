@@ -56,28 +56,58 @@ class BlockingPool(Pool):
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
         self._wait(self._node._broadcast(as_bytes(name, "broadcast name"), message, optional_seconds(timeout)), timeout)
 
-    def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None) -> bytes:
+    def request(
+        self,
+        member: Target,
+        topic: str,
+        data: Buffer,
+        *,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> bytes:
         return self.request_first([member], topic, data, timeout=timeout, headers=headers).data
 
     def request_first(
-        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        members: Iterable[Target],
+        topic: str,
+        data: Buffer,
+        *,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> Reply:
         self._check_may_wait()
-        reply: Reply = self._wait(self._node.request_first(members, topic, data, timeout=timeout, headers=headers), timeout)
+        reply: Reply = self._wait(
+            self._node.request_first(members, topic, data, timeout=timeout, headers=headers), timeout
+        )
         return reply
 
     def call(
-        self, topic: str, data: Buffer, *, key: str | Buffer | None = None, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        topic: str,
+        data: Buffer,
+        *,
+        key: str | Buffer | None = None,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> Reply:
         self._check_may_wait()
         reply: Reply = self._wait(self._node.call(topic, data, key=key, timeout=timeout, headers=headers), timeout)
         return reply
 
     def request_all(
-        self, topic: str, data: Buffer, *, members: Iterable[Target] | None = None, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        topic: str,
+        data: Buffer,
+        *,
+        members: Iterable[Target] | None = None,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> list[RequestResult]:
         self._check_may_wait()
-        task: Task[list[RequestResult]] = self._node.request_all(topic, data, members=members, timeout=timeout, headers=headers)
+        task: Task[list[RequestResult]] = self._node.request_all(
+            topic, data, members=members, timeout=timeout, headers=headers
+        )
         return self._wait(task, timeout)
 
     def serve(

@@ -223,13 +223,27 @@ class SimulatedPool(aio.Pool):
         call = self._pool.start(Operation.send_reliable(self._resolve(target), message), optional_seconds(timeout))
         return self._task("send", call, lambda acked: Delivery.ACKNOWLEDGED if acked else Delivery.CLOSED)
 
-    def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None) -> Task[bytes]:
+    def request(
+        self,
+        member: Target,
+        topic: str,
+        data: Buffer,
+        *,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> Task[bytes]:
         """Sends a request to a member. The task's result is the reply of its handler for `topic`."""
         task = self.request_first([member], topic, data, timeout=timeout, headers=headers)
         return Task(f"request of {self.name}", task._is_done, lambda: task.result().data, task._cancel)
 
     def request_first(
-        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        members: Iterable[Target],
+        topic: str,
+        data: Buffer,
+        *,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> Task[Reply]:
         """Sends a request to the first of `members` that takes it. The task's result is that member and its reply."""
         wait = seconds(self.config.tcp_timeout if timeout is None else timeout)
@@ -237,7 +251,13 @@ class SimulatedPool(aio.Pool):
         return self._task("request", self._pool.start(operation, wait), Reply._from_core)
 
     def call(
-        self, topic: str, data: Buffer, *, key: str | Buffer | None = None, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        topic: str,
+        data: Buffer,
+        *,
+        key: str | Buffer | None = None,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> Task[Reply]:
         """Calls a server of `topic`: the owner of `key`, or any. The task's result is that member and its reply."""
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
@@ -245,7 +265,13 @@ class SimulatedPool(aio.Pool):
         return self._task("call", self._pool.start(operation, wait), Reply._from_core)
 
     def request_all(
-        self, topic: str, data: Buffer, *, members: Iterable[Target] | None = None, timeout: Seconds | None = None, headers: Mapping[str, str] | None = None
+        self,
+        topic: str,
+        data: Buffer,
+        *,
+        members: Iterable[Target] | None = None,
+        timeout: Seconds | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> Task[list[RequestResult]]:
         """Sends a request to all servers of `topic`, or to these `members`. The task has one result for each."""
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)

@@ -151,7 +151,9 @@ class Topics:
             server.close()
         return servers
 
-    def deliver(self, topic: str, fields: tuple[Any, ...], number: int, deadline: float, headers: dict[str, str]) -> None:
+    def deliver(
+        self, topic: str, fields: tuple[Any, ...], number: int, deadline: float, headers: dict[str, str]
+    ) -> None:
         """Passes a request to its handler."""
         if (source := self._sources.get(topic)) is None:
             return _Responder(self, number, deadline, headers).refuse()

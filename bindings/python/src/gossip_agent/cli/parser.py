@@ -349,7 +349,9 @@ def _add_request_arguments(command: Any) -> None:
         nargs="?",
         help="up to 1 MiB, or - for standard input (default: standard input, unless it is a terminal)",
     )
-    command.add_argument("--header", action="append", default=[], metavar="NAME=VALUE", help="a header for the handler; can be repeated")
+    command.add_argument(
+        "--header", action="append", default=[], metavar="NAME=VALUE", help="a header for the handler; can be repeated"
+    )
     command.add_argument("--timeout", type=seconds, metavar="SECONDS", help="time limit, at most 300 (default: 10)")
     _add_target(command)
     _add_json(command)

@@ -74,7 +74,9 @@ def _request(pool: Pool, to: str, topic: str, data: bytes, timeout: float, heade
         return _no_reply(error)
 
 
-def _call(pool: Pool, topic: str, key: str | None, data: bytes, timeout: float, headers: dict[str, str]) -> dict[str, Any]:
+def _call(
+    pool: Pool, topic: str, key: str | None, data: bytes, timeout: float, headers: dict[str, str]
+) -> dict[str, Any]:
     try:
         member, reply = pool.call(topic, data, key=key, timeout=timeout, headers=headers)
     except NO_REPLY as error:
