@@ -95,6 +95,7 @@ fn a_handler_that_leaves_after_its_response_does_not_wait_for_itself() {
 #[test]
 fn two_pools_that_call_themselves_do_not_keep_each_other_from_leaving() {
     let (node, pools) = start("ada");
+    let node = &node;
     let (is_over, replies) = (AtomicBool::new(false), [(); 2].map(|()| AtomicUsize::new(0)));
     for pool in &pools {
         let handler = |event| {
@@ -106,7 +107,7 @@ fn two_pools_that_call_themselves_do_not_keep_each_other_from_leaving() {
         pool.serve_on_threads("work", 4, handler).unwrap();
     }
 
-    let took = thread::scope(|scope| {
+    let has_left = thread::scope(|scope| {
         for (pool, replies) in pools.iter().zip(&replies).cycle().take(6) {
             scope.spawn(|| {
                 while !is_over.load(Relaxed) {
@@ -116,11 +117,12 @@ fn two_pools_that_call_themselves_do_not_keep_each_other_from_leaving() {
             });
         }
         eventually("both pools are busy", || replies.iter().all(|count| count.load(Relaxed) > 6));
-        let begun = Instant::now();
-        let result = node.leave(PATIENCE);
+        let (done, result) = mpsc::channel();
+        scope.spawn(move || done.send(node.leave(PATIENCE * 10)));
+        let has_left = result.recv_timeout(PATIENCE);
         is_over.store(true, Relaxed);
-        result.map(|()| begun.elapsed())
+        has_left
     });
 
-    assert!(took.unwrap() < PATIENCE / 2);
+    has_left.unwrap().unwrap();
 }

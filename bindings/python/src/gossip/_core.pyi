@@ -26,6 +26,7 @@ __all__ = [
     "Connection",
     "Events",
     "Gossip",
+    "HeldLeaves",
     "Interrupt",
     "Listener",
     "Log",
