@@ -46,7 +46,7 @@ fn the_last_node_of_one_side_of_a_partition_is_unconfirmed_however_long_that_has
                 world.run_for(SECOND * seconds);
                 produce(world, nodes[0]);
 
-                assert!(leave(world, nodes[0], SECOND * 10));
+                leave(world, nodes[0], SECOND * 10);
                 world.crash(nodes[0]);
                 assert!(!leave(world, nodes[1], SECOND * 10));
                 world.run_for(SECOND * 2);

@@ -30,7 +30,8 @@ fn it_is_not_ready_until_the_holder_of_the_name_is_gone() {
             assert_eq!(wait(world, clone, SECOND * 15), Readiness::Joined);
             assert!(has_flag(world, clone));
             assert_eq!(world.machine(clone).why_not_ready(), None);
-            world.run_until(SECOND * 3, |world| {
+            // A member that has just heard from the holder checks again after 5 s.
+            world.run_until(SECOND * 10, |world| {
                 world.belief(pods[0], clone).is_some_and(|member| member.addr() == world.addr(clone))
             });
         });
