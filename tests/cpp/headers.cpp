@@ -46,10 +46,10 @@ void bad_headers_are_refused(const gossip::pool &pool)
     std::error_code code;
     gossip::failure why;
 
-    THROWS(gossip::errc::invalid_arg, pool.with_headers({{"a b", "1"}}));
-    THROWS(gossip::errc::too_large, pool.with_headers({{"a", std::string(GOSSIP_HEADERS_SIZE_MAX, 'v')}}));
-    THROWS(gossip::errc::null_arg, pool.with_headers({{"a", unset}}));
-    THROWS(gossip::errc::null_arg, pool.with_headers({{unset, "1"}}));
+    THROWS(gossip::errc::invalid_arg, (void)pool.with_headers({{"a b", "1"}}));
+    THROWS(gossip::errc::too_large, (void)pool.with_headers({{"a", std::string(GOSSIP_HEADERS_SIZE_MAX, 'v')}}));
+    THROWS(gossip::errc::null_arg, (void)pool.with_headers({{"a", unset}}));
+    THROWS(gossip::errc::null_arg, (void)pool.with_headers({{unset, "1"}}));
     CHECK(!pool.with_headers({{"id", std::string("1\0002", 3)}}, {code, why}));
     CHECK(code == gossip::errc::invalid_arg && std::string(why.message()).find("NUL") != std::string::npos);
 }

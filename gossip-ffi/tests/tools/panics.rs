@@ -64,6 +64,8 @@ fn block(function: &Function) -> String {
         writeln!(text, "        panic_in(\"{name}\");\n        {kind}got = {call_it};\n        calm();")
             .unwrap();
         text += &match (returns.starts_with("const char"), has_handle) {
+            // NULL stands for a header that is absent.
+            (true, true) if name == "gossip_event_header" => "        CHECK(got == NULL);\n".to_owned(),
             (true, true) => format!("        CHECK(got != NULL && strcmp(got, {neutral}) == 0);\n"),
             (true, false) => "        CHECK(got != NULL && strlen(got) < 20);\n".to_owned(),
             // Where bytes that are not there stand does not matter.

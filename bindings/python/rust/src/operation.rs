@@ -60,6 +60,7 @@ impl Operation {
     }
 
     #[staticmethod]
+    #[pyo3(signature = (to, topic, data, headers = None))]
     fn request(
         to: Peer,
         topic: &str,

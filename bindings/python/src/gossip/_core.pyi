@@ -1,4 +1,4 @@
-"""The compiled part. It is private, and its arguments have no defaults."""
+"""The compiled part. It is private."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, final, type_check_only
@@ -162,7 +162,7 @@ class Operation:
     @staticmethod
     def send_reliable(to: _Peer, message: _Buffer) -> Operation: ...
     @staticmethod
-    def request(to: _Peer, topic: str, data: _Buffer, headers: Mapping[str, str] | None) -> Operation: ...
+    def request(to: _Peer, topic: str, data: _Buffer, headers: Mapping[str, str] | None = None) -> Operation: ...
     @staticmethod
     def request_first(
         members: list[_Peer], topic: str, data: _Buffer, headers: Mapping[str, str] | None
