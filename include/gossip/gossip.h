@@ -2364,7 +2364,7 @@ gossip_status_t gossip_pool_request_all(const gossip_pool_t *pool,
 ///
 /// Memory: copies `headers`; free `result` with gossip_pool_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for an invalid or repeated name; TOO_LARGE
-/// above GOSSIP_HEADERS_MAX or GOSSIP_HEADERS_SIZE_MAX.
+/// above 64 headers, or 16 KiB of names and values.
 GOSSIP_API
 GOSSIP_NODISCARD
 gossip_status_t gossip_pool_with_headers(const gossip_pool_t *pool,
@@ -2849,7 +2849,7 @@ gossip_status_t gossip_event_reject(const gossip_event_t *event,
 /// request is answered or its caller gives up. That also ends if the thread exits, or begins a leave
 /// itself. `gossip_pool_serve_with` and the C++ `pool::serve` with a handler do this for you.
 ///
-/// Memory: borrows `event`, which you may free at any time. Threads: any. Blocks: no.
+/// Memory: borrows `event`, which may be NULL; you may free it at any time. Threads: any. Blocks: no.
 /// Status: FORKED; INVALID_ARG for other events.
 GOSSIP_API
 gossip_status_t gossip_event_set_running(const gossip_event_t *event);

@@ -69,7 +69,7 @@ unsafe fn pairs_of<'a>(mut list: *const *const c_char) -> Result<Vec<(&'a str, &
 ///
 /// Memory: copies `headers`; free `result` with gossip_pool_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for an invalid or repeated name; TOO_LARGE
-/// above GOSSIP_HEADERS_MAX or GOSSIP_HEADERS_SIZE_MAX.
+/// above 64 headers, or 16 KiB of names and values.
 #[must_use]
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_with_headers(

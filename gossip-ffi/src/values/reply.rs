@@ -169,7 +169,7 @@ pub unsafe extern "C-unwind" fn gossip_event_reject(
 /// request is answered or its caller gives up. That also ends if the thread exits, or begins a leave
 /// itself. `gossip_pool_serve_with` and the C++ `pool::serve` with a handler do this for you.
 ///
-/// Memory: borrows `event`, which you may free at any time. Threads: any. Blocks: no.
+/// Memory: borrows `event`, which may be NULL; you may free it at any time. Threads: any. Blocks: no.
 /// Status: FORKED; INVALID_ARG for other events.
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_event_set_running(event: Option<&gossip_event_t>) -> gossip_status_t {

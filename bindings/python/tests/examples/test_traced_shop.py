@@ -1,10 +1,11 @@
 """The example in which one trace goes from Python through C++ to Python."""
 
+import asyncio
 import signal
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Iterator
-from contextlib import ExitStack, asynccontextmanager
+from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -51,28 +52,29 @@ def test_the_example_prints_one_trace(checkout: Path, stack: ExitStack) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_the_trace_begins_in_an_instrumented_fastapi_application(checkout: Path, stack: ExitStack) -> None:
     tracing, baggage = Tracing(), need("opentelemetry.baggage")
-
-    @asynccontextmanager
-    async def lifespan(app: Any) -> AsyncIterator[None]:
-        async with aio.Gossip(config("shop")) as node:
-            app.state.pool = pool = tracing.instrument(node.register_pool(gossip.PoolConfig.lan(1)))
-            pool.serve("stock", lambda request: request.data + f" of {baggage.get_baggage('user')}".encode())
-            stack.callback(Process("{}:{}".format(*node.address), program=str(checkout)).kill)
-            yield
-
-    app = need("fastapi").FastAPI(lifespan=lifespan)
-
-    async def order() -> Any:
-        return (await app.state.pool.call("checkout", b"apple", timeout=DEADLINE)).data.decode()
-
-    app.get("/order")(order)
+    app = need("fastapi").FastAPI()
     instrumentor = need("opentelemetry.instrumentation.fastapi").FastAPIInstrumentor
     instrumentor.instrument_app(app, tracer_provider=tracing.provider, exclude_spans=["receive", "send"])
-    with need("fastapi.testclient").TestClient(app) as client:
-        assert client.get("/order", headers={"baggage": "user=ada"}).json() == "paid for apple of ada"
+
+    async def main() -> None:
+        async with aio.Gossip(config("shop")) as node:
+            pool = tracing.instrument(node.register_pool(gossip.PoolConfig.lan(1)))
+            pool.serve("stock", lambda request: request.data + f" of {baggage.get_baggage('user')}".encode())
+            stack.callback(Process("{}:{}".format(*node.address), program=str(checkout)).kill)
+
+            async def order() -> Any:
+                return (await pool.call("checkout", b"apple", timeout=DEADLINE)).data.decode()
+
+            app.get("/order")(order)
+            request = {"type": "http", "method": "GET", "path": "/order", "query_string": b""}
+            response: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
+            await app({**request, "headers": [(b"baggage", b"user=ada")]}, asyncio.Queue().get, response.put)
+            assert response.get_nowait()["status"] == 200
+            assert response.get_nowait()["body"] == b'"paid for apple of ada"'
+
+    asyncio.run(main())
 
     call = "SERVER GET /order > CLIENT checkout"
     assert tracing.tree() == ["SERVER GET /order", call, f"{call} > SERVER stock"]

@@ -62,7 +62,8 @@ def instrument(pool: P, *, tracer_provider: trace.TracerProvider | None = None) 
     vars(pool)["_tracer"] = trace.get_tracer(__name__, __version__, tracer_provider)
     if not is_traced:
         # Methods on the instance would refer to it in a cycle, and so keep its node running after the last reference.
-        pool.__class__ = _traced_class(type(pool))
+        base: type = type(pool)
+        pool.__class__ = _traced_class(base)
     if isinstance(pool, AsyncPool):
         instrument(pool.sync, tracer_provider=tracer_provider)
     return pool
