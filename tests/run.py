@@ -45,9 +45,11 @@ class Runner:
         foreground = [job for job in jobs if not job.background]
         background = [job for job in jobs if job.background]
         unfinished: list[Future[None]] = []
+        # On a slow machine, a background job gets hardly any CPU time until the others have ended.
+        idle_limit = 2 * limit
         with ThreadPoolExecutor(self._at_a_time) as pool, ThreadPoolExecutor(self._at_a_time) as idle:
             for stage in sorted({job.stage for job in jobs}):
-                unfinished += [idle.submit(self._run_lane, lane, limit) for lane in lanes(background, stage)]
+                unfinished += [idle.submit(self._run_lane, lane, idle_limit) for lane in lanes(background, stage)]
                 self._wait([pool.submit(self._run_lane, lane, limit) for lane in lanes(foreground, stage)])
             self._wait(unfinished)
 
