@@ -88,8 +88,12 @@ def test_each_coroutine_carries_headers_also_after_a_failover(is_real: bool) -> 
 
 def test_a_kept_request_has_its_headers_and_is_otherwise_an_ordinary_message(pool: gossip.Pool) -> None:
     kept: list[Message] = []
-    pool.serve("keep", lambda request: bytes(kept.append(request) or 0))
 
+    def keep(request: Message) -> bytes:
+        kept.append(request)
+        return b""
+
+    pool.serve("keep", keep)
     pool.call("keep", b"", headers=SENT, timeout=DEADLINE)
 
     [request] = kept
