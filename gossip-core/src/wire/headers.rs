@@ -98,7 +98,7 @@ impl Headers {
         HeaderIter(self.encoded())
     }
 
-    /// Whether there is no header.
+    /// Whether the list of headers is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_none()
     }

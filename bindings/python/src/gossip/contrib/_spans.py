@@ -165,7 +165,7 @@ class ServerSpan(_Span):
     def __init__(self, tracer: trace.Tracer, node: str | None, topic: str, request: Message) -> None:
         super().__init__(node, request.pool_id)
         self._request = request
-        # Without a header, the span is a root. The current context is that of whoever called `serve`.
+        # Without a header, start a new trace: the current context belongs to the caller of `serve`.
         parent = context.Context()
         with self._contained():
             parent = propagate.extract(request.headers, parent)

@@ -11,7 +11,7 @@ and `rpc.system.name` is `gossip`.
 | `NOT_TAKEN` | no handler acts on the call; `gossip.refusal` has the reason | the handler has declined it |
 | `FAILED` | the handler has failed or rejected the call | the handler has failed, or was cancelled |
 | `IN_DOUBT` | the handler may have run | |
-| `REJECTED` | | the handler has rejected it, which is no error |
+| `REJECTED` | | the handler rejected the request; not an error |
 
 `error.type` repeats the code of an error. For a call with an invalid argument, it is the class of the exception.
 `request_all` has one span. It is `NOT_TAKEN` only if that holds for each member, and otherwise `IN_DOUBT` or `FAILED`

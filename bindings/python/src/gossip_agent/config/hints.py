@@ -1,4 +1,4 @@
-"""The setting that a user means by a name that doesn't exist. A similar name alone is no evidence."""
+"""Suggests the intended setting for an unknown name. A similar spelling alone is not enough for a suggestion."""
 
 from collections.abc import Collection
 
