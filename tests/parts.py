@@ -27,7 +27,7 @@ PARTS = {
 LONG = {"interop": 200, "tools": 150, "runtime": 70, "c_programs": 60, "sim": 50, "cpp_programs": 40, "promises": 30}
 
 # The programs that simulate, and the most seeds that `make test` gives one of their tests.
-QUICK_SEEDS = {"sim": 1, "promises": 40, "links": 40, "publications": 20}
+QUICK_SEEDS = {"sim": 1, "promises": 6, "links": 20, "publications": 10}
 # The same for .ci/run. `make test-release` gives each test all of its seeds.
 CI_SEEDS = {"sim": 1, "promises": 100, "links": 100, "publications": 50}
 

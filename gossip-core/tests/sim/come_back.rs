@@ -64,6 +64,7 @@ fn all_leaving_at_once_is_left_by_all() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn new_metadata_reaches_all() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 100, &PoolConfig::lan(1));

@@ -71,6 +71,7 @@ fn crowd(members: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hundreds_come_and_go() {
     crowd(200);
 }

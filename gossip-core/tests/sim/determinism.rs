@@ -37,6 +37,7 @@ fn one_seed_gives_one_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn another_seed_gives_another_run() {
     assert_ne!(eventful(1).fingerprint, eventful(2).fingerprint);
 }

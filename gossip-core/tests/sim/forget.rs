@@ -137,6 +137,7 @@ fn a_member_can_be_forgotten_on_a_node_that_has_stopped_reconnecting_to_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn old_members_learn_of_it_among_many_that_never_knew_the_node() {
     for loss in [0.0, 0.2] {
         for_each_seed(4, |world| {

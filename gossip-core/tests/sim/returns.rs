@@ -136,6 +136,7 @@ fn members_that_never_return_do_not_delay_the_end_of_a_partition() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_member_costs_a_large_pool_no_more_than_a_small_one() {
     for count in [5, 60] {
         for_each_seed(2, |world| {

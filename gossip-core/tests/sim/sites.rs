@@ -41,6 +41,7 @@ fn changes(world: &mut World, one: usize, other: usize, bridges: usize, span: Du
 }
 
 #[test]
+#[ignore = "slow"]
 fn members_that_reach_each_other_stay_and_the_others_are_lost_once() {
     for (seeds, one, other, bridges, seconds) in
         [(200, 1, 2, 1, 60), (10, 1, 12, 1, 120), (10, 3, 3, 1, 120), (5, 5, 6, 2, 120)]

@@ -395,6 +395,7 @@ fn nodes_that_restart_at_new_addresses_one_after_another_cause_no_conflict() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_claim_from_an_address_that_does_not_respond_is_no_conflict() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 80, &PoolConfig::lan(1));

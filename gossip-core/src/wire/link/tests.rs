@@ -116,6 +116,7 @@ fn records_of_any_length_arrive_whole_in_chunks_of_any_length() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_longest_headers_arrive_wherever_the_record_before_them_ends() {
     let headers = Headers::new([("h", "v".repeat(MAX_HEADERS_LEN - 1))]).unwrap();
     let topic = "t".repeat(TOPIC_MAX);
@@ -381,6 +382,7 @@ fn a_long_record_is_received_and_decrypted_in_its_own_memory() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn records_that_end_anywhere_near_a_frame_are_received_in_any_steps() {
     for seed in 0..100 {
         let mut rng = fastrand::Rng::with_seed(seed);

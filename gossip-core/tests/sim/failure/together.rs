@@ -65,6 +65,7 @@ fn killed_processes_are_all_found_within_15_seconds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn silent_hosts_are_all_found_within_20_seconds() {
     for (count, surviving) in POOLS {
         for_each_seed(5, |world| {

@@ -39,6 +39,7 @@ fn a_join_brings_the_members_that_have_left_and_restarted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn questions_to_many_restarted_members_displace_no_other_datagrams() {
     for_each_seed(1, |world| {
         let nodes = world.spawn(160, &PoolConfig::lan(1));

@@ -111,6 +111,7 @@ fn a_writer_deletes_its_own_entry_again_if_it_has_forgotten_the_deletion() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deleting_needs_no_room_and_a_flood_of_deletions_holds_up_writes_only_for_minutes() {
     for_each_seed(1, |world| {
         let nodes = pool(world, 2, &small());

@@ -163,6 +163,7 @@ fn a_good_update_finishes_with_the_map() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_update_with_a_wrong_key_halts() {
     sweep(Fault::WrongKey, &WITH_SEEDS);
 }

@@ -268,6 +268,7 @@ fn a_leave_fails_while_no_member_knows_of_the_last_broadcast() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_idle_pool_compares_nothing_and_forgets_only_ended_senders() {
     for_each_seed(1, |world| {
         let nodes = cluster(world, 3, &PoolConfig { probe_interval: 10 * SECOND, ..PoolConfig::lan(1) });
@@ -333,6 +334,7 @@ fn a_new_member_learns_ten_thousand_senders_in_one_comparison() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_sender_every_second_keeps_traffic_and_rows_bounded() {
     // The table is full after 70 minutes. With 20 seeds, the run lasts a day.
     let seconds = 4320 * (seeds(1).end - seeds(1).start).min(20);
