@@ -50,11 +50,37 @@ fn compile(compiler: &str, source: &str, name: &str, flags: &[&str]) -> PathBuf 
 /// The flags of `plain.cpp`.
 const PLAIN: [&str; 2] = ["-fno-exceptions", "-fno-rtti"];
 
+/// A header that includes `check.hpp`, and is precompiled. That saves about a third of the time to compile a program.
+fn precompiled_header() -> &'static str {
+    static HEADER: OnceLock<PathBuf> = OnceLock::new();
+    let header = HEADER.get_or_init(|| {
+        let header = program_dir().join("precompiled.hpp");
+        // A new time of the file would make all programs stale.
+        if !header.exists() {
+            written("precompiled.hpp", "#include \"check.hpp\"\n");
+        }
+        let mut command = Command::new("g++");
+        command.args(["-g1", "-std=c++17", "-pthread"]).args(WARNINGS).arg("-I").arg(include_dir());
+        command.arg("-iquote").arg(root().join("tests/cpp")).arg(&header);
+        compile_stale(&mut command, &program_dir().join("precompiled.hpp.gch"));
+        header
+    });
+    header.to_str().expect("the path is text")
+}
+
 /// Compiles a program of `tests/cpp` as C++17, and runs it.
-fn passes(name: &str, flags: &[&str]) {
+fn passes_with(name: &str, flags: &[&str]) {
     if has("g++", name) {
         let flags = [&["-std=c++17"], flags].concat();
         run(&mut Command::new(compile("g++", &format!("tests/cpp/{name}.cpp"), name, &flags)));
+    }
+}
+
+/// The same with the precompiled header, for a program that begins by including `check.hpp`.
+fn passes(name: &str) {
+    if has("g++", name) {
+        // Without -fpch-deps, a change of `gossip.hpp` wouldn't make the program stale.
+        passes_with(name, &["-include", precompiled_header(), "-fpch-deps", "-Winvalid-pch"]);
     }
 }
 
@@ -79,58 +105,58 @@ fn every_program_passes_as_cpp20_with_clang() {
 
 #[test]
 fn errors() {
-    passes("errors", &[]);
+    passes("errors");
 }
 
 #[test]
 #[ignore = "slow"]
 fn exit_in_a_callback() {
-    passes("exits", &[]);
+    passes_with("exits", &[]);
 }
 
 #[test]
 fn asynchronous_calls_and_events() {
-    passes("async", &[]);
+    passes("async");
 }
 
 #[test]
 fn requests() {
-    passes("requests", &[]);
+    passes("requests");
 }
 
 #[test]
 fn null_strings() {
-    passes("null_strings", &[]);
+    passes("null_strings");
 }
 
 #[test]
 fn leaving() {
-    passes("leaving", &[]);
+    passes("leaving");
 }
 
 #[test]
 fn service_settings() {
-    passes("service_settings", &[]);
+    passes("service_settings");
 }
 
 #[test]
 fn services() {
-    passes("services", &[]);
+    passes("services");
 }
 
 #[test]
 fn headers() {
-    passes("headers", &[]);
+    passes("headers");
 }
 
 #[test]
 fn publications() {
-    passes("publications", &[]);
+    passes("publications");
 }
 
 #[test]
 fn the_shared_map() {
-    passes("map", &[]);
+    passes("map");
 }
 
 #[test]
@@ -144,7 +170,7 @@ fn the_registry_example_works() {
 #[test]
 #[ignore = "needs valgrind"]
 fn lifetime_also_under_valgrind() {
-    passes("lifetime", &[]);
+    passes("lifetime");
     if has("g++", "lifetime under valgrind") && has("valgrind", "lifetime under valgrind") {
         let mut valgrind = Command::new("valgrind");
         valgrind.args(["--quiet", "--fair-sched=try", "--error-exitcode=9", "--leak-check=full"]);
@@ -154,18 +180,18 @@ fn lifetime_also_under_valgrind() {
 
 #[test]
 fn pools() {
-    passes("pool", &[]);
+    passes("pool");
 }
 
 #[test]
 fn the_port() {
-    passes("port", &[]);
+    passes("port");
 }
 
 #[test]
 #[ignore = "slow"]
 fn without_exceptions_and_type_information() {
-    passes("plain", &PLAIN);
+    passes_with("plain", &PLAIN);
 }
 
 /// The sanitizers look into the C++ side; that they are there is shown by a program that is
@@ -425,5 +451,5 @@ fn grpc_calls_of_any_size_share_the_port_with_gossip() {
 
 #[test]
 fn durations() {
-    passes("durations", &[]);
+    passes("durations");
 }
