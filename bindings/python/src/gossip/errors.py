@@ -76,7 +76,8 @@ def _sentence(field: str | None, value: str | None, rule: str) -> str:
     # Don't repeat the value if the rule already quotes the invalid part.
     if not value or any(part and part in value for part in rule.split('"')[1::2]):
         return f"{field}: {rule}"
-    shown = value if len(value) <= LONG else f"{value[:LONG]}..."
+    # The end of a path names the file.
+    shown = value if len(value) <= LONG else f"{value[: LONG // 2]}...{value[-LONG // 2 :]}"
     return f"{field} is {shown}, {rule}"
 
 

@@ -32,7 +32,9 @@ def test_the_map_survives_a_restart_and_a_change_of_the_working_directory(
 
 
 def test_a_refusal_names_the_setting(node: gossip.Gossip, tmp_path: Path) -> None:
-    (path := tmp_path / "notes.txt").write_text("not a map")
+    # The message shortens a long path, but keeps the name of the file.
+    (folder := tmp_path / ("long" * 25)).mkdir()
+    (path := folder / "notes.txt").write_text("not a map")
 
     with pytest.raises(gossip.ConfigError, match="notes.txt.*is not a map file") as refusal:
         node.register_pool(pool_config(map_size=1 << 20, map_file=path))
