@@ -95,7 +95,7 @@ static void *respond_on_connection(void *unused)
     return NULL;
 }
 
-static void start_connection(size_t response)
+static inline void start_connection(size_t response)
 {
     struct sockaddr_in addr = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t len = sizeof addr;
@@ -115,14 +115,14 @@ static void start_connection(size_t response)
         die("pthread_create");
 }
 
-static void send_on_connection(void)
+static inline void send_on_connection(void)
 {
     if (send(near_end, data, size, MSG_NOSIGNAL) != (ssize_t)size)
         die("send");
 }
 
 /* Reads what has arrived, and returns the number of responses that are now complete. */
-static long responses_on_connection(void)
+static inline long responses_on_connection(void)
 {
     static char buffer[1 << 16];
     static size_t partial;
