@@ -50,12 +50,12 @@ fn compile(compiler: &str, source: &str, name: &str, flags: &[&str]) -> PathBuf 
 /// The flags of `plain.cpp`.
 const PLAIN: [&str; 2] = ["-fno-exceptions", "-fno-rtti"];
 
-/// A header that includes `check.hpp`, and is precompiled. That saves about a third of the time to compile a program.
+/// A precompiled header that includes `check.hpp`, so that the compiler parses `gossip.hpp` only once.
 fn precompiled_header() -> &'static str {
     static HEADER: OnceLock<PathBuf> = OnceLock::new();
     let header = HEADER.get_or_init(|| {
         let header = program_dir().join("precompiled.hpp");
-        // A new time of the file would make all programs stale.
+        // Rewriting the file would make all programs stale.
         if !header.exists() {
             written("precompiled.hpp", "#include \"check.hpp\"\n");
         }
