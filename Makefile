@@ -377,7 +377,7 @@ lint-rust:
 	for crate in fuzz loom; do $(CARGO) fmt --check --manifest-path gossip-core/$$crate/Cargo.toml || exit 1; done
 	$(CARGO) clippy --quiet --locked --workspace --all-targets -- -D warnings
 	@# The programs with `test = false` must be named.
-	$(CARGO) clippy --quiet --locked --workspace --test 'process_*' --test tools --test valgrind --test rust_examples -- -D warnings
+	$(CARGO) clippy --quiet --locked --workspace --test 'process_*' --test promises --test tools --test valgrind --test rust_examples -- -D warnings
 
 clean:
 	$(CARGO) clean

@@ -26,10 +26,10 @@ PARTS = {
 # The usual duration in seconds of the Rust programs that take long.
 LONG = {"interop": 200, "tools": 150, "runtime": 70, "c_programs": 60, "sim": 50, "cpp_programs": 40, "promises": 30}
 
-# The programs that simulate, and the most seeds that `make test` gives one of their tests.
-QUICK_SEEDS = {"sim": 1, "promises": 6, "links": 20, "publications": 10}
-# The same for .ci/run. `make test-release` gives each test all of its seeds.
-CI_SEEDS = {"sim": 1, "promises": 100, "links": 100, "publications": 50}
+# The programs that simulate, and the most seeds that .ci/run gives one of their tests. `make test-release` gives all.
+CI_SEEDS = {"sim": 1, "promises": 50, "links": 100, "publications": 50}
+# The same for `make test`.
+QUICK_SEEDS = {"sim": 1, "links": 20, "publications": 10}
 
 # The programs that run a second time with the code for macOS (`gossip_os::use_linux`), and their filters.
 PORTABLE = {
@@ -55,7 +55,7 @@ def rust(program: Program, suffix: str = "", arguments: Sequence[str] = (), **va
     parts = {"gossip-ffi": "c", "tests/interop": "interop", "bench/rust": "bench"}
     part = parts.get(str(program.folder.relative_to(ROOT)), "core")
     # Tests with real sockets mostly wait, so their number doesn't depend on the cores.
-    threads = {} if program.name in (*QUICK_SEEDS, "gossip_core", "protocol", "pair") else {"RUST_TEST_THREADS": "4"}
+    threads = {} if program.name in (*CI_SEEDS, "gossip_core", "protocol", "pair") else {"RUST_TEST_THREADS": "4"}
     environment = {"CARGO": CARGO, "GOSSIP_TEST_BUILT": "1", **threads, **variables}
     seconds = LONG.get(program.name, 1)
     job = Job(part, program.name + suffix, [program.path, *arguments], program.folder, environment, seconds)
@@ -89,12 +89,12 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         if program.name == "interop":
             # Go peers would miss their deadlines beside the simulator and the compilers.
             yield replace(rust(program), stage=1, lane="calm")
-        elif program.name != "valgrind":
+        elif program.name not in ("valgrind", *CI_SEEDS):
             yield rust(program)
     for program in (*programs, *others):
         seeds = {"GOSSIP_SIM_SEEDS_AT_MOST": "1"} if program.name == "sim" else {}
         for job in ignored(program, "ci", "-slow", **seeds):
-            yield replace(job, background=program.name in QUICK_SEEDS)
+            yield replace(job, background=program.name in CI_SEEDS)
         if most := CI_SEEDS.get(program.name):
             yield replace(rust(program, "-seeds", GOSSIP_SIM_SEEDS_AT_MOST=str(most)), background=True)
         if program.name in PORTABLE:

@@ -104,6 +104,7 @@ fn every_program_passes_as_cpp20_with_clang() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn errors() {
     passes("errors");
 }
@@ -115,6 +116,7 @@ fn exit_in_a_callback() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn asynchronous_calls_and_events() {
     passes("async");
 }
@@ -125,26 +127,31 @@ fn requests() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn null_strings() {
     passes("null_strings");
 }
 
 #[test]
+#[ignore = "slow"]
 fn leaving() {
     passes("leaving");
 }
 
 #[test]
+#[ignore = "slow"]
 fn service_settings() {
     passes("service_settings");
 }
 
 #[test]
+#[ignore = "slow"]
 fn services() {
     passes("services");
 }
 
 #[test]
+#[ignore = "slow"]
 fn headers() {
     passes("headers");
 }
@@ -450,6 +457,7 @@ fn grpc_calls_of_any_size_share_the_port_with_gossip() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn durations() {
     passes("durations");
 }
