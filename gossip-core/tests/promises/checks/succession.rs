@@ -1,6 +1,9 @@
-//! Two steps after a run, when the pool is calm: a namesake of a member starts, and the only holder of an entry leaves.
+//! Three steps after a run, when the pool is calm: a namesake of a member starts, the only holder of an entry leaves, and
+//! the other members change their metadata.
 //!
 //! The other checks have ended, so these steps drive the world themselves.
+
+use std::time::Duration;
 
 use gossip_core::pool::core::Task;
 use gossip_core::sim::HostId;
@@ -20,6 +23,9 @@ pub fn play(run: &mut Run, mut members: Vec<HostId>) {
     }
     if run.mix.has_map && members.len() > 2 {
         leave_with_the_only_copy(run, &members);
+    }
+    if let [_, _, others @ ..] = &members[..] {
+        change_metadata(run, others);
     }
 }
 
@@ -70,12 +76,38 @@ fn leave_with_the_only_copy(run: &mut Run, members: &[HostId]) {
     }
 }
 
-fn finish(run: &mut Run, host: HostId, task: TaskId) -> &Outcome {
-    while run.world.outcome(host, task).is_none() {
-        let end = run.now() + millis(10);
-        while !run.world.run_some(end, usize::MAX) {
-            while run.world.hear().is_some() {}
+/// Gossip alone misses a member only now and then, so it takes many changes to show that rule 16 is broken.
+fn change_metadata(run: &mut Run, members: &[HostId]) {
+    if run.network.lacks_datagrams(members, run.now()) {
+        return;
+    }
+    run.step(|_| "the other members change their metadata".to_owned());
+    for meta in ["third last", "second last", "last"] {
+        for &author in members {
+            run.world.task(author, |machine, now| machine.update(now, meta.into(), Some(TIMEOUT)));
+        }
+        pass(run, run.limits.gossip_interval * 5);
+        for &author in members {
+            for &member in members {
+                let Some(listed) = run.world.belief(member, author) else { continue };
+                run.check(Promise::MetadataSpreads, listed.meta() == meta.as_bytes(), |run| {
+                    format!("{} has old metadata of {}", run.world.name(member), run.world.name(author))
+                });
+            }
         }
     }
+}
+
+fn finish(run: &mut Run, host: HostId, task: TaskId) -> &Outcome {
+    while run.world.outcome(host, task).is_none() {
+        pass(run, millis(10));
+    }
     run.world.outcome(host, task).unwrap()
+}
+
+fn pass(run: &mut Run, time: Duration) {
+    let end = run.now() + time;
+    while !run.world.run_some(end, usize::MAX) {
+        while run.world.hear().is_some() {}
+    }
 }
