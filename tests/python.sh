@@ -126,6 +126,8 @@ free-threaded)
 types)
     cd bindings/python
     if have mypy; then
+        # With one cache for all folders, mypy reads the standard library only once.
+        export MYPY_CACHE_DIR="$target/mypy"
         "$venv/bin/python" -m mypy --strict src
         MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
         (cd ../../bench && MYPYPATH=../bindings/python/src "$venv/bin/python" -m mypy --strict .)
