@@ -126,6 +126,9 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         yield Job("compat", "released", script, stage=1, seconds=300)
     else:
         yield Job("compat", "released", ["echo", "SKIPPED released: needs GOSSIP_RELEASED"], may_skip=True)
+        # Otherwise one of the released programs builds the core without its features.
+        bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
+        yield Job("core", "without-sockets", bare, stage=1, lane="cargo")
     yield Job("c", "rollout", [PYTHON, "tests/rollout/run.py", TARGET / "debug"], stage=1, lane="calm", seconds=30)
     without = {"BENCH_WITHOUT": "foca,al8n,euforia,cmux,nats,redis,zeromq"}
     short = make("bench", "SHORT=1", "CASE=codec memory idle headers publish")
@@ -145,8 +148,6 @@ def _rust_checks() -> Iterator[Job]:
     documented = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "testing")]
     manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
     yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}, lane="cargo")
-    bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
-    yield Job("core", "without-sockets", bare, lane="cargo")
     # These share no dependency with the other builds, so they have their own folders.
     header = [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"]
     yield Job("c", "gossip.h", [*header, f"--target-dir={TARGET}/header"], lane="apart")

@@ -201,6 +201,14 @@ fn without_exceptions_and_type_information() {
     passes_with("plain", &PLAIN);
 }
 
+const SANITIZERS: [&str; 3] = ["-std=c++20", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"];
+
+fn passes_under_sanitizers(name: &str) {
+    let program =
+        compile("g++", &format!("tests/cpp/{name}.cpp"), &format!("{name}-sanitizers"), &SANITIZERS);
+    run(&mut Command::new(program));
+}
+
 /// The sanitizers look into the C++ side; that they are there is shown by a program that is
 /// wrong.
 #[test]
@@ -209,15 +217,21 @@ fn the_sanitizers_find_nothing() {
     if !has("g++", "programs under sanitizers") {
         return;
     }
-    let flags = ["-std=c++20", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"];
     let wrong =
         written("wrong.cpp", "int main(int argc, char **) { int one[1] = {argc}; return one[argc]; }\n");
-    let wrong = compile("g++", wrong.to_str().expect("the path is text"), "wrong", &flags);
+    let wrong = compile("g++", wrong.to_str().expect("the path is text"), "wrong", &SANITIZERS);
     assert!(!Command::new(wrong).output().expect("it starts").status.success());
 
-    for name in ["lifetime", "pool", "port", "requests"] {
-        let program = compile("g++", &format!("tests/cpp/{name}.cpp"), &format!("{name}-sanitizers"), &flags);
-        run(&mut Command::new(program));
+    passes_under_sanitizers("lifetime");
+}
+
+#[test]
+#[ignore = "slow: make test-release"]
+fn the_sanitizers_find_nothing_in_the_long_programs() {
+    if has("g++", "programs under sanitizers") {
+        for name in ["pool", "port", "requests"] {
+            passes_under_sanitizers(name);
+        }
     }
 }
 

@@ -259,7 +259,7 @@ fn after_any_faults_all_views_agree_again() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn encryption_and_slow_applications_change_nothing() {
     for_each_seed(3, |world| {
         let key = Key::new(&[7; 32]).unwrap();

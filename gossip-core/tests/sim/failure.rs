@@ -16,7 +16,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn a_crashed_node_is_found_by_all() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 200, &PoolConfig::lan(1));

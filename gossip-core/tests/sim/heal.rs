@@ -111,7 +111,7 @@ fn a_cluster_of_ten_heals_without_seeds() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn a_cluster_of_fifty_heals_without_seeds() {
     heals_after_ten_minutes(25, 25, &PoolConfig::lan(1));
 }
@@ -352,7 +352,7 @@ fn a_whole_cluster_rejoins_no_member() {
 
 /// The work is shared: what all nodes together try does not grow with their number.
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn a_seed_that_never_answers_costs_a_large_cluster_no_more_than_a_small_one() {
     for count in [5, 50] {
         for_each_seed(1, |world| {

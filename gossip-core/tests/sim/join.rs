@@ -27,7 +27,7 @@ fn keyring(byte: u8, length: usize) -> Keyring {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn two_hundred_nodes_join_through_one() {
     for_each_seed(2, |world| {
         let nodes = world.spawn(200, &PoolConfig::lan(1));
@@ -112,7 +112,7 @@ fn nodes_that_join_at_once_know_each_other_soon() {
 
 /// The first of them find no updates for a while, long before the last have come.
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn nodes_that_join_within_a_second_know_each_other_soon() {
     let took = Mutex::new(Vec::new());
     for_each_seed(7, |world| {

@@ -130,7 +130,7 @@ fn each_part_of_lifeguard_is_measured() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn slow_members_make_no_healthy_one_declare_another_dead() {
     let [swim, ours] = [NONE, ALL].map(|by| alarms(0, 30, by, 4, (8192, 1024)));
 

@@ -203,7 +203,7 @@ fn forged_members_cause_no_flood() {
 
 /// A list of thousands takes a few round trips, and a part of it may be out of date.
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn a_node_knows_all_members_of_a_large_pool_when_its_join_ends() {
     for_each_seed(1, |world| {
         let nodes = world.spawn_crowd(3000, &PoolConfig::lan(1));

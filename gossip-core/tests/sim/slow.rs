@@ -147,7 +147,7 @@ fn an_excluded_member_is_not_pinged_over_streams() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn a_crowd_at_a_slow_door_is_let_in_by_turns() {
     for_each_seed(1, |world| {
         let slow = Script { local_state: granting(900, 900), ..Script::default() };

@@ -181,7 +181,7 @@ fn stop_pool(world: &mut World, count: usize, together: usize, quality: Quality)
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn at_most_one_in_a_hundred_healthy_leaves_is_unconfirmed() {
     let (mut leaves, mut unconfirmed) = (0, 0);
     let rolling = [(2, 1), (3, 1), (3, 3), (8, 1), (8, 2), (24, 6)];

@@ -31,7 +31,7 @@ enum Sender {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "slow: make test-release"]
 fn after_a_partition_of_any_length_each_member_has_the_broadcast_or_the_event() {
     use Sender::*;
     // 40 seeds cover every length from 1 to 600 s.
