@@ -99,7 +99,7 @@ demo-node: built
 
 .PHONY: built
 built:
-	@echo "building the library for C, Python and Rust; the first time takes two minutes"
+	@echo "building the library for C, Python and Rust; the first time takes some minutes"
 	@$(CARGO) build --locked $(TOGETHER)
 	@$(PYTHON) bindings/python/dev_build.py --quiet --locked >/dev/null
 

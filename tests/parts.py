@@ -126,7 +126,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         yield Job("compat", "released", script, stage=1, seconds=300)
     else:
         yield Job("compat", "released", ["echo", "SKIPPED released: needs GOSSIP_RELEASED"], may_skip=True)
-        # Otherwise one of the released programs builds the core without its features.
+        # The released programs would have checked that the core builds without its features.
         bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
         yield Job("core", "without-sockets", bare, stage=1, lane="cargo")
     yield Job("c", "rollout", [PYTHON, "tests/rollout/run.py", TARGET / "debug"], stage=1, lane="calm", seconds=30)
