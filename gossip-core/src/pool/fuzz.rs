@@ -5,21 +5,19 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 
-use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::pool::api::action::Asks;
 use crate::pool::api::config::{Identity, PoolConfig};
 use crate::pool::api::map_entry::MapEntry;
-use crate::pool::api::publication::{
-    PublicationLimits, QueueAction, QueueItem, SubjectFilter, Subjects, SubscriptionId,
-};
+use crate::pool::api::publication::{PublicationLimits, SubjectFilter, Subjects, SubscriptionId};
 use crate::pool::api::request::RequestId;
-use crate::pool::context::Context;
+use crate::pool::api::selection::{Progress, QueueAction, QueueItem};
+use crate::pool::context::{Context, TaskKind};
 use crate::pool::parts::broadcast::envelope::{Envelope, MARK, RelayedBody, Section};
 use crate::pool::parts::map::file::RestoredMap;
 use crate::pool::parts::publications::{JoinState, Publications};
 use crate::wire::nonce::Nonces;
-use crate::wire::publications::{Answer, HiddenRequest};
+use crate::wire::publications::{Answer, HiddenRequest, Publication};
 use crate::wire::rows::RowsMessage;
 
 /// Any bytes as an envelope, as the body of a relayed message, as the section of a push/pull and as a comparison; what
@@ -83,18 +81,16 @@ pub fn publications(bytes: &[u8]) -> usize {
     // The second time, everything is a repetition.
     for id in 0..2 {
         Publications::on_request(Some(&mut part), &mut context, RequestId(id), &request);
-        part.advance(&mut context, &JoinState::default(), |_| u64::MAX);
+        part.advance(&mut context, &JoinState::default(), &|_| Progress::ENDED);
     }
     let mut count = 0;
     for (_, action) in part.subscriber.subscriptions.actions {
-        let QueueAction::Append(QueueItem { publications: Some((sender, mut records)), .. }) = action else {
-            continue;
-        };
-        while let Some(publication) = records.pop(&sender) {
-            debug_assert!(!publication.subject().is_empty());
+        let QueueAction::Append(QueueItem::Publications(selection, first)) = action else { continue };
+        for place in selection.places.iter().skip(first) {
+            let publication = Publication::at(&selection.records, place.offset as usize, &selection.sender);
+            debug_assert!(publication.is_some_and(|it| !it.subject().is_empty()));
             count += 1;
         }
-        debug_assert_eq!(records.count, 0);
     }
     debug_assert_eq!(context.stats.publications_received, count as u64);
     count
@@ -107,11 +103,12 @@ fn subscribed_node() -> Option<(Box<Context>, Publications)> {
         Context::new(pool, identity, Asks::default(), 1, Nonces::seeded(1), 1, Time::ZERO).ok()?;
     let (mut part, filter) =
         (Publications::new(PublicationLimits::USUAL), SubjectFilter::new(Subjects::Prefix("")));
-    part.subscriber.subscribe(Time::ZERO, TaskId(0), SubscriptionId(0), filter.ok()?);
+    let task = context.begin(TaskKind::Publications, None);
+    part.subscriber.subscribe(Time::ZERO, task, SubscriptionId(0), filter.ok()?);
     // No member answers, so both waits of the first call must expire.
     for seconds in [0, 10] {
         context.advance(Time::ZERO + Duration::from_secs(seconds));
-        part.advance(&mut context, &JoinState::default(), |_| 0);
+        part.advance(&mut context, &JoinState::default(), &|_| Progress::ENDED);
     }
     context.advance(Time::ZERO + Duration::from_secs(20));
     Some((context, part))

@@ -2,6 +2,7 @@
 //!
 //! Everything else gets the time as an argument. A node counts it from its own creation.
 
+use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime};
 
 use crate::base::time::Time;
@@ -29,6 +30,15 @@ impl Clock {
 
     pub(crate) fn now(self) -> Time {
         Time::ZERO + self.epoch.elapsed()
+    }
+
+    /// When this clock started, in nanoseconds on a scale that all clocks of the process share.
+    pub(crate) fn origin(self) -> u64 {
+        static REFERENCE: OnceLock<Instant> = OnceLock::new();
+        let reference = *REFERENCE.get_or_init(|| self.epoch);
+        // One of the two differences is zero.
+        (1 << 62) + self.epoch.saturating_duration_since(reference).as_nanos() as u64
+            - reference.saturating_duration_since(self.epoch).as_nanos() as u64
     }
 
     /// Converts `time` to system time, by the current setting of the system clock.

@@ -214,9 +214,10 @@ fn exchange_status(error: &ExchangeError) -> Status {
         ExchangeError::Timeout | ExchangeError::ConnectTimeout => GOSSIP_ERR_TIMEOUT,
         ExchangeError::NotTaken(_) => GOSSIP_ERR_NOT_TAKEN,
         ExchangeError::Dropped => GOSSIP_ERR_CANCELLED,
-        ExchangeError::RemoteError(_) | ExchangeError::MergeRefused(_) | ExchangeError::NameInUse(_) => {
-            GOSSIP_ERR_REJECTED
-        }
+        ExchangeError::RemoteError(_)
+        | ExchangeError::MergeRefused(_)
+        | ExchangeError::NameInUse(_)
+        | ExchangeError::NameOfSubscriber(_) => GOSSIP_ERR_REJECTED,
         ExchangeError::Incompatible(_) => GOSSIP_ERR_PROTOCOL,
         ExchangeError::Refused(why) if why.is_of_encryption() => GOSSIP_ERR_CRYPTO,
         ExchangeError::Refused(_)

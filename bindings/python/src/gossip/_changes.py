@@ -86,6 +86,7 @@ class PresetChanges(TypedDict, total=False):
     queue_check_interval: Seconds
     key_file: str | PathLike[str]
     map_file: str | PathLike[str]
+    subscription_queue_size: int
 
 
 class PoolChanges(PresetChanges, total=False):

@@ -13,10 +13,12 @@ pub mod metric_label;
 pub mod migration;
 #[cfg_attr(doc, doc(hidden))]
 pub mod publication;
+pub(crate) mod publication_queue;
 pub mod readiness;
 #[cfg_attr(doc, doc(hidden))]
 pub mod rendezvous;
 pub mod request;
+pub(crate) mod selection;
 pub mod settings;
 pub mod stats;
 pub(crate) mod topic_format;

@@ -1,6 +1,5 @@
 //! Publications and subscriptions as a host of the machine sees them.
 
-use crate::base::name::NodeName;
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::rendezvous::fnv1a;
 use crate::wire::headers::Headers;
@@ -75,42 +74,19 @@ pub(crate) fn checked_record<'a>(
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SubscriptionId(pub u64);
 
-/// Events for a subscription's queue.
-///
-/// The events of a subscription have *positions*, which count from 1. The host tells the machine the position of the last
-/// one that the program has read.
-#[derive(Debug)]
-pub(crate) struct QueueItem {
-    /// The publications and their sender, or `None` for one event *publications lost*.
-    pub(crate) publications: Option<(NodeName, Records)>,
-    /// The position of its last event.
-    pub(crate) end: u64,
-}
+/// One step of the machine or of its host begins no further work once it has visited this many subscriptions. The pool
+/// answers probes between the steps.
+pub(crate) const SUBSCRIPTIONS_PER_STEP: usize = 2048;
 
-impl QueueItem {
-    /// How many events are left in it.
-    pub(crate) fn len(&self) -> usize {
-        self.publications.as_ref().map_or(1, |(_, records)| records.count)
-    }
-}
-
-/// One thing that the host must do with the queue of a subscription.
-#[derive(Debug)]
-pub(crate) enum QueueAction {
-    Append(QueueItem),
-    /// Drop the unread events up to this position.
-    Clear(u64),
-    /// Call `Machine::on_read` once the program has read the event at this position.
-    Await(u64),
-}
-
-/// The bytes of the log and of each subscription, and those of a batch. A single publication may be longer.
+/// Sizes in bytes. A single publication may be longer.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PublicationLimits {
-    pub(crate) room: usize,
+    pub(crate) log: usize,
     pub(crate) batch: usize,
+    /// The queue of each subscription.
+    pub(crate) queue: usize,
 }
 
 impl PublicationLimits {
-    pub(crate) const USUAL: Self = Self { room: 4 << 20, batch: 256 << 10 };
+    pub(crate) const USUAL: Self = Self { log: 4 << 20, batch: 256 << 10, queue: 4 << 20 };
 }

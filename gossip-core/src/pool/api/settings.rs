@@ -216,6 +216,7 @@ pub const KEYS: &[ConfigKey<PoolConfig>] = &[
     ),
     row!(count broadcast_queue_depth, 1, 1048576, "broadcasts", "queued broadcasts of the application; further ones are refused"),
     row!(count message_queue_depth, 1, 1048576, "messages", "messages queued for the delegate; further ones are dropped and counted"),
+    row!(count subscription_queue_size, 1048576, 1073741824, "bytes", "unread publications that each subscription can hold"),
     row!(duration query_timeout, 24 h, "how long to wait for an answer of the delegate before using the default"),
     ConfigKey {
         name: "metric_labels",

@@ -84,6 +84,8 @@ pub struct Stats {
     pub publications_lost_events: u64,
     /// How often publications had to wait for room in the log.
     pub publish_waits: u64,
+    /// How long those waits took. Calls that wait at the same time count once.
+    pub publish_wait_duration: Histogram<Seconds>,
     /// Batches of publications that were invalid, or for which this node had no room.
     pub publication_requests_refused: u64,
     /// What the log of this node's publications counts towards its limit, in bytes (gauge).
@@ -340,11 +342,12 @@ impl Stats {
             merges_waiting exchanges_inbound exchanges_outbound commands_open relays_open relay_deaf relay_kept
             relay_kept_bytes relay_outbox_bytes relay_wanted relay_origins health;
             refused streams_failed_by send_duration request_duration push_pull_duration remote_state_size swim broadcast_queue members
-            topics_called topics_served);
+            publish_wait_duration topics_called topics_served);
         rows.extend(self.swim.rows());
         rows.extend(duration_rows("push_pull_duration", &self.push_pull_duration));
         rows.extend(duration_rows("send_duration", &self.send_duration));
         rows.extend(duration_rows("request_duration", &self.request_duration));
+        rows.extend(duration_rows("publish_wait_duration", &self.publish_wait_duration));
         rows.push(("remote_state_size_count".to_owned(), self.remote_state_size.count()));
         rows.push(("remote_state_size_bytes".to_owned(), self.remote_state_size.total()));
         rows.push(("broadcast_queue_count".to_owned(), self.broadcast_queue.count()));

@@ -70,6 +70,12 @@ pub enum ExchangeError {
     /// The seed of a join is another node with this node's name.
     #[error("the seed is also named \"{name}\"; give each node a unique name", name = Line(.0))]
     NameInUse(NodeName),
+    /// A subscribing member has this node's name, so it would not get this node's publications.
+    #[error(
+        "name conflict: that member is also named \"{name}\", and would miss this node's publications; give each node a unique name",
+        name = Line(.0)
+    )]
+    NameOfSubscriber(NodeName),
 }
 
 /// Formats a reason as the end of a message, unless it is empty.
@@ -297,7 +303,11 @@ impl ExchangeError {
             Self::Reset(_) => 3,
             Self::Refused(_) | Self::Foreign(_) => 4,
             // The last three are never counted, because the exchange itself succeeded.
-            Self::RemoteError(_) | Self::Incompatible(_) | Self::MergeRefused(_) | Self::NameInUse(_) => 5,
+            Self::RemoteError(_)
+            | Self::Incompatible(_)
+            | Self::MergeRefused(_)
+            | Self::NameInUse(_)
+            | Self::NameOfSubscriber(_) => 5,
             Self::UnexpectedType { .. } => 6,
             Self::WrongSeq { .. } => 7,
             Self::Dropped => 8,

@@ -285,6 +285,7 @@ impl Machine {
             // The merge has begun no check if the record is suspect.
             self.admission.on_alive(&mut self.context, alive_from(&own));
             self.namesake = Some(member.addr());
+            self.on_name_held(member.addr(), &own);
         }
     }
 

@@ -1,7 +1,8 @@
 //! The commands and outputs of publish and subscribe, which need links.
 //!
 //! A host with links adds one step to its contract. Before each `flush_links`, it calls `flush_publications`. If that
-//! returns true, it drains the machine and `poll_queue_action`, and calls both again afterwards.
+//! returns true, it drains the machine and `queue_actions`, and calls both again afterwards. A reader must see all of
+//! those actions for its queue, or none, because a batch may alternate between the subscriptions that share the queue.
 
 // Without a host in this crate, nothing turns links on.
 #![cfg_attr(not(any(feature = "net", feature = "sim")), allow(dead_code))]
@@ -12,11 +13,13 @@ use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::error::{CommandError, fits};
-use crate::pool::api::publication::{QueueAction, SubjectFilter, SubscriptionId};
+use crate::pool::api::publication::{SubjectFilter, SubscriptionId};
+use crate::pool::api::selection::QueueAction;
 use crate::pool::context::{Context, TaskKind};
+use crate::pool::exchange::ExchangeError;
 use crate::pool::machine::Machine;
 use crate::pool::parts::links::HiddenNews;
-use crate::pool::parts::publications::{HiddenOutput, JoinState, Publications};
+use crate::pool::parts::publications::{HiddenOutput, JoinState, Publications, Read};
 use crate::swim::effect::Effect;
 use crate::swim::topics::TOPIC_HASH_LEN;
 use crate::wire::publications::Records;
@@ -90,11 +93,14 @@ impl Machine {
         self.with_publications(|_, _| ());
     }
 
-    /// Does what has become possible, and returns false if there was nothing to do. `read` gives the position up to which
-    /// the program has read a subscription.
-    pub(crate) fn flush_publications(&mut self, now: Time, read: impl Fn(SubscriptionId) -> u64) -> bool {
+    /// Does what has become possible, and returns false if there was nothing to do.
+    pub(crate) fn flush_publications(&mut self, now: Time, read: Read<'_>) -> bool {
         let has_news = self.links.as_ref().is_some_and(|links| links.has_hidden_news());
-        let has_work = |part: &Publications| part.is_dirty || part.is_join_over(now, || self.join_state());
+        let has_work = |part: &Publications| {
+            part.is_dirty
+                || part.subscriber.is_refused != self.is_refused()
+                || part.is_join_over(now, || self.join_state())
+        };
         if !has_news && !self.publications.as_deref().is_some_and(has_work) {
             return false;
         }
@@ -108,9 +114,9 @@ impl Machine {
         true
     }
 
-    /// The next thing for the host to do with the queue of a subscription.
-    pub(crate) fn poll_queue_action(&mut self) -> Option<(SubscriptionId, QueueAction)> {
-        self.publications.as_mut()?.subscriber.subscriptions.actions.pop_front()
+    /// Removes what the host must do with the queues of subscriptions.
+    pub(crate) fn queue_actions(&mut self) -> impl Iterator<Item = (SubscriptionId, QueueAction)> {
+        self.publications.iter_mut().flat_map(|part| part.subscriber.subscriptions.actions.drain(..))
     }
 
     fn advance_publisher(&mut self) {
@@ -128,7 +134,9 @@ impl Machine {
                     }
                 }
                 (HiddenNews::Result(task, result), Some(part)) => {
-                    part.on_result(&mut self.context, task, result);
+                    part.on_result(&mut self.context, task, result, |context, member| {
+                        links.round_trip(context, member)
+                    });
                 }
                 (HiddenNews::Result(..), None) => {}
             }
@@ -156,8 +164,7 @@ impl Machine {
 
     pub(super) fn end_publication_task(&mut self, id: TaskId, outcome: Outcome) {
         self.with_publications(|part, context| {
-            part.publisher.cancel(id);
-            part.subscriber.cancel(id);
+            part.publisher.cancel(context, id);
             context.finish(id, outcome);
         });
     }
@@ -190,14 +197,23 @@ impl Machine {
         }
     }
 
+    fn is_refused(&self) -> bool {
+        if self.has_left() {
+            // A leave ends the attempts to join, but no refusal.
+            return self.publications.as_ref().is_some_and(|part| part.subscriber.is_refused);
+        }
+        self.name_holder.is_some_and(|holder| holder.has_responded)
+            || !self.context.swim.has_peers() && self.rejoin.has_seed_refusals()
+    }
+
     fn join_state(&self) -> JoinState {
-        let is_leaving = self.leaves.is_in_progress();
+        let (is_leaving, is_refused) = (self.leaves.is_in_progress(), self.is_refused());
         if !self.publications.as_ref().is_some_and(|part| part.awaits_join()) || self.has_left() {
-            return JoinState { is_leaving, ..JoinState::default() };
+            return JoinState { is_leaving, is_refused, ..JoinState::default() };
         }
         let (listing, is_alone) = (self.listing(), !self.context.swim.has_peers());
-        let refusals = if is_alone { self.rejoin.seed_refusals() } else { Vec::new() };
-        let awaited_until = if listing.is_checking || is_alone && self.context.tasks.has(TaskKind::Join) {
+        let mut refusals = if is_alone { self.rejoin.seed_refusals() } else { Vec::new() };
+        let mut awaited_until = if listing.is_checking || is_alone && self.context.tasks.has(TaskKind::Join) {
             Time::FAR
         } else if is_alone && refusals.is_empty() && self.rejoin.has_seeds(&self.context) {
             // A seed that starts together with this node may not listen yet.
@@ -205,6 +221,15 @@ impl Machine {
         } else {
             listing.any_server_until
         };
-        JoinState { awaited_until, refusals, is_leaving }
+        // This node can't list a subscriber that has its own name, so it would skip that subscriber.
+        if let Some(holder) = self.name_holder.filter(|holder| holder.subscribes && refusals.is_empty()) {
+            if holder.has_responded {
+                refusals
+                    .push((holder.addr, ExchangeError::NameOfSubscriber(self.context.swim.name().clone())));
+            } else {
+                awaited_until = awaited_until.max(holder.response_due);
+            }
+        }
+        JoinState { awaited_until, is_refused, refusals, is_leaving }
     }
 }

@@ -73,13 +73,13 @@ impl Driver {
                 .map_err(from_net)
         })?;
         // Labels reduce the size of broadcasts.
-        self.shared.publish_limit(&self.core.machine);
+        self.shared.update_limit(&self.core.machine);
         Ok(())
     }
 
     /// Adds an event queue, after delivering earlier notices to the others.
     fn subscribe(&mut self, now: Time, subscriber: Subscriber) {
-        self.publish(now);
+        self.update_view(now);
         self.deliver();
         let mut present = self.core.first_events(subscriber.options.with_members);
         present.retain(|notice| subscriber.wants(notice));
@@ -94,7 +94,7 @@ impl Driver {
         self.wants = self.shared.wants();
     }
 
-    /// Publishes the length of the broadcast queue.
+    /// Tells the callers the length of the broadcast queue.
     pub(super) fn note_queued(&mut self) {
         // After a leave the queue counts as full, so that each call reaches the machine and gets its error.
         let queued = if self.core.machine.has_left() {

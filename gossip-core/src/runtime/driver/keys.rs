@@ -62,7 +62,7 @@ impl Driver {
             Requester::Program(reply) => {
                 let result = saved.map_err(Error::from).and_then(|()| Ok(machine.change_keys(&change)?));
                 // Keys reduce the size of broadcasts. The caller must see the new limit when it gets the reply.
-                self.shared.publish_limit(machine);
+                self.shared.update_limit(machine);
                 let _ = reply.send(result);
             }
             Requester::Migration => {

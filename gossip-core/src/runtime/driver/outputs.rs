@@ -88,7 +88,7 @@ impl Driver {
             Action::Resolve => self.look_up_seeds(),
             Action::Tell(notice) => {
                 if let Notice::Migrated(_) = notice {
-                    self.shared.publish_limit(&self.core.machine);
+                    self.shared.update_limit(&self.core.machine);
                 }
                 self.emit(notice);
             }

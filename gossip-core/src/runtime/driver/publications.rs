@@ -1,9 +1,11 @@
 //! The part of the driver that passes publications from the outbox to the machine, and from there to event queues.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::pool::api::publication::{QueueAction, SubscriptionId};
+use crate::pool::api::publication::{SUBSCRIPTIONS_PER_STEP, SubscriptionId};
+use crate::pool::api::selection::{Progress, QueueAction};
 use crate::runtime::driver::Driver;
 use crate::runtime::events::subscriber::{QueueAndTag, SubscriptionQueue};
 use crate::wire::publications::Records;
@@ -36,49 +38,88 @@ impl Driver {
 
     /// Returns false if there was nothing to do.
     pub(super) fn flush_publications(&mut self, now: Time) -> bool {
+        self.publications.needs_flush = false;
         let is_due = |filled| now >= filled + GATHERED_FOR || !self.core.machine.are_subscribers_busy();
         if self.publications.filled.is_some_and(is_due) {
             self.empty_outbox();
         }
         let queues = &self.publications.queues;
-        let has_changed = self
-            .core
-            .machine
-            .flush_publications(now, |id| queues.get(&id).map_or(u64::MAX, |it| it.feed.read()));
+        let read = |id| queues.get(&id).map_or(Progress::ENDED, |queue| queue.feed.progress());
+        let has_changed =
+            self.publications.actions.is_empty() && self.core.machine.flush_publications(now, &read);
         if has_changed {
             self.drain(now);
-            while let Some((id, action)) = self.core.machine.poll_queue_action() {
-                self.change_queue(now, id, action);
+            self.collect_queue_actions();
+            // More actions have already cost this turn enough time.
+            if self.publications.actions.len() < SUBSCRIPTIONS_PER_STEP {
+                self.fill_queues(now);
             }
         }
         self.shared.outbox.note(self.core.machine.accepts_publications(), self.publications.received);
         has_changed
     }
 
-    fn change_queue(&mut self, now: Time, id: SubscriptionId, action: QueueAction) {
-        // Earlier events must be queued first.
-        if !self.pending_notices.is_empty() {
-            self.publish(now);
-            self.deliver();
-        }
-        let Some(queue) = self.publications.queues.get(&id) else { return };
-        match action {
-            QueueAction::Append(item) => {
-                let (is_open, waker) = queue.append(item);
-                self.shared.callbacks.wake_if(waker);
-                if !is_open {
-                    self.unsubscribe(id);
-                }
+    fn collect_queue_actions(&mut self) {
+        let mut has_read = false;
+        for (id, action) in self.core.machine.queue_actions() {
+            let Some(queue) = self.publications.queues.get(&id) else { continue };
+            if let QueueAction::Await(position) = action {
+                has_read |= !queue.feed.await_read(position);
+            } else {
+                self.publications.actions.push_back((queue.queue_and_tag.0, Arc::clone(queue), action));
             }
-            QueueAction::Clear(position) => self.shared.callbacks.wake_if(queue.clear(position)),
-            QueueAction::Await(position) if queue.feed.await_read(position) => {}
-            QueueAction::Await(_) => self.core.machine.on_read(),
+        }
+        self.publications.actions.make_contiguous().sort_by_key(|(queue, ..)| *queue);
+        if has_read {
+            self.core.machine.on_read();
         }
     }
 
-    pub(super) fn add_subscription(&mut self, id: SubscriptionId, queue: SubscriptionQueue) {
-        self.publications.by_tag.insert((queue.queue_and_tag, id));
-        self.publications.queues.insert(id, queue);
+    /// Does one step of what earlier turns have left.
+    pub(super) fn continue_publications(&mut self, now: Time) {
+        self.fill_queues(now);
+        self.remove_ended();
+        self.publications.needs_flush = true;
+    }
+
+    /// Performs one step of the actions. Those for one queue need a single lock, so that its reader sees them in order.
+    fn fill_queues(&mut self, now: Time) {
+        // Earlier events must be queued first.
+        if !self.publications.actions.is_empty() && !self.pending_notices.is_empty() {
+            self.update_view(now);
+            self.deliver();
+        }
+        let rest = self.publications.actions.len().saturating_sub(SUBSCRIPTIONS_PER_STEP);
+        while self.publications.actions.len() > rest {
+            self.fill_next_queue();
+        }
+    }
+
+    fn fill_next_queue(&mut self) {
+        let actions = &mut self.publications.actions;
+        let Some((id, first, _)) = actions.front() else { return };
+        let (first, count) =
+            (Arc::clone(first), actions.iter().take_while(|(other, ..)| other == id).count());
+        let actions = actions.drain(..count);
+        self.shared.callbacks.wake_if(first.fill(|backlog| {
+            for (_, queue, action) in actions {
+                match action {
+                    QueueAction::Append(item) => backlog.push_publications(&queue.feed, item),
+                    QueueAction::Clear => backlog.clear_publications(queue.feed.id),
+                    QueueAction::Await(_) => {}
+                }
+            }
+        }));
+    }
+
+    pub(super) fn add_subscription(&mut self, queue: Arc<SubscriptionQueue>) {
+        // The end of the queue may have overtaken this input.
+        let (is_open, waker) = queue.is_open();
+        self.shared.callbacks.wake_if(waker);
+        if is_open {
+            self.publications.by_tag.insert((queue.queue_and_tag, queue.feed.id));
+            self.publications.queues.insert(queue.feed.id, queue);
+        }
     }
 
     pub(super) fn has_subscription(&self, id: SubscriptionId) -> bool {
@@ -93,32 +134,42 @@ impl Driver {
         }
     }
 
-    /// Ends the subscriptions with this queue and tag, drops their publications, and returns their number.
-    pub(super) fn unsubscribe_tag(&mut self, key: QueueAndTag) -> usize {
-        let range =
-            self.publications.by_tag.range((key, SubscriptionId(0))..=(key, SubscriptionId(u64::MAX)));
-        let ids: Vec<_> = range.map(|(_, id)| *id).collect();
-        for id in &ids {
-            let waker = self.publications.queues.get(id).and_then(|queue| queue.clear(u64::MAX));
-            self.shared.callbacks.wake_if(waker);
-            self.unsubscribe(*id);
+    fn remove_ended(&mut self) {
+        for _ in 0..SUBSCRIPTIONS_PER_STEP {
+            let Some(id) = self.publications.ended.pop() else { return };
+            self.unsubscribe(id);
         }
-        ids.len()
     }
 
-    /// The pool has ended.
-    pub(crate) fn close_subscription_queues(&self) {
-        for queue in self.publications.queues.values() {
-            self.shared.callbacks.wake_if(queue.end());
-        }
+    /// Ends the subscriptions with this queue and tag. The caller's thread drops their publications.
+    pub(super) fn unsubscribe_tag(&mut self, key: QueueAndTag) -> Vec<Arc<SubscriptionQueue>> {
+        let ids = self.publications.end(key, key);
+        let queues = ids.iter().filter_map(|id| self.publications.queues.get(id)).cloned().collect();
+        self.remove_if_few();
+        queues
     }
 
     /// Ends the subscriptions of a queue that has been closed or dropped.
     pub(super) fn unsubscribe_queue(&mut self, queue: u64) {
-        let range = self.publications.by_tag.range(((queue, 0), SubscriptionId(0))..);
-        let ids: Vec<_> = range.take_while(|((other, _), _)| *other == queue).map(|(_, id)| *id).collect();
-        for id in ids {
-            self.unsubscribe(id);
+        self.publications.end((queue, 0), (queue, u64::MAX));
+        self.remove_if_few();
+    }
+
+    /// Usually the next command already finds them gone. But a turn handles dozens of inputs, so each may do only little.
+    fn remove_if_few(&mut self) {
+        if self.publications.ended.len() <= SUBSCRIPTIONS_PER_STEP / 16 {
+            self.remove_ended();
+        }
+    }
+
+    /// The pool has ended.
+    pub(crate) fn close_subscription_queues(&mut self) {
+        // Their publications have been acknowledged.
+        while !self.publications.actions.is_empty() {
+            self.fill_next_queue();
+        }
+        for queue in self.publications.queues.values() {
+            self.shared.callbacks.wake_if(queue.end());
         }
     }
 }

@@ -4,18 +4,21 @@
 //! its latest pending one. Changes don't count towards the limit for messages. So the backlog holds at most `capacity`
 //! messages, as many changes, and five more entries for each member.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::mem;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
 
 use crate::net::wait::monitor::Level;
 use crate::net::wait::queue::QueueStats;
 use crate::pool::api::action::{Notice, UserMessage};
 use crate::pool::api::map::MapChange;
-use crate::pool::api::publication::QueueItem;
+use crate::pool::api::publication::SubscriptionId;
+use crate::pool::api::publication_queue::PublicationQueue;
+use crate::pool::api::selection::QueueItem;
 use crate::runtime::events::call_result::CallResult;
 use crate::runtime::events::event::{Event, Keep, MergeKey, Source};
-use crate::runtime::events::queued_publications::{Feed, QueuedPublications};
+use crate::runtime::events::feed::Feed;
 use crate::runtime::events::queued_requests::{QueuedRequest, QueuedRequests};
 use crate::runtime::events::responder::Responder;
 
@@ -24,7 +27,9 @@ use crate::runtime::events::responder::Responder;
 pub(crate) struct Backlog {
     queue: VecDeque<Event>,
     pub(super) requests: QueuedRequests,
-    publications: QueuedPublications,
+    publications: PublicationQueue<Arc<Feed>>,
+    /// In a stand-in, the subscriptions whose events the real queue must drop.
+    cleared: BTreeSet<SubscriptionId>,
     /// The number of the first entry. Entries are numbered in the order in which they were appended.
     front: u64,
     /// How many requests and publications have been read.
@@ -120,15 +125,21 @@ impl Backlog {
         }
     }
 
-    /// The machine limits publications, and the queue must be open.
-    pub(super) fn push_publications(&mut self, feed: Arc<Feed>, item: QueueItem) {
-        self.depth.queue.accepted += item.len() as u64;
-        self.publications.push(self.front + self.queue.len() as u64, feed, item);
+    /// The machine limits publications.
+    pub(crate) fn push_publications(&mut self, feed: &Arc<Feed>, item: QueueItem) {
+        if self.closed || feed.has_ended.load(SeqCst) {
+            return;
+        }
+        let precedes = self.front + self.queue.len() as u64;
+        self.depth.queue.accepted += self.publications.push(feed, precedes, item) as u64;
         self.depth.peak = self.depth.peak.max(self.pending());
     }
 
-    pub(super) fn purge_publications(&mut self) {
-        self.depth.queue.dropped += self.publications.purge() as u64;
+    pub(crate) fn clear_publications(&mut self, id: SubscriptionId) {
+        self.depth.queue.dropped += self.publications.clear(id) as u64;
+        if self.is_stand_in {
+            self.cleared.insert(id);
+        }
     }
 
     fn count_accepted(&mut self) {
@@ -228,7 +239,8 @@ impl Backlog {
             return Some(Event::Overflow { dropped: mem::take(&mut self.dropped) });
         }
         // Requests and publications take turns, so that a flood of one kind doesn't starve the other.
-        let has_publication = self.publications.precedes(self.front);
+        let has_publication =
+            self.publications.len() > 0 && (self.queue.is_empty() || self.publications.precedes(self.front));
         let is_turn_of_requests = !has_publication || self.others_read.is_multiple_of(2);
         if is_turn_of_requests && let Some(request) = self.requests.pop_before(self.front) {
             self.others_read += 1;
@@ -236,7 +248,7 @@ impl Backlog {
         }
         if has_publication {
             self.others_read += 1;
-            return self.publications.pop();
+            return self.publications.pop(|feed, event| feed.read(event));
         }
         let entry = self.queue.front()?;
         let number = self.front;
@@ -281,8 +293,10 @@ impl Backlog {
     pub(super) fn absorb(&mut self, stand_in: &mut Self, count: usize) {
         self.requests.catch_up(&mut stand_in.requests);
         self.depth.queue.accepted += stand_in.publications.len() as u64;
-        self.publications.absorb(self.front + self.queue.len() as u64, &mut stand_in.publications);
-        self.purge_publications();
+        for id in mem::take(&mut stand_in.cleared) {
+            self.clear_publications(id);
+        }
+        self.publications.append(self.front + self.queue.len() as u64, mem::take(&mut stand_in.publications));
         let closed = mem::take(&mut self.closed);
         for _ in 0..count {
             let request = stand_in.requests.remove_before(stand_in.front);

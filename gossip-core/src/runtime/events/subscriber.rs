@@ -1,20 +1,22 @@
 //! The subscription of an event queue to a pool.
 
 use std::mem;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::{Arc, Weak};
 
 use crate::base::ids::{ExchangeId, PoolId};
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
 use crate::pool::api::action::{Asks, Notice, Question, UserMessage};
-use crate::pool::api::publication::QueueItem;
+use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::request::RequestId;
 use crate::pool::exchange::{Refusal, Verdict};
+use crate::runtime::clock::Clock;
 use crate::runtime::events::answer::Answer;
 use crate::runtime::events::backlog::{Backlog, Room};
 use crate::runtime::events::event::{Event, Source};
+use crate::runtime::events::feed::Feed;
 use crate::runtime::events::queue::{Events, Waker};
-use crate::runtime::events::queued_publications::Feed;
 use crate::runtime::events::responder::{RequestReceiver, Responder};
 
 /// The options of [`Pool::subscribe`](crate::Pool::subscribe).
@@ -206,7 +208,7 @@ impl Subscriber {
 pub(crate) type QueueAndTag = (u64, u64);
 
 /// The event queue that receives the publications of a subscription.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct SubscriptionQueue {
     queue: Subscriber,
     pub(crate) queue_and_tag: QueueAndTag,
@@ -217,23 +219,26 @@ impl SubscriptionQueue {
     pub(crate) fn new(
         events: &Arc<Events>,
         options: SubscribeOptions,
-        id: PoolId,
+        id: SubscriptionId,
+        clock: Clock,
+        pool_id: PoolId,
         pool: Weak<dyn RequestReceiver>,
     ) -> Self {
         let queue = Subscriber::new(Arc::clone(events), options, Asks::default());
         Self {
-            feed: Arc::new(Feed::new(queue.source(id), pool)),
+            feed: Arc::new(Feed::new(id, clock.origin(), queue.source(pool_id), pool)),
             queue_and_tag: (events.id, options.tag),
             queue,
         }
     }
 
-    /// Returns whether the queue is open, and the waker to call.
-    pub(crate) fn append(&self, item: QueueItem) -> (bool, Option<Arc<Waker>>) {
-        let push = |queue: &mut Backlog| {
-            (!queue.is_closed()).then(|| queue.push_publications(Arc::clone(&self.feed), item)).is_some()
-        };
-        self.queue.fill(push).unwrap_or_default()
+    /// Changes the queue under one lock, unless it is gone. Returns the waker to call.
+    pub(crate) fn fill(&self, fill: impl FnOnce(&mut Backlog)) -> Option<Arc<Waker>> {
+        self.queue.fill(fill)?.1
+    }
+
+    pub(crate) fn is_open(&self) -> (bool, Option<Arc<Waker>>) {
+        self.queue.visit(|events| !events.inspect(Backlog::is_closed))
     }
 
     /// Closes the queue if its options ask for that.
@@ -241,9 +246,9 @@ impl SubscriptionQueue {
         self.queue.options.closes_queue.then(|| self.queue.end()).flatten()
     }
 
-    /// Drops the unread events up to `position`. There is a waker only if the queue must be freed.
-    pub(crate) fn clear(&self, position: u64) -> Option<Arc<Waker>> {
-        self.feed.clear(position).then_some(())?;
-        self.queue.visit(|events| events.fill(Backlog::purge_publications).0).1
+    /// Drops the subscription's unread and later events. There is a waker only if the queue must be freed.
+    pub(crate) fn discard(&self) -> Option<Arc<Waker>> {
+        self.feed.has_ended.store(true, SeqCst);
+        self.queue.visit(|events| events.fill(|queue| queue.clear_publications(self.feed.id)).0).1
     }
 }

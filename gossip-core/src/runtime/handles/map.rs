@@ -147,7 +147,7 @@ impl AsyncPool {
         let pool = Arc::downgrade(&self.0);
         let command = move |machine: &mut Machine, now| {
             let result = change(machine, now);
-            pool.upgrade().inspect(|pool| _ = pool.publish_map(machine));
+            pool.upgrade().inspect(|pool| _ = pool.update_map_view(machine));
             result
         };
         self.0.with_machine(command).await

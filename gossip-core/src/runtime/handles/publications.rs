@@ -84,7 +84,11 @@ interruptible!(
 brief!(
     /// Ends the subscriptions with this queue and `tag`, as dropping them does. Returns their number.
     pub async fn unsubscribe(&self, events: &Arc<Events>, tag: u64) -> Result<usize, Error> {
-        self.0.request(|reply| Command::Unsubscribe((events.id, tag), reply)).await
+        let ended = self.0.request(|reply| Command::Unsubscribe((events.id, tag), reply)).await?;
+        for queue in &ended {
+            self.0.callbacks.wake_if(queue.discard());
+        }
+        Ok(ended.len())
     }
 );
 
@@ -121,14 +125,21 @@ impl AsyncPool {
         let NewSubscription { filter, events, options } = new;
         let (id, pool) =
             (SubscriptionId(SUBSCRIPTIONS.fetch_add(1, Relaxed)), Arc::downgrade(&self.0.resources));
-        let queue = SubscriptionQueue::new(&events, options, self.0.id(), pool.clone());
+        let queue = Arc::new(SubscriptionQueue::new(
+            &events,
+            options,
+            id,
+            self.0.resources.clock,
+            self.0.id(),
+            pool.clone(),
+        ));
         events.add_pool(&(pool as _));
         if events.is_closed() {
             return Err(Error::Closed);
         }
-        self.0.send(Input::Subscribe(id, Box::new(queue.clone())))?;
+        self.0.send(Input::Subscribe(Arc::clone(&queue)))?;
         // Dropping this future, or a failure, unsubscribes.
-        let subscription = Subscription { pool: Some(Arc::clone(&self.0)), id, queue };
+        let subscription = Subscription { pool: Some(Arc::clone(&self.0)), queue };
         drop(events);
         self.0.run(Task::Subscribe(id, filter), Duration::MAX).await?;
         Ok(subscription)
@@ -163,8 +174,7 @@ impl NewSubscription {
 pub struct Subscription {
     /// `None` if it was detached.
     pool: Option<Arc<PoolInner>>,
-    id: SubscriptionId,
-    queue: SubscriptionQueue,
+    queue: Arc<SubscriptionQueue>,
 }
 
 impl Subscription {
@@ -177,9 +187,9 @@ impl Subscription {
 impl Drop for Subscription {
     fn drop(&mut self) {
         if let Some(pool) = &self.pool {
-            pool.callbacks.wake_if(self.queue.clear(u64::MAX));
+            pool.callbacks.wake_if(self.queue.discard());
             // A driver that has ended has no subscriptions.
-            let _ = pool.resources.inputs.send(Input::Unsubscribe(self.id));
+            let _ = pool.resources.inputs.send(Input::Unsubscribe(self.queue.feed.id));
         }
     }
 }

@@ -74,6 +74,7 @@ const POOL: &[Metric] = &[
     }, "Publications that a subscribing member did not acknowledge, or a subscription did not read, in time."),
     metric!(pool Counter gossip_pool_publications_lost_events_total machine.publications_lost_events, "Events that report lost publications."),
     metric!(pool Counter gossip_pool_publish_waits_total machine.publish_waits, "Times that publishing waited for a member."),
+    metric!(pool Histogram gossip_pool_publish_wait_duration_seconds machine.publish_wait_duration, "Time that publishing waited for a member."),
     metric!(pool Counter gossip_pool_publication_requests_refused_total machine.publication_requests_refused, "Batches of publications that were invalid or found no room."),
     metric!(pool Gauge gossip_pool_publication_log_bytes machine.publication_log_bytes, "Bytes of this node's recent publications."),
     metric!(pool Gauge gossip_pool_subscriptions machine.subscriptions, "Subscriptions of this node."),

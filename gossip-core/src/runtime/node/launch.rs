@@ -37,7 +37,7 @@ pub(crate) fn launch(pool: &Arc<PoolInner>, mut machine: Box<Machine>, runtime: 
             );
         }
     }
-    pool.publish(&machine);
+    pool.update_view(&machine);
     let _runtime = runtime.enter();
     // Boxed, or each future that wraps it would reserve room for it.
     let mut driver =

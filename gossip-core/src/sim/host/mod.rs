@@ -39,7 +39,7 @@ use crate::sim::checks::members::Observer;
 use crate::sim::checks::summary::Summary;
 pub use crate::sim::host::disk::Disk;
 use crate::sim::host::disk::HostDisk;
-use crate::sim::host::publications::SimQueue;
+use crate::sim::host::publications::SimQueues;
 use crate::sim::network::event_queue::{HostInput, HostReply, SeedAttempt};
 use crate::sim::network::fabric::Fabric;
 pub use crate::sim::network::ports::HostId;
@@ -117,7 +117,7 @@ pub(crate) struct HostCalls {
     pub(crate) requests: Vec<IncomingRequest>,
     /// The requests that no handler has begun, for each topic that is served with a queue.
     pub(crate) queues: BTreeMap<String, BTreeMap<RequestId, IncomingRequest>>,
-    pub(crate) subscriptions: BTreeMap<SubscriptionId, SimQueue>,
+    pub(crate) subscriptions: SimQueues,
     /// The attempts to join added seeds, by the task of their join.
     attempts: BTreeMap<TaskId, SeedAttempt>,
 }

@@ -1,8 +1,10 @@
 //! The queues of a host's subscriptions.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 
-use crate::pool::api::publication::{QueueAction, QueueItem, SubscriptionId};
+use crate::pool::api::publication::SubscriptionId;
+use crate::pool::api::publication_queue::{Owner, PublicationQueue};
+use crate::pool::api::selection::{Progress, QueueAction};
 use crate::sim::app::Readable;
 use crate::sim::host::Host;
 use crate::sim::network::fabric::Fabric;
@@ -30,54 +32,91 @@ pub struct SubscriptionCounts {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct SimQueue {
-    items: VecDeque<QueueItem>,
-    /// The position of the last event that was read.
-    read: u64,
-    pub(crate) counts: SubscriptionCounts,
+pub(crate) struct SimQueues {
+    feeds: BTreeMap<SubscriptionId, SimFeed>,
+    /// A queue has the id of its first subscription.
+    queues: BTreeMap<SubscriptionId, PublicationQueue<SubscriptionId>>,
+}
+
+#[derive(Debug)]
+struct SimFeed {
+    queue: SubscriptionId,
+    progress: Progress,
+    counts: SubscriptionCounts,
     /// The machine waits for the event at this position.
     awaited: Option<u64>,
 }
 
-impl SimQueue {
-    pub(crate) fn pop(&mut self) -> Option<Received> {
-        let item = self.items.front_mut()?;
-        self.counts.pending -= 1;
-        self.read = item.end + 1 - item.len() as u64;
-        let publication = item.publications.as_mut().and_then(|(sender, records)| records.pop(sender));
-        self.items.pop_front_if(|item| item.end == self.read);
-        Some(publication.map_or(Received::Lost, Received::Publication))
+impl Owner for SubscriptionId {
+    fn id(&self) -> SubscriptionId {
+        *self
     }
 
-    /// Whether the machine must be told of the progress.
-    pub(crate) fn ends_wait(&mut self) -> bool {
-        self.awaited.take_if(|position| *position <= self.read).is_some()
+    fn origin(&self) -> u64 {
+        0
+    }
+}
+
+impl SimQueues {
+    pub(crate) fn insert(&mut self, id: SubscriptionId, queue: SubscriptionId) {
+        let (progress, counts) = Default::default();
+        self.feeds.insert(id, SimFeed { queue, progress, counts, awaited: None });
+    }
+
+    /// Returns false if the subscription had already ended.
+    pub(crate) fn remove(&mut self, id: SubscriptionId) -> bool {
+        let Some(feed) = self.feeds.remove(&id) else { return false };
+        let queue = self.queues.entry(feed.queue).or_default();
+        queue.clear(id);
+        if queue.len() == 0 {
+            self.queues.remove(&feed.queue);
+        }
+        true
+    }
+
+    pub(crate) fn counts(&self, id: SubscriptionId) -> Option<SubscriptionCounts> {
+        self.feeds.get(&id).map(|feed| feed.counts)
+    }
+
+    /// The oldest event of a queue, and whether the machine has waited for it.
+    pub(crate) fn pop(&mut self, queue: SubscriptionId) -> Option<(Received, bool)> {
+        let (id, event) = self.queues.get_mut(&queue)?.pop(|id, event| (*id, event))?;
+        let feed = self.feeds.get_mut(&id)?;
+        feed.counts.pending -= 1;
+        feed.progress.position = event.position;
+        feed.progress.publications += u64::from(event.publication.is_some());
+        let ends_wait = feed.awaited.take_if(|it| event.ends_selection && *it <= event.position).is_some();
+        Some((event.publication.map_or(Received::Lost, Received::Publication), ends_wait))
     }
 }
 
 impl Host {
     /// Returns false if there was nothing to do.
     pub(super) fn flush_publications(&mut self, fabric: &mut Fabric) -> bool {
-        let (Some(core), queues) = (&mut self.core, &mut self.calls.subscriptions) else { return false };
-        let read = |id: SubscriptionId| queues.get(&id).map_or(u64::MAX, |queue| queue.read);
-        let has_changed = core.machine.flush_publications(fabric.now, read);
-        while let Some((subscription, action)) = core.machine.poll_queue_action() {
-            let Some(queue) = queues.get_mut(&subscription) else { continue };
+        let Some(core) = &mut self.core else { return false };
+        let SimQueues { feeds, queues } = &mut self.calls.subscriptions;
+        let read = |id| feeds.get(&id).map_or(Progress::ENDED, |feed| feed.progress);
+        if !core.machine.flush_publications(fabric.now, &read) {
+            return false;
+        }
+        for (id, action) in core.machine.queue_actions() {
+            let Some(feed) = feeds.get_mut(&id) else { continue };
+            let queue = queues.entry(feed.queue).or_default();
             match action {
                 QueueAction::Append(item) => {
-                    queue.counts.accepted += item.len();
-                    queue.counts.pending += item.len();
-                    queue.items.push_back(item);
-                    let readable = Readable { host: self.id, life: self.life, subscription };
+                    let count = queue.push(&id, 0, item);
+                    feed.counts.accepted += count;
+                    feed.counts.pending += count;
+                    let readable = Readable { host: self.id, life: self.life, subscription: feed.queue };
                     fabric.readable.extend(self.script.guest.map(|_| readable));
                 }
-                QueueAction::Clear(_) => {
-                    queue.items.clear();
-                    queue.counts.dropped += std::mem::take(&mut queue.counts.pending);
+                QueueAction::Clear => {
+                    feed.counts.dropped += queue.clear(id);
+                    feed.counts.pending = 0;
                 }
-                QueueAction::Await(position) => queue.awaited = Some(position),
+                QueueAction::Await(position) => feed.awaited = Some(position),
             }
         }
-        has_changed
+        true
     }
 }

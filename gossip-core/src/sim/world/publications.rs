@@ -8,7 +8,7 @@ use crate::pool::api::publication::{
     OutgoingPublication, PublicationLimits, SubjectFilter, Subjects, SubscriptionId,
 };
 use crate::pool::core::Task;
-use crate::sim::host::publications::{Received, SimQueue, SubscriptionCounts};
+use crate::sim::host::publications::{Received, SubscriptionCounts};
 use crate::sim::network::ports::HostId;
 use crate::sim::world::World;
 use crate::wire::headers::Headers;
@@ -34,11 +34,22 @@ impl World {
         host: HostId,
         subjects: impl Into<Subjects<'a>>,
     ) -> Result<(SubscriptionId, TaskId), CommandError> {
-        let filter = SubjectFilter::new(subjects.into())?;
+        self.subscribe_with_queue(host, subjects.into(), None)
+    }
+
+    /// Like [`subscribe`](Self::subscribe), but the events can go to the `queue` of an earlier subscription. Read them
+    /// with the id of that subscription.
+    pub fn subscribe_with_queue(
+        &mut self,
+        host: HostId,
+        subjects: Subjects<'_>,
+        queue: Option<SubscriptionId>,
+    ) -> Result<(SubscriptionId, TaskId), CommandError> {
+        let filter = SubjectFilter::new(subjects)?;
         let state = &mut self.hosts[host.index()];
         state.last_subscription.0 += 1;
         let id = state.last_subscription;
-        state.calls.subscriptions.insert(id, SimQueue::default());
+        state.calls.subscriptions.insert(id, queue.unwrap_or(id));
         let begun = self.begin_task(host, Task::Subscribe(id, filter), None);
         begun.map(|task| (id, task)).inspect_err(|_| self.unsubscribe(host, id))
     }
@@ -46,7 +57,7 @@ impl World {
     /// Ends a subscription, and drops its unread events.
     pub fn unsubscribe(&mut self, host: HostId, id: SubscriptionId) {
         let state = &mut self.hosts[host.index()];
-        if state.calls.subscriptions.remove(&id).is_some() && state.is_up() {
+        if state.calls.subscriptions.remove(id) && state.is_up() {
             self.command(host, |machine, _| machine.unsubscribe(id));
         }
     }
@@ -54,22 +65,23 @@ impl World {
     /// Reads the oldest event of a subscription. As on a real node, publishers wait for a full queue.
     pub fn next_publication(&mut self, host: HostId, id: SubscriptionId) -> Option<Received> {
         let state = &mut self.hosts[host.index()];
-        let queue = state.calls.subscriptions.get_mut(&id)?;
-        let received = queue.pop();
-        if queue.ends_wait() && state.is_up() {
+        let (received, ends_wait) = state.calls.subscriptions.pop(id)?;
+        if ends_wait && state.is_up() {
             self.command(host, |machine, _| machine.on_read());
         }
-        received
+        Some(received)
     }
 
     /// The counters of a subscription; `None` once it has ended.
     pub fn subscription_counts(&self, host: HostId, id: SubscriptionId) -> Option<SubscriptionCounts> {
-        self.hosts[host.index()].calls.subscriptions.get(&id).map(|queue| queue.counts)
+        self.hosts[host.index()].calls.subscriptions.counts(id)
     }
 
     /// Sets the bytes of a running host's log and of each of its subscriptions, and those of a batch. Call it before the
     /// host first publishes or subscribes. Real nodes have 4 MiB and 256 KiB; with less, a burst is cheaper to simulate.
     pub fn set_publication_limits(&mut self, host: HostId, room: usize, batch: usize) {
-        self.command(host, |machine, _| machine.publication_limits = PublicationLimits { room, batch });
+        self.command(host, |machine, _| {
+            machine.publication_limits = PublicationLimits { log: room, batch, queue: room }
+        });
     }
 }

@@ -99,18 +99,6 @@ impl Records {
     pub(crate) fn size(&self) -> usize {
         size_of_records(self.bytes.len(), self.count)
     }
-
-    /// Removes the first one.
-    #[inline]
-    pub(crate) fn pop(&mut self, sender: &NodeName) -> Option<Publication> {
-        let record = Record::read(&mut &*self.bytes)?;
-        let headers = if record.headers.is_empty() { None } else { Headers::decode(record.headers) };
-        let (subject_len, data_len, len) =
-            (record.subject.len() as u8, record.data.len() as u32, record.len());
-        self.count -= 1;
-        let (record, headers) = (self.bytes.split_to(len), headers.unwrap_or_default());
-        Some(Publication { record, subject_len, data_len, sender: sender.clone(), headers })
-    }
 }
 
 /// Without the data, which does not belong in a log.
@@ -122,7 +110,7 @@ impl fmt::Debug for Records {
 
 /// What a member has [published](crate::Pool::publish).
 ///
-/// It shares a buffer of up to 256 KiB with the publications that arrived with it. To keep a few of many for long, copy
+/// It shares a buffer of up to 1 MiB with the publications that arrived with it. To keep a few of many for long, copy
 /// their data.
 #[derive(Clone)]
 pub struct Publication {
@@ -134,6 +122,20 @@ pub struct Publication {
 }
 
 impl Publication {
+    /// The one at this offset of valid `records`.
+    #[inline]
+    pub(crate) fn at(records: &Bytes, offset: usize, sender: &NodeName) -> Option<Self> {
+        let record = Record::read(&mut records.get(offset..)?)?;
+        let headers = if record.headers.is_empty() { None } else { Headers::decode(record.headers) };
+        Some(Self {
+            record: records.slice(offset..offset + record.len()),
+            subject_len: record.subject.len() as u8,
+            data_len: record.data.len() as u32,
+            sender: sender.clone(),
+            headers: headers.unwrap_or_default(),
+        })
+    }
+
     /// The subject, in full.
     pub fn subject(&self) -> &str {
         let subject = self.terminated_subject().strip_suffix(&[0]);

@@ -141,14 +141,32 @@ impl HiddenRequest {
     }
 }
 
-/// The reply to every kind of request.
+/// The reply to a batch. It has the layout of an [`Answer`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Acknowledgement {
+    /// Whether the batch has waited for a reader.
+    pub(crate) was_held: bool,
+    /// The next number that the subscriber wants.
+    pub(crate) wanted: u64,
+}
+
+impl Acknowledgement {
+    pub(crate) fn encode(self, instance: u64) -> Bytes {
+        Answer { is_yes: self.was_held, instance, next: self.wanted }.encode()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        Answer::decode(bytes).map(|fields| Self { was_held: fields.is_yes, wanted: fields.next })
+    }
+}
+
+/// The reply to a question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Answer {
-    /// For a batch, whether it has waited for a reader.
     pub(crate) is_yes: bool,
     /// The random number of the process that answers.
     pub(crate) instance: u64,
-    /// For a batch, the next number that the subscriber wants. Otherwise that of the member's own next publication.
+    /// The number of that process's next publication.
     pub(crate) next: u64,
 }
 
@@ -187,7 +205,7 @@ fn age(bytes: &mut &[u8]) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::publications::records::{RecordWriter, Records};
+    use crate::wire::publications::records::{Publication, RecordWriter};
 
     fn batch_of(records: &[Record<'_>]) -> Bytes {
         let mut writer = RecordWriter::default();
@@ -208,7 +226,7 @@ mod tests {
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
 
         let Some(HiddenRequest::Batch(batch, bytes)) = HiddenRequest::decode(&bytes) else { panic!() };
-        let publication = Records { bytes, count: 1 }.pop(&batch.sender).unwrap();
+        let publication = Publication::at(&bytes, 0, &batch.sender).unwrap();
 
         assert!(include_str!("../../../PUBLICATIONS.md").contains(&format!("`{hex}`")), "{hex}");
         assert_eq!((publication.subject(), publication.data()), ("a/1", &b"hi"[..]));

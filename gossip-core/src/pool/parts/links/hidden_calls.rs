@@ -53,6 +53,12 @@ impl Links {
         self.is_dirty = true;
     }
 
+    /// The round trip that the link to a member has measured, or zero.
+    pub(crate) fn round_trip(&self, context: &Context, member: &NodeName) -> Duration {
+        let record = context.swim.roster().get(member.as_bytes());
+        record.and_then(|record| self.outbound.round_trip(record.node.addr.socket_addr())).unwrap_or_default()
+    }
+
     pub(crate) fn has_hidden_news(&self) -> bool {
         !self.output.hidden.news.is_empty()
     }

@@ -32,6 +32,8 @@ pub(super) enum Purpose {
     Batch(NodeName),
     ListsMe(NodeName),
     ListsOthers,
+    /// Does the member still respond, although this batch is open?
+    Holds(NodeName, TaskId),
 }
 
 #[derive(Debug, Default)]

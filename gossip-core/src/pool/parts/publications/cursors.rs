@@ -8,18 +8,30 @@ use crate::base::limit::warn_limited;
 use crate::base::name::NodeName;
 use crate::base::printable::Line;
 use crate::base::time::Time;
-use crate::pool::api::publication::SUBSCRIBERS;
+use crate::pool::api::publication::{PublicationLimits, SUBSCRIBERS};
 use crate::pool::context::Context;
 use crate::pool::parts::publications::calls::{Attempts, Calls, Purpose};
-use crate::pool::parts::publications::log::{Entry, KEPT_FOR, Log, Receiver};
+use crate::pool::parts::publications::log::{Entry, KEPT_FOR, Log, Receiver, SentBatch};
+use crate::pool::parts::publications::questions::ask_if_listed;
 use crate::swim::node::State;
-use crate::wire::publications::Answer;
+use crate::wire::publications::Acknowledgement;
 
 /// How long a full log waits for a member.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// A member or a subscription that was too slow isn't waited for until it has lost nothing for this long.
 pub(super) const NOT_AWAITED_FOR: Duration = Duration::from_secs(10);
+
+/// While a batch is open, its member is asked at this interval whether it still responds.
+const ASKED_AFTER: Duration = Duration::from_millis(500);
+
+/// A member whose acknowledgement takes this long, without waiting for a reader, gets longer batches.
+const DISTANT: Duration = Duration::from_millis(25);
+
+/// TCP's slow start takes about this many round trips to grow from ten segments (RFC 6928) to the size of a log. They
+/// don't count against a member, up to the longest round trip between continents.
+const SLOW_START: u32 = 8;
+const FARTHEST: Duration = Duration::from_millis(400);
 
 #[derive(Debug, Default)]
 pub(super) struct Cursors {
@@ -31,19 +43,62 @@ pub(super) struct Cursors {
 #[derive(Debug, Default)]
 struct Cursor {
     boot_id: u64,
-    listed_at: Time,
-    /// When the member last acknowledged a batch, and when it last did so for a batch that had waited for a reader.
-    acknowledged: Time,
-    acknowledged_held: Time,
+    /// Delays before this time weren't the member's fault: it wasn't listed yet, or it was waiting for a healthy reader.
+    excused_until: Time,
+    /// When the member last acknowledged a batch, or was known to hold one.
+    responded: Time,
     /// The member has acknowledged or missed everything before this number. It is 0 before the first acknowledgement.
     next: u64,
-    /// The number after the latest batch, and whether that batch has the goodbye.
-    sent: (u64, bool),
-    /// How many publications of that batch the log has dropped. They count as unsent if the batch fails.
-    dropped_in_transit: usize,
+    /// The publications before this number are older than the cursor, or have been counted as unsent.
+    counted: u64,
+    sent: SentBatch,
+    is_distant: bool,
+    slow_start: Duration,
+    /// When the member is asked next, and when it last answered, while the latest batch is open.
+    question_due: Time,
+    answered: Option<Time>,
     has_goodbye: bool,
     not_awaited_until: Time,
     attempts: Attempts,
+}
+
+impl Cursor {
+    /// Until when a full log waits for this member to acknowledge the `oldest` entry.
+    fn awaited_until(&self, oldest: &Entry) -> Time {
+        let since = oldest.sent.unwrap_or_else(|| oldest.made.max(self.responded)).max(self.excused_until);
+        self.responded.clamp(since, since + self.slow_start) + PATIENCE
+    }
+
+    /// Finds out whether the open `batch` waits for a reader. Returns when there is more to do.
+    fn ask(&mut self, context: &mut Context, calls: &mut Calls, name: &NodeName, batch: TaskId) -> Time {
+        if self.question_due <= context.now() {
+            // On a slow link, the answer can come just before the acknowledgement. So it counts only now.
+            if let Some(answered) = self.answered.take() {
+                (self.excused_until, self.responded) = (answered, answered);
+            }
+            ask_if_listed(context, calls, Purpose::Holds(name.clone(), batch), name.clone());
+            self.question_due = Time::FAR;
+        }
+        self.question_due
+    }
+
+    /// Counts the publications before the number `end` that the member won't get. Returns whether there are any.
+    fn skip_to(&mut self, context: &mut Context, end: u64) -> bool {
+        let count = end.saturating_sub(self.next.max(self.counted));
+        context.stats.publications_unsent += count;
+        self.counted = self.counted.max(end);
+        count > 0
+    }
+
+    fn skip_dropped(&mut self, context: &mut Context, name: &NodeName, log: &Log) {
+        if self.skip_to(context, log.start()) {
+            warn_limited!(
+                context.limiter, context.now(), "a subscribing member is too slow, and misses publications",
+                hint: "check whether that member is paused, overloaded or on a slow network, or publish less; its subscriptions report the loss",
+                member = %Line(name)
+            );
+        }
+    }
 }
 
 impl Cursors {
@@ -53,20 +108,26 @@ impl Cursors {
         if self.version.replace(version) == Some(version) {
             return;
         }
-        let (roster, servers) = (context.swim.roster(), &context.servers);
-        let boot_id = |name: &NodeName| roster.get(name.as_bytes()).map_or(0, |record| record.last_boot_id());
+        let boot_id = |context: &Context, name: &NodeName| {
+            context.swim.roster().get(name.as_bytes()).map_or(0, |record| record.last_boot_id())
+        };
         self.by_member.retain(|name, cursor| {
-            let has_died = roster.get(name.as_bytes()).is_some_and(|record| record.state == State::Dead);
-            if has_died {
-                let first = log.oldest().map_or(log.end, |oldest| oldest.first);
-                context.stats.publications_unsent +=
-                    log.end - cursor.next.max(first) + cursor.dropped_in_transit as u64;
+            if context.servers.serves(name, SUBSCRIBERS) && boot_id(context, name) == cursor.boot_id {
+                return true;
             }
-            servers.serves(name, SUBSCRIBERS) && boot_id(name) == cursor.boot_id
+            cursor.skip_dropped(context, name, log);
+            if context.swim.roster().get(name.as_bytes()).is_some_and(|record| record.state == State::Dead) {
+                cursor.skip_to(context, log.end);
+            }
+            false
         });
         // A member that was first reached after the announcement would miss the goodbye.
-        for (name, _) in servers.of(SUBSCRIBERS).filter(|_| !context.swim.has_announced_leave()) {
-            let new = || Cursor { boot_id: boot_id(name), listed_at: context.now(), ..Cursor::default() };
+        if context.swim.has_announced_leave() {
+            return;
+        }
+        for (name, _) in context.servers.of(SUBSCRIBERS) {
+            let (boot_id, excused_until) = (boot_id(context, name), context.now());
+            let new = || Cursor { boot_id, excused_until, counted: log.end, ..Cursor::default() };
             self.by_member.entry(name.clone()).or_insert_with(new);
         }
     }
@@ -76,38 +137,22 @@ impl Cursors {
     }
 
     /// Until when a full log waits before it drops its `oldest` entry.
-    ///
-    /// A member whose reader has held up a batch gets its time again. That reader is quick enough for rule 6, but shares
-    /// its time between all publishers.
     pub(super) fn awaited_until(&self, now: Time, oldest: &Entry) -> Time {
         let behind = self.by_member.values().filter(|cursor| cursor.next <= oldest.first);
         let awaited = behind.filter(|cursor| cursor.not_awaited_until <= now);
-        let since = awaited.map(|cursor| {
-            let sent = oldest.sent.unwrap_or_else(|| oldest.made.max(cursor.acknowledged));
-            sent.max(cursor.listed_at).max(cursor.acknowledged_held)
-        });
-        since.max().map_or(Time::ZERO, |since| since + PATIENCE)
+        awaited.map(|cursor| cursor.awaited_until(oldest)).max().unwrap_or(Time::ZERO)
     }
 
     /// When the `oldest` entry expires. It is kept for a member that is still making its way through the log.
     pub(super) fn expiry(&self, oldest: &Entry) -> Time {
         let behind = self.by_member.values().filter(|cursor| cursor.next <= oldest.first);
-        behind.map(|cursor| cursor.acknowledged).fold(oldest.made, Time::max) + KEPT_FOR
+        behind.map(|cursor| cursor.responded).fold(oldest.made, Time::max) + KEPT_FOR
     }
 
-    /// The log drops an entry, because it `is_full` or because the entry has expired.
-    pub(super) fn on_drop(&mut self, context: &mut Context, entry: &Entry, is_full: bool) {
-        let now = context.now();
-        for (name, cursor) in self.by_member.iter_mut().filter(|(_, cursor)| cursor.next <= entry.first) {
-            if is_full {
-                cursor.not_awaited_until = now + NOT_AWAITED_FOR;
-            }
-            if cursor.attempts.open.is_some() && entry.first < cursor.sent.0 {
-                cursor.dropped_in_transit += entry.records.count;
-            } else if is_full || entry.made >= cursor.listed_at {
-                // An entry from before the member was listed may have been meant for none of its subscriptions.
-                count_unsent(context, name, entry.records.count);
-            }
+    /// The full log drops its `oldest` entry.
+    pub(super) fn on_overflow(&mut self, now: Time, oldest: &Entry) {
+        for cursor in self.by_member.values_mut().filter(|cursor| cursor.next <= oldest.first) {
+            cursor.not_awaited_until = now + NOT_AWAITED_FOR;
         }
     }
 
@@ -117,7 +162,7 @@ impl Cursors {
         context: &mut Context,
         calls: &mut Calls,
         log: &mut Log,
-        limit: usize,
+        limits: PublicationLimits,
         says_goodbye: bool,
     ) -> Time {
         let mut due = Time::FAR;
@@ -126,42 +171,58 @@ impl Cursors {
             if cursor.next == log.end && !needs_goodbye {
                 continue;
             }
+            if let Some(batch) = cursor.attempts.open {
+                due = due.min(cursor.ask(context, calls, name, batch));
+                continue;
+            }
             if context.now() < cursor.attempts.due() {
                 due = due.min(cursor.attempts.due());
                 continue;
             }
             let receiver = Receiver { is_own: name == context.swim.name(), needs_goodbye };
-            let (data, end) = log.batch(context, cursor.next, receiver, limit);
-            cursor.sent = (end, needs_goodbye && end == log.end);
-            let (purpose, timeout) = (Purpose::Batch(name.clone()), context.config.tcp_timeout);
+            // A batch grows in steps, because TCP needs many round trips for a long one after short ones.
+            let grown = if cursor.is_distant { (4 * cursor.sent.size).min(limits.log / 4) } else { 0 };
+            cursor.skip_dropped(context, name, log);
+            let (data, sent) = log.batch(context, cursor.next, receiver, limits.batch.max(grown));
+            (cursor.sent, cursor.question_due, cursor.answered) = (sent, sent.at + ASKED_AFTER, None);
+            let (purpose, timeout) = (Purpose::Batch(name.clone()), context.config.tcp_timeout.max(KEPT_FOR));
             cursor.attempts.open = Some(calls.begin(context, purpose, vec![name.clone()], data, timeout));
+            due = due.min(cursor.question_due);
         }
         due
     }
 
-    /// A batch has ended. Without an `answer`, it has failed.
+    fn with_batch(&mut self, member: &NodeName, batch: TaskId) -> Option<&mut Cursor> {
+        self.by_member.get_mut(member).filter(|cursor| cursor.attempts.open == Some(batch))
+    }
+
+    /// A batch has ended. Without a `reply`, it has failed.
     pub(super) fn on_result(
         &mut self,
-        context: &mut Context,
+        now: Time,
         member: &NodeName,
-        task: TaskId,
-        answer: Option<Answer>,
+        batch: TaskId,
+        reply: Option<Acknowledgement>,
+        round_trip: Duration,
     ) {
-        let cursor = self.by_member.get_mut(member).filter(|cursor| cursor.attempts.open == Some(task));
-        let Some(cursor) = cursor else { return };
-        let dropped = std::mem::take(&mut cursor.dropped_in_transit);
-        if let Some(Answer { is_yes: was_held, next: wanted, .. }) = answer {
-            cursor.acknowledged = context.now();
-            if was_held {
-                cursor.acknowledged_held = context.now();
-            }
-            (cursor.next, cursor.has_goodbye) = (cursor.sent.0.max(wanted), cursor.sent.1);
-            cursor.attempts = Attempts::default();
-        } else {
-            cursor.attempts.on_failure(context.now());
-            if dropped > 0 {
-                count_unsent(context, member, dropped);
-            }
+        let Some(cursor) = self.with_batch(member, batch) else { return };
+        let Some(Acknowledgement { was_held, wanted }) = reply else {
+            return cursor.attempts.on_failure(now);
+        };
+        cursor.responded = now;
+        if was_held {
+            cursor.excused_until = now;
+        }
+        cursor.is_distant = !was_held && now >= cursor.sent.at + DISTANT;
+        cursor.slow_start = if round_trip <= FARTHEST { round_trip * SLOW_START } else { Duration::ZERO };
+        (cursor.next, cursor.has_goodbye) = (cursor.sent.end.max(wanted), cursor.sent.is_last);
+        cursor.attempts = Attempts::default();
+    }
+
+    /// A question that followed the `batch` on its link has ended.
+    pub(super) fn on_answer(&mut self, now: Time, member: &NodeName, batch: TaskId, is_answered: bool) {
+        if let Some(cursor) = self.with_batch(member, batch) {
+            (cursor.answered, cursor.question_due) = (is_answered.then_some(now), now + ASKED_AFTER);
         }
     }
 
@@ -178,13 +239,4 @@ impl Cursors {
     pub(super) fn are_busy(&self) -> bool {
         !self.by_member.is_empty() && self.by_member.values().all(|cursor| cursor.attempts.open.is_some())
     }
-}
-
-fn count_unsent(context: &mut Context, member: &NodeName, count: usize) {
-    context.stats.publications_unsent += count as u64;
-    warn_limited!(
-        context.limiter, context.now(), "a subscribing member is too slow, and misses publications",
-        hint: "check whether that member is paused, overloaded or on a slow network, or publish less; its subscriptions report the loss",
-        member = %Line(member)
-    );
 }

@@ -14,7 +14,9 @@ pub(super) const FIRST_WAIT: Duration = Duration::from_secs(2);
 pub(crate) struct JoinState {
     /// The join may list further members until this time.
     pub(crate) awaited_until: Time,
-    /// The seeds that refuse this node, unless it has other members.
+    /// Seeds refuse this node and it has no other member, or another node holds its name.
+    pub(crate) is_refused: bool,
+    /// Why a first `publish` would miss subscribers: those seeds, or that node if it subscribes.
     pub(crate) refusals: Vec<(SocketAddr, ExchangeError)>,
     /// A call of `leave` is in progress.
     pub(crate) is_leaving: bool,

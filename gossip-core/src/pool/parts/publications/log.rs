@@ -42,6 +42,11 @@ impl Log {
         self.entries.front()
     }
 
+    /// The number of the oldest publication, or of the next one if the log is empty.
+    pub(super) fn start(&self) -> u64 {
+        self.oldest().map_or(self.end, |oldest| oldest.first)
+    }
+
     pub(super) fn append(&mut self, now: Time, records: Records) {
         let first = self.end;
         self.end += records.count as u64;
@@ -58,9 +63,14 @@ impl Log {
         }
     }
 
-    /// Encodes the entries from the number `next` on that fit `limit`, but at least one if there is any. Returns the
-    /// number after them too.
-    pub(super) fn batch(&mut self, context: &Context, next: u64, to: Receiver, limit: usize) -> (Bytes, u64) {
+    /// Encodes the entries from the number `next` on that fit `limit`, but at least one if there is any.
+    pub(super) fn batch(
+        &mut self,
+        context: &Context,
+        next: u64,
+        to: Receiver,
+        limit: usize,
+    ) -> (Bytes, SentBatch) {
         let now = context.now();
         let start = self.entries.partition_point(|entry| entry.first + entry.records.count as u64 <= next);
         let before = start.checked_sub(1).and_then(|index| self.entries.get(index));
@@ -74,10 +84,10 @@ impl Log {
         };
         let (mut size, mut len) = (0, 0);
         for entry in self.entries.range_mut(start..) {
-            size += entry.records.size();
-            if size > limit && !batch.groups.is_empty() {
+            if size + entry.records.size() > limit && !batch.groups.is_empty() {
                 break;
             }
+            size += entry.records.size();
             entry.sent = entry.sent.or_else(|| (!to.is_own).then_some(now));
             len += entry.records.bytes.len();
             batch.groups.push(Group { count: entry.records.count as u32, age: now.since(entry.made) });
@@ -88,8 +98,18 @@ impl Log {
         for entry in self.entries.range(start..start + batch.groups.len()) {
             out.extend_from_slice(&entry.records.bytes);
         }
-        (out.into(), batch.end())
+        (out.into(), SentBatch { at: now, end: batch.end(), size, is_last: batch.is_last })
     }
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct SentBatch {
+    pub(super) at: Time,
+    /// The number after its last record.
+    pub(super) end: u64,
+    pub(super) size: usize,
+    /// It has the goodbye.
+    pub(super) is_last: bool,
 }
 
 /// The member that a batch is for.

@@ -8,9 +8,11 @@
 //! A machine gets this part with its first `publish` or `subscribe`. Inputs only change the state, and
 //! [`Publications::advance`] does what has become possible.
 
+mod audience;
 mod calls;
 mod cursors;
 mod first_call;
+mod held_batch;
 mod log;
 mod publisher;
 mod questions;
@@ -19,11 +21,14 @@ mod subject_index;
 mod subscriber;
 mod subscriptions;
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use crate::base::ids::TaskId;
+use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::pool::api::publication::{PublicationLimits, SubscriptionId};
+use crate::pool::api::publication::PublicationLimits;
 use crate::pool::api::request::{RequestError, RequestId};
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Timer};
@@ -33,7 +38,8 @@ pub(crate) use crate::pool::parts::publications::calls::{Calls, HiddenOutput};
 pub(crate) use crate::pool::parts::publications::first_call::JoinState;
 use crate::pool::parts::publications::publisher::Publisher;
 use crate::pool::parts::publications::subscriber::Subscriber;
-use crate::wire::publications::{Answer, HiddenRequest};
+pub(crate) use crate::pool::parts::publications::subscriptions::Read;
+use crate::wire::publications::{Acknowledgement, Answer, HiddenRequest};
 
 #[derive(Debug)]
 pub(crate) struct Publications {
@@ -51,7 +57,7 @@ impl Publications {
     pub(crate) fn new(limits: PublicationLimits) -> Self {
         Self {
             publisher: Publisher::new(limits),
-            subscriber: Subscriber::new(limits.room),
+            subscriber: Subscriber::new(limits),
             calls: Calls::default(),
             is_dirty: false,
             armed: Time::FAR,
@@ -88,23 +94,29 @@ impl Publications {
         context: &mut Context,
         task: TaskId,
         result: Result<Bytes, RequestError>,
+        round_trip: impl FnOnce(&Context, &NodeName) -> Duration,
     ) {
         let now = context.now();
         self.is_dirty = true;
         let is_older_version =
             matches!(result, Err(RequestError::NotTaken(Refusal::UnknownTopic | Refusal::NoLinks)));
-        let answer = result.ok().and_then(|reply| Answer::decode(&reply));
+        let reply = result.unwrap_or_default();
         match self.calls.end(task) {
             Some(Purpose::Batch(member)) => {
-                let answer =
-                    answer.map(|it| Answer { next: it.next.min(self.publisher.next_number()), ..it });
-                self.publisher.cursors.on_result(context, &member, task, answer);
+                let end = self.publisher.next_number();
+                let reply = Acknowledgement::decode(&reply)
+                    .map(|it| Acknowledgement { wanted: it.wanted.min(end), ..it });
+                self.publisher.cursors.on_result(now, &member, task, reply, round_trip(context, &member));
+            }
+            Some(Purpose::Holds(member, batch)) => {
+                self.publisher.cursors.on_answer(now, &member, batch, Answer::decode(&reply).is_some());
             }
             Some(Purpose::ListsMe(member)) => {
-                self.subscriber.on_answer(now, member, answer, is_older_version)
+                self.subscriber.on_answer(now, member, Answer::decode(&reply), is_older_version);
             }
             Some(Purpose::ListsOthers) => {
-                self.publisher.survey.on_answer(now, task, answer, is_older_version)
+                let knows_none = Answer::decode(&reply).is_some_and(|answer| !answer.is_yes);
+                self.publisher.survey.on_answer(now, task, knows_none || is_older_version);
             }
             None => {}
         }
@@ -128,14 +140,10 @@ impl Publications {
         self.publisher.admit(context, join);
     }
 
-    /// Does what has become due or possible. `read` gives the position up to which a subscription has been read.
-    pub(crate) fn advance(
-        &mut self,
-        context: &mut Context,
-        join: &JoinState,
-        read: impl Fn(SubscriptionId) -> u64,
-    ) {
+    /// Does what has become due or possible.
+    pub(crate) fn advance(&mut self, context: &mut Context, join: &JoinState, read: Read<'_>) {
         self.is_dirty = false;
+        self.subscriber.subscriptions.publish_waited = self.publisher.last_wait(context.now());
         let due = self.subscriber.advance(context, &mut self.calls, join, read);
         let due = due.min(self.publisher.advance(context, &mut self.calls, join));
         if due < self.armed {

@@ -24,8 +24,10 @@ pub(crate) struct Publisher {
     pub(super) first_call: FirstCall,
     /// The publications that aren't in the log yet, in the order of the calls.
     waiting: BTreeMap<TaskId, Records>,
-    /// The latest of them that has found the log full.
-    delayed: Option<TaskId>,
+    /// The first of them if it has found the log full, and since when it has waited.
+    delayed: Option<(TaskId, Time)>,
+    /// When the last such wait ended.
+    delay_ended: Option<Time>,
     log: Log,
     pub(super) cursors: Cursors,
     pub(super) survey: Survey,
@@ -38,6 +40,7 @@ impl Publisher {
             first_call: FirstCall::default(),
             waiting: BTreeMap::new(),
             delayed: None,
+            delay_ended: None,
             log: Log::new(),
             cursors: Cursors::default(),
             survey: Survey::default(),
@@ -51,8 +54,21 @@ impl Publisher {
     }
 
     /// The caller of `task` has stopped waiting, so its publication isn't made.
-    pub(crate) fn cancel(&mut self, task: TaskId) {
+    pub(crate) fn cancel(&mut self, context: &mut Context, task: TaskId) {
         self.waiting.remove(&task);
+        self.end_delay(context, task);
+    }
+
+    fn end_delay(&mut self, context: &mut Context, task: TaskId) {
+        if let Some((_, since)) = self.delayed.take_if(|(delayed, _)| *delayed == task) {
+            context.stats.publish_wait_duration.time(context.now().since(since));
+            self.delay_ended = Some(context.now());
+        }
+    }
+
+    /// When a publication last waited for room.
+    pub(super) fn last_wait(&self, now: Time) -> Option<Time> {
+        if self.delayed.is_some() { Some(now) } else { self.delay_ended }
     }
 
     pub(super) fn next_number(&self) -> u64 {
@@ -103,7 +119,7 @@ impl Publisher {
         if is_log_final {
             due = due.min(self.survey.advance(context, calls, self.cursors.names(), self.log.size > 0));
         }
-        due.min(self.cursors.send(context, calls, &mut self.log, self.limits.batch, is_log_final))
+        due.min(self.cursors.send(context, calls, &mut self.log, self.limits, is_log_final))
     }
 
     /// Fails the calls that have waited for the join. The next call counts as the first again.
@@ -118,25 +134,27 @@ impl Publisher {
     /// do.
     fn fill_log(&mut self, context: &mut Context) -> Time {
         let now = context.now();
-        while let Some(oldest) = self.log.oldest().filter(|oldest| self.cursors.expiry(oldest) <= now) {
-            self.cursors.on_drop(context, oldest, false);
+        while self.log.oldest().is_some_and(|oldest| self.cursors.expiry(oldest) <= now) {
             self.log.drop_oldest();
         }
-        while let Some(first) = self.waiting.first_entry().filter(|_| self.first_call == FirstCall::Done) {
-            let is_full = self.log.size + first.get().size() > self.limits.room;
-            if let Some(oldest) = self.log.oldest().filter(|_| is_full) {
+        while self.first_call == FirstCall::Done
+            && let Some(first) = self.waiting.first_entry()
+        {
+            let is_full = self.log.size + first.get().size() > self.limits.log;
+            if is_full && let Some(oldest) = self.log.oldest() {
                 let until = self.cursors.awaited_until(now, oldest);
                 if now < until {
-                    let is_new = self.delayed.replace(*first.key()) != Some(*first.key());
-                    context.stats.publish_waits += u64::from(is_new);
+                    context.stats.publish_waits += u64::from(self.delayed.is_none());
+                    self.delayed.get_or_insert_with(|| (*first.key(), now));
                     return until.min(self.cursors.expiry(oldest));
                 }
-                self.cursors.on_drop(context, oldest, true);
+                self.cursors.on_overflow(now, oldest);
                 self.log.drop_oldest();
             } else {
                 let (task, records) = first.remove_entry();
                 context.stats.publications_sent += records.count as u64;
                 self.log.append(now, records);
+                self.end_delay(context, task);
                 context.finish(task, Outcome::Updated);
             }
         }

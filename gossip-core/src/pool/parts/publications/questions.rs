@@ -14,7 +14,7 @@ use crate::pool::context::{Context, boot_id_of};
 use crate::pool::parts::publications::calls::{Attempts, Calls, Purpose};
 use crate::pool::parts::publications::first_call::FIRST_WAIT;
 use crate::swim::roster::Record;
-use crate::wire::publications::{Answer, HiddenRequest};
+use crate::wire::publications::HiddenRequest;
 
 /// Whether this node lists that process as a subscriber.
 pub(super) fn lists(context: &Context, name: &NodeName, instance: u64) -> bool {
@@ -28,6 +28,16 @@ pub(super) fn lists_others(context: &Context, hashes: &[u64]) -> bool {
     let pending = context.swim.pending_servers(SUBSCRIBERS, true).map(fnv1a);
     let mut known = context.servers.of(SUBSCRIBERS).map(|(_, hash)| hash).chain(pending);
     known.any(|hash| hashes.binary_search(&hash).is_err())
+}
+
+pub(super) fn ask_if_listed(
+    context: &mut Context,
+    calls: &mut Calls,
+    purpose: Purpose,
+    member: NodeName,
+) -> TaskId {
+    let request = HiddenRequest::ListsMe { instance: context.instance(), name: context.swim.name().clone() };
+    calls.begin(context, purpose, vec![member], request.encode(), FIRST_WAIT)
 }
 
 /// The live members that may be able to answer. A member that this node has learnt of from a Go node looks like a Go node
@@ -50,13 +60,7 @@ impl Confirmations {
             let entry = self.0.entry(member.clone()).or_insert_with(|| Some(Attempts::default()));
             let Some(attempts) = entry else { continue };
             if attempts.due() <= context.now() {
-                let request = HiddenRequest::ListsMe {
-                    instance: context.instance(),
-                    name: context.swim.name().clone(),
-                };
-                let purpose = Purpose::ListsMe(member.clone());
-                attempts.open =
-                    Some(calls.begin(context, purpose, vec![member], request.encode(), FIRST_WAIT));
+                attempts.open = Some(ask_if_listed(context, calls, Purpose::ListsMe(member.clone()), member));
             }
             due = Some(attempts.due().min(due.unwrap_or(Time::FAR)));
         }
@@ -74,11 +78,13 @@ impl Confirmations {
 
 /// Asks until neither this node nor a member knows a subscriber without a cursor.
 #[derive(Debug, Default)]
-pub(super) struct Survey {
-    /// `None` before it begins.
-    attempts: Option<Attempts>,
-    is_member_satisfied: bool,
-    is_done: bool,
+pub(super) enum Survey {
+    #[default]
+    NotBegun,
+    Asking(Attempts),
+    /// A member knows no other subscriber, but this node may still know one.
+    Answered(Attempts),
+    Done,
 }
 
 impl Survey {
@@ -93,7 +99,11 @@ impl Survey {
         if self.is_done(has_entries) {
             return Time::FAR;
         }
-        let attempts = self.attempts.get_or_insert_default();
+        if matches!(self, Self::NotBegun) {
+            *self = Self::Asking(Attempts::default());
+        }
+        let is_answered = matches!(self, Self::Answered(_));
+        let (Self::Asking(attempts) | Self::Answered(attempts)) = self else { return Time::FAR };
         if context.now() < attempts.due() {
             return attempts.due();
         }
@@ -108,8 +118,8 @@ impl Survey {
         let members: Vec<_> = members.into_iter().map(|record| record.node.name.clone()).collect();
         if lists_others(context, &hashes) {
             attempts.on_failure(context.now());
-        } else if self.is_member_satisfied || members.is_empty() {
-            self.is_done = true;
+        } else if is_answered || members.is_empty() {
+            *self = Self::Done;
             return Time::FAR;
         } else {
             let request = HiddenRequest::ListsOthers(hashes).encode();
@@ -118,22 +128,17 @@ impl Survey {
         attempts.due()
     }
 
-    /// `is_older_version`: no member could answer.
-    pub(super) fn on_answer(
-        &mut self,
-        now: Time,
-        task: TaskId,
-        answer: Option<Answer>,
-        is_older_version: bool,
-    ) {
-        let Some(attempts) = self.attempts.as_mut().filter(|attempts| attempts.open == Some(task)) else {
-            return;
-        };
-        self.is_member_satisfied = is_older_version || answer.is_some_and(|answer| !answer.is_yes);
-        if self.is_member_satisfied { *attempts = Attempts::default() } else { attempts.on_failure(now) }
+    /// `is_final`: the member knows no other subscriber, or is too old to know any.
+    pub(super) fn on_answer(&mut self, now: Time, task: TaskId, is_final: bool) {
+        match self {
+            Self::Asking(attempts) if attempts.open != Some(task) => {}
+            Self::Asking(_) if is_final => *self = Self::Answered(Attempts::default()),
+            Self::Asking(attempts) => attempts.on_failure(now),
+            _ => {}
+        }
     }
 
     pub(super) fn is_done(&self, has_entries: bool) -> bool {
-        self.is_done || self.attempts.is_none() && !has_entries
+        matches!(self, Self::Done) || matches!(self, Self::NotBegun) && !has_entries
     }
 }

@@ -1,7 +1,6 @@
 //! The subscribing side of a node: the calls of `subscribe` that wait, and the way of a batch into the queues.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 
@@ -11,16 +10,17 @@ use crate::base::name::NodeName;
 use crate::base::printable::Line;
 use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
-use crate::pool::api::publication::{SubjectFilter, SubscriptionId};
+use crate::pool::api::publication::{PublicationLimits, SubjectFilter, SubscriptionId};
 use crate::pool::api::request::RequestId;
 use crate::pool::context::Context;
 use crate::pool::exchange::Refusal;
 use crate::pool::parts::publications::calls::{Calls, HiddenOutput};
 use crate::pool::parts::publications::first_call::{FirstCall, JoinState};
+use crate::pool::parts::publications::held_batch::HeldBatch;
 use crate::pool::parts::publications::questions::Confirmations;
 use crate::pool::parts::publications::sources::Sources;
-use crate::pool::parts::publications::subscriptions::Subscriptions;
-use crate::wire::publications::{Answer, Batch, Record, Records, size_of_records};
+use crate::pool::parts::publications::subscriptions::{Read, Subscriptions};
+use crate::wire::publications::{Acknowledgement, Answer, Batch};
 
 /// The limit on the batches that wait for a reader. Publishers repeat those beyond it.
 const HELD_MAX: usize = 64 << 20;
@@ -30,63 +30,42 @@ pub(crate) struct Subscriber {
     pub(super) first_call: FirstCall,
     confirmations: Confirmations,
     /// The subscriptions that begin when the first call ends.
-    waiting: BTreeMap<TaskId, (SubscriptionId, SubjectFilter)>,
+    waiting: BTreeMap<SubscriptionId, (TaskId, SubjectFilter)>,
     pub(crate) subscriptions: Subscriptions,
     sources: Sources,
-    /// The batches that aren't acknowledged yet, oldest first, and the sum of their sizes.
+    /// The batches that aren't acknowledged yet, in the order in which they get room, and the sum of their sizes.
     held: VecDeque<HeldBatch>,
     held_size: usize,
     /// The node has been away, so publishers may have come and gone unnoticed.
     was_away: bool,
-}
-
-#[derive(Debug)]
-struct HeldBatch {
-    id: RequestId,
-    batch: Batch,
-    records: Bytes,
-    arrived: Time,
-    /// It has waited for a reader, or for an earlier batch that did.
-    has_waited: bool,
-    /// What each subscription gets of it. `None` until it is the oldest batch.
-    selections: Option<BTreeMap<SubscriptionId, Selection>>,
-}
-
-/// Some records of a batch.
-#[derive(Debug, Default)]
-struct Selection {
-    ranges: Vec<Range<usize>>,
-    len: usize,
-    count: usize,
+    /// The members refuse this node, so they send it nothing.
+    pub(crate) is_refused: bool,
 }
 
 impl Subscriber {
-    pub(super) fn new(room: usize) -> Self {
+    pub(super) fn new(limits: PublicationLimits) -> Self {
         Self {
             first_call: FirstCall::default(),
             confirmations: Confirmations::default(),
             waiting: BTreeMap::new(),
-            subscriptions: Subscriptions::new(room),
+            subscriptions: Subscriptions::new(limits),
             sources: Sources::default(),
             held: VecDeque::new(),
             held_size: 0,
             was_away: false,
+            is_refused: false,
         }
     }
 
     /// The command `task` ends when the subscription begins.
     pub(crate) fn subscribe(&mut self, now: Time, task: TaskId, id: SubscriptionId, filter: SubjectFilter) {
         self.first_call.begin(now);
-        self.waiting.insert(task, (id, filter));
-    }
-
-    pub(crate) fn cancel(&mut self, task: TaskId) {
-        self.waiting.remove(&task);
+        self.waiting.insert(id, (task, filter));
     }
 
     pub(crate) fn unsubscribe(&mut self, context: &mut Context, id: SubscriptionId) {
         self.subscriptions.remove(id);
-        for (task, _) in self.waiting.extract_if(.., |_, (other, _)| *other == id) {
+        if let Some((task, _)) = self.waiting.remove(&id) {
             context.finish(task, Outcome::Cancelled);
         }
     }
@@ -129,15 +108,18 @@ impl Subscriber {
         if self.first_call == FirstCall::NotMade {
             return Err(Refusal::UnknownTopic);
         }
-        let held =
-            HeldBatch { id, batch, records, arrived: context.now(), has_waited: false, selections: None };
+        let held = HeldBatch { id, batch, records, arrived: context.now(), has_waited: false, shares: None };
         let Batch { instance, sender, .. } = &held.batch;
         if self.held_size >= HELD_MAX || self.sources.insert(held.arrived, *instance, sender).is_none() {
             context.stats.publication_requests_refused += 1;
             return Err(Refusal::QueueFull);
         }
         self.held_size += held.size();
-        self.held.push_back(held);
+        // A reader that publishes to itself needs every second turn. Otherwise its log fills, and it stops reading.
+        let is_own = |held: &HeldBatch| held.batch.instance == context.instance();
+        let overtakes = is_own(&held) && !self.held.iter().any(is_own);
+        let place = if overtakes { self.held.len().min(1) } else { self.held.len() };
+        self.held.insert(place, held);
         Ok(())
     }
 
@@ -147,18 +129,23 @@ impl Subscriber {
         context: &mut Context,
         calls: &mut Calls,
         join: &JoinState,
-        read: impl Fn(SubscriptionId) -> u64,
+        read: Read<'_>,
     ) -> Time {
+        self.subscriptions.visited = 0;
+        // The end of a refusal is reported too, because only then can the program catch up.
+        self.was_away |= std::mem::replace(&mut self.is_refused, join.is_refused) != join.is_refused;
         if std::mem::take(&mut self.was_away) {
-            self.subscriptions.report_loss(context, Time::FAR, &read);
+            self.subscriptions.report_loss(context, Time::FAR, read);
         }
-        let due = self.begin_subscriptions(context, calls, join).min(self.deliver(context, calls, &read));
+        let due = self.begin_subscriptions(context, calls, join).min(self.deliver(context, calls, read));
         let is_held = |instance| self.held.iter().any(|held| held.batch.instance == instance);
-        for member in self.sources.review(context, is_held) {
-            // A node that has left no longer gets goodbyes.
-            if !context.swim.has_announced_leave()
-                && self.subscriptions.report_loss(context, Time::FAR, &read)
-            {
+        let gone = self.sources.review(context, is_held);
+        // A node that has left no longer gets goodbyes.
+        if !gone.is_empty()
+            && !context.swim.has_announced_leave()
+            && self.subscriptions.report_loss(context, Time::FAR, read)
+        {
+            for member in gone {
                 warn_limited!(
                     context.limiter, context.now(), "a publisher has gone without delivering its log, so publications may be lost",
                     hint: "check why that member has crashed or is unreachable; a publisher should call leave before it ends",
@@ -179,105 +166,84 @@ impl Subscriber {
             (self.first_call, self.confirmations) = (FirstCall::Done, Confirmations::default());
         }
         while self.first_call == FirstCall::Done
-            && let Some((task, (id, filter))) = self.waiting.pop_first()
+            && let Some((id, (task, filter))) = self.waiting.pop_first()
         {
-            self.subscriptions.insert(now, id, filter);
-            context.finish(task, Outcome::Updated);
+            // The caller may have stopped waiting.
+            if context.tasks.kind(task).is_some() {
+                self.subscriptions.insert(context, id, filter, self.is_refused);
+                context.finish(task, Outcome::Updated);
+            }
+            if self.subscriptions.is_step_over() {
+                return now;
+            }
         }
         self.first_call.due(join)
     }
 
-    /// Puts batches into the queues, and acknowledges them. Returns until when the oldest one waits for a reader.
-    fn deliver(
-        &mut self,
+    /// Puts batches into the queues, and acknowledges them. Returns when there is more to do.
+    ///
+    /// A batch waits behind earlier ones of its publisher, and behind those that wait for an audience that it needs too.
+    /// Otherwise short batches would keep taking the room for which a long one waits.
+    fn deliver(&mut self, context: &mut Context, calls: &mut Calls, read: Read<'_>) -> Time {
+        let (mut publishers, mut claimed) = (BTreeSet::new(), BTreeSet::new());
+        let (mut place, mut due) = (0, Time::FAR);
+        while let Some(held) = self.held.get_mut(place) {
+            let mut must_wait = publishers.contains(&held.batch.instance);
+            if !must_wait && held.shares.is_none() && !self.subscriptions.is_step_over() {
+                Self::open(context, held, &mut self.sources, &mut self.subscriptions, read);
+            }
+            for share in held.shares.iter_mut().flatten() {
+                if claimed.contains(&share.audience) {
+                    must_wait = true;
+                } else if let Some(until) = self.subscriptions.make_room(context, share, read) {
+                    (must_wait, share.claims_room, due) = (true, true, due.min(until));
+                }
+            }
+            if self.subscriptions.is_step_over() {
+                return context.now();
+            }
+            if must_wait {
+                let claims = held.shares.iter().flatten().filter(|share| share.claims_room);
+                claimed.extend(claims.map(|share| share.audience));
+                publishers.insert(held.batch.instance);
+                held.has_waited = true;
+                place += 1;
+            } else if let Some(held) = self.held.remove(place) {
+                self.accept(context, calls, held, read);
+            }
+        }
+        due
+    }
+
+    /// Reports a gap before the batch, and divides its new records.
+    fn open(
         context: &mut Context,
-        calls: &mut Calls,
-        read: impl Fn(SubscriptionId) -> u64,
-    ) -> Time {
-        while let Some(held) = self.held.front_mut() {
-            let Batch { instance, ref sender, first, age_before, is_last, .. } = held.batch;
-            if held.selections.is_none() {
-                let next =
-                    self.sources.insert(held.arrived, instance, sender).map_or(1, |source| source.next);
-                if next < first && self.subscriptions.report_loss(context, held.arrived - age_before, &read) {
-                    warn_limited!(
-                        context.limiter, context.now(), "this node has missed publications",
-                        hint: "check whether this node was paused, overloaded or cut off from that publisher",
-                        member = %Line(sender), missed = first - next
-                    );
-                }
-                held.selections = Some(held.select(&self.subscriptions, next));
-            }
-            let waits = held.selections.iter().flatten().filter_map(|(&id, selection)| {
-                let size = size_of_records(selection.len, selection.count);
-                self.subscriptions.make_room(context, id, read(id), size)
-            });
-            if let Some(until) = waits.min() {
-                for held in self.held.iter_mut().rev().take_while(|held| !held.has_waited) {
-                    held.has_waited = true;
-                }
-                return until;
-            }
-            for (id, selection) in held.selections.take().into_iter().flatten() {
-                self.subscriptions.append(context, id, sender, selection.records(&held.records));
-            }
-            let next = self.sources.on_batch(instance, held.batch.end(), is_last);
-            let answer = Answer { is_yes: held.has_waited, instance: context.instance(), next };
-            calls.outputs.push_back(HiddenOutput::Reply(held.id, answer.encode()));
-            self.held_size -= held.size();
-            self.held.pop_front();
+        held: &mut HeldBatch,
+        sources: &mut Sources,
+        subscriptions: &mut Subscriptions,
+        read: Read<'_>,
+    ) {
+        let Batch { instance, ref sender, first, age_before, .. } = held.batch;
+        let next = sources.insert(held.arrived, instance, sender).map_or(1, |source| source.next);
+        if next < first && subscriptions.report_loss(context, held.arrived - age_before, read) {
+            warn_limited!(
+                context.limiter, context.now(), "this node has missed publications",
+                hint: "check whether this node was paused, overloaded or cut off from that publisher",
+                member = %Line(sender), missed = first - next
+            );
         }
-        Time::FAR
-    }
-}
-
-impl HeldBatch {
-    fn size(&self) -> usize {
-        size_of::<Self>() + 2 * self.batch.head_len() + self.records.len()
+        held.shares = Some(held.divide(&subscriptions.index, next));
     }
 
-    /// Divides the records from the number `next` on among the subscriptions.
-    fn select(&self, subscriptions: &Subscriptions, next: u64) -> BTreeMap<SubscriptionId, Selection> {
-        let mut selections = BTreeMap::<_, Selection>::new();
-        let (mut rest, mut number) = (&*self.records, self.batch.first);
-        for group in &self.batch.groups {
-            let group_end = number + u64::from(group.count);
-            while number < group_end {
-                // Consecutive records often have the same subject, and then need one search.
-                let (start, first) = (self.records.len() - rest.len(), number);
-                let run_end = if number < next { group_end.min(next) } else { group_end };
-                let Some(Record { subject, .. }) = Record::read(&mut rest) else { return selections };
-                number += 1;
-                let mut after = rest;
-                while number < run_end && Record::read(&mut after).is_some_and(|it| it.subject == subject) {
-                    (rest, number) = (after, number + 1);
-                }
-                for id in subscriptions.wanting(subject, self.arrived - group.age).filter(|_| first >= next) {
-                    let range = start..self.records.len() - rest.len();
-                    selections.entry(id).or_default().add(range, (number - first) as usize);
-                }
-            }
+    fn accept(&mut self, context: &mut Context, calls: &mut Calls, held: HeldBatch, read: Read<'_>) {
+        self.held_size -= held.size();
+        let end = held.batch.end();
+        let base = self.subscriptions.reserve(context.now(), end - held.batch.first);
+        for share in held.shares.into_iter().flatten() {
+            self.subscriptions.append(context, share, base, read);
         }
-        selections
-    }
-}
-
-impl Selection {
-    fn add(&mut self, range: Range<usize>, count: usize) {
-        self.len += range.len();
-        self.count += count;
-        match self.ranges.last_mut() {
-            Some(last) if last.end == range.start => last.end = range.end,
-            _ => self.ranges.push(range),
-        }
-    }
-
-    /// A part of a batch is copied. Otherwise a few queued publications could keep many whole batches in memory.
-    fn records(self, all: &Bytes) -> Records {
-        if self.len == all.len() {
-            return Records { bytes: all.clone(), count: self.count };
-        }
-        let parts: Vec<_> = self.ranges.into_iter().filter_map(|range| all.get(range)).collect();
-        Records { bytes: parts.concat().into(), count: self.count }
+        let wanted = self.sources.on_batch(held.batch.instance, end, held.batch.is_last);
+        let reply = Acknowledgement { was_held: held.has_waited, wanted }.encode(context.instance());
+        calls.outputs.push_back(HiddenOutput::Reply(held.id, reply));
     }
 }

@@ -1,4 +1,4 @@
-//! The part of the driver that publishes the view, and then delivers notices and results.
+//! The part of the driver that updates the view, and then delivers notices and results.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -20,24 +20,24 @@ const VIEW_INTERVALS: [Duration; 2] = [Duration::from_millis(10), Duration::from
 const PENDING_KEPT: usize = 16;
 
 impl Driver {
-    /// When a changed view is published at the latest.
+    /// When a changed view is updated at the latest.
     pub(super) fn view_due(&self) -> Time {
         let interval = VIEW_INTERVAL_EACH.saturating_mul(self.core.machine.members().len() as u32);
-        self.published_at + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
+        self.view_updated + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
     }
 
-    /// Publishes the member list if it has changed.
-    pub(super) fn publish(&mut self, now: Time) {
-        if self.published_version != self.core.machine.version() || self.published_at == Time::ZERO {
-            self.published_version = self.core.machine.version();
-            self.published_at = now;
-            self.shared.publish(&self.core.machine);
+    /// Updates the view if the member list has changed.
+    pub(super) fn update_view(&mut self, now: Time) {
+        if self.view_version != self.core.machine.version() || self.view_updated == Time::ZERO {
+            self.view_version = self.core.machine.version();
+            self.view_updated = now;
+            self.shared.update_view(&self.core.machine);
         }
     }
 
     /// Delivers notices first, and then the results of commands.
     pub(super) fn deliver(&mut self) {
-        if self.shared.publish_map(&self.core.machine) {
+        if self.shared.update_map_view(&self.core.machine) {
             self.core.machine.check_clocks(Clock::wall());
         }
         self.held_messages.sort(&mut self.pending_notices, &self.core.machine, &self.shared);

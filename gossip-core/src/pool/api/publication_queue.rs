@@ -1,0 +1,204 @@
+//! The unread events of the subscriptions that share a queue, for both hosts.
+//!
+//! Each subscription owns its items, so ending it visits no other. The queue only merges them by their positions.
+
+use std::cmp::Reverse;
+use std::collections::binary_heap::PeekMut;
+use std::collections::{BinaryHeap, VecDeque};
+
+use hashbrown::HashTable;
+
+use crate::pool::api::publication::SubscriptionId;
+use crate::pool::api::selection::QueueItem;
+use crate::wire::publications::Publication;
+
+/// What a host keeps with the events of a subscription.
+pub(crate) trait Owner: Clone {
+    fn id(&self) -> SubscriptionId;
+
+    /// Added to a position, it gives a number that can be compared with those of other pools.
+    fn origin(&self) -> u64;
+}
+
+#[derive(Debug)]
+pub(crate) struct PublicationQueue<T> {
+    /// Only the subscriptions that have events.
+    lanes: HashTable<Lane<T>>,
+    /// The turn of each lane. Those of cleared lanes stay for a while, but never at the top.
+    turns: BinaryHeap<Turn>,
+    len: usize,
+}
+
+type Turn = Reverse<(u64, SubscriptionId)>;
+
+/// The events of one subscription.
+#[derive(Debug)]
+struct Lane<T> {
+    owner: T,
+    spans: VecDeque<Span>,
+}
+
+/// An item, and the selections that follow it up to the position `end`.
+#[derive(Debug)]
+struct Span {
+    item: QueueItem,
+    end: u64,
+    /// The number of its events.
+    len: usize,
+    /// The host's number for the next event of another kind.
+    precedes: u64,
+}
+
+/// An event that the program reads.
+pub(crate) struct Popped {
+    /// `None` for *publications lost*.
+    pub(crate) publication: Option<Publication>,
+    pub(crate) position: u64,
+    /// Only such an event can be awaited.
+    pub(crate) ends_selection: bool,
+}
+
+impl Span {
+    #[inline]
+    fn position(&self) -> u64 {
+        match &self.item {
+            QueueItem::Publications(selection, record) => selection.position(*record),
+            QueueItem::Lost(position) => *position,
+        }
+    }
+
+    #[inline]
+    fn pop(&mut self) -> Option<Popped> {
+        let position = self.position();
+        self.len -= 1;
+        let QueueItem::Publications(selection, record) = &mut self.item else {
+            return Some(Popped { publication: None, position, ends_selection: true });
+        };
+        let offset = selection.places.get(*record)?.offset as usize;
+        let publication = Publication::at(&selection.records, offset, &selection.sender);
+        *record += 1;
+        let ends_selection = *record == selection.places.len();
+        if ends_selection && self.len > 0 {
+            self.item = QueueItem::Publications(selection.next.get()?.clone(), 0);
+        }
+        Some(Popped { publication, position, ends_selection })
+    }
+}
+
+impl<T: Owner> Lane<T> {
+    #[inline]
+    fn turn(&self) -> Option<Turn> {
+        Some(Reverse((self.owner.origin() + self.spans.front()?.position(), self.owner.id())))
+    }
+}
+
+/// Fibonacci hashing is enough, because the host counts the ids up.
+#[inline]
+fn hash(id: SubscriptionId) -> u64 {
+    id.0.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(26)
+}
+
+impl<T> Default for PublicationQueue<T> {
+    fn default() -> Self {
+        Self { lanes: HashTable::new(), turns: BinaryHeap::new(), len: 0 }
+    }
+}
+
+impl<T: Owner> PublicationQueue<T> {
+    pub(crate) fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Appends an item that `precedes` the host's event with that number. Returns the number of its events.
+    pub(crate) fn push(&mut self, owner: &T, precedes: u64, item: QueueItem) -> usize {
+        let (end, len) = match &item {
+            QueueItem::Publications(selection, first) => (selection.end(), selection.places.len() - first),
+            QueueItem::Lost(position) => (*position, 1),
+        };
+        self.push_span(owner, Span { item, end, len, precedes });
+        len
+    }
+
+    fn push_span(&mut self, owner: &T, span: Span) {
+        self.len += span.len;
+        let id = owner.id();
+        let Some(lane) = self.lanes.find_mut(hash(id), |lane| lane.owner.id() == id) else {
+            let lane = Lane { owner: owner.clone(), spans: [span].into() };
+            self.turns.extend(lane.turn());
+            self.lanes.insert_unique(hash(id), lane, |lane| hash(lane.owner.id()));
+            return;
+        };
+        if let (Some(last), QueueItem::Publications(selection, 0)) = (lane.spans.back_mut(), &span.item)
+            && selection.follows == Some(last.end)
+            && last.precedes == span.precedes
+        {
+            last.end = span.end;
+            last.len += span.len;
+        } else {
+            lane.spans.push_back(span);
+        }
+    }
+
+    #[inline]
+    fn first_lane(&self) -> Option<&Lane<T>> {
+        let &Reverse((_, id)) = self.turns.peek()?;
+        self.lanes.find(hash(id), |lane| lane.owner.id() == id)
+    }
+
+    /// Whether the oldest event precedes the host's event with this number.
+    pub(crate) fn precedes(&self, number: u64) -> bool {
+        self.first_lane().and_then(|lane| lane.spans.front()).is_some_and(|span| span.precedes <= number)
+    }
+
+    /// Removes the oldest event, and passes it to `read`.
+    #[inline]
+    pub(crate) fn pop<R>(&mut self, read: impl FnOnce(&T, Popped) -> R) -> Option<R> {
+        let mut turn = self.turns.peek_mut()?;
+        let Reverse((_, id)) = *turn;
+        let mut entry = self.lanes.find_entry(hash(id), |lane| lane.owner.id() == id).ok()?;
+        let lane = entry.get_mut();
+        let event = read(&lane.owner, lane.spans.front_mut()?.pop()?);
+        lane.spans.pop_front_if(|span| span.len == 0);
+        if let Some(next) = lane.turn() {
+            *turn = next;
+            drop(turn);
+        } else {
+            PeekMut::pop(turn);
+            entry.remove();
+        }
+        self.len -= 1;
+        self.skip_cleared();
+        Some(event)
+    }
+
+    /// Drops the events of a subscription, and returns their number.
+    pub(crate) fn clear(&mut self, id: SubscriptionId) -> usize {
+        let Ok(entry) = self.lanes.find_entry(hash(id), |lane| lane.owner.id() == id) else { return 0 };
+        let dropped = entry.remove().0.spans.iter().map(|span| span.len).sum();
+        self.len -= dropped;
+        if self.turns.len() > 2 * self.lanes.len() {
+            self.lanes.shrink_to_fit(|lane| hash(lane.owner.id()));
+            self.turns = self.lanes.iter().filter_map(Lane::turn).collect();
+        }
+        self.skip_cleared();
+        dropped
+    }
+
+    #[inline]
+    fn skip_cleared(&mut self) {
+        while self.turns.len() > self.lanes.len()
+            && self.first_lane().and_then(Lane::turn).as_ref() != self.turns.peek()
+        {
+            self.turns.pop();
+        }
+    }
+
+    /// Appends the events of `later`, which then precede the host's event with that number.
+    pub(crate) fn append(&mut self, precedes: u64, later: Self) {
+        for Lane { owner, spans } in later.lanes {
+            for span in spans {
+                self.push_span(&owner, Span { precedes, ..span });
+            }
+        }
+    }
+}

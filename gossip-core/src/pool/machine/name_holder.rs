@@ -1,0 +1,45 @@
+//! Another node that the members list under this node's name. Publications can't pass between the two.
+//!
+//! Each check of that node's address ends after a moment. Its result is kept here until the name is known to be free.
+
+use std::net::SocketAddr;
+
+use crate::base::time::Time;
+use crate::pool::api::publication::SUBSCRIBERS;
+use crate::pool::machine::Machine;
+use crate::wire::message::NodeRecord;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct NameHolder {
+    pub(super) addr: SocketAddr,
+    pub(super) subscribes: bool,
+    /// Otherwise it may be this node's crashed predecessor.
+    pub(super) has_responded: bool,
+    /// A healthy node responds to the first ping by this time.
+    pub(super) response_due: Time,
+}
+
+impl Machine {
+    /// A join has brought this `record` with the node's own name, and another address.
+    pub(super) fn on_name_held(&mut self, addr: SocketAddr, record: &NodeRecord<'_>) {
+        let response_due = self.context.now() + self.context.config.probe_timeout;
+        self.name_holder.take_if(|holder| holder.addr != addr);
+        let holder = self.name_holder.get_or_insert(NameHolder {
+            addr,
+            subscribes: false,
+            has_responded: false,
+            response_due,
+        });
+        let (topics, _) = record.topics.as_deref().unwrap_or_default().as_chunks();
+        holder.subscribes |= topics.contains(&SUBSCRIBERS.to_be_bytes());
+    }
+
+    pub(super) fn follow_name_holder(&mut self) {
+        let Some(holder) = &mut self.name_holder else { return };
+        holder.has_responded |= self.context.swim.has_namesake_at(holder.addr) == Some(true);
+        // A response makes the node join again, so a join that still counts has met no live holder.
+        if self.namesake.is_none() && self.rejoin.joined().is_some() {
+            self.name_holder = None;
+        }
+    }
+}
