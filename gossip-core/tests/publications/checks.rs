@@ -20,11 +20,12 @@ pub enum Check {
     HealthyCallsSucceed,
     DelayedOnce,
     OthersUnharmed,
+    OnePauseOneLoss,
     LogIsBounded,
     Simulator,
 }
 
-pub const CHECKS: [(Check, &str); 11] = [
+pub const CHECKS: [(Check, &str); 12] = [
     (
         Check::Contents,
         "a subscription gets only its subjects, as published, and nothing whose call has failed",
@@ -37,6 +38,7 @@ pub const CHECKS: [(Check, &str); 11] = [
     (Check::HealthyCallsSucceed, "in a healthy pool, each publish, subscribe and leave succeeds"),
     (Check::DelayedOnce, "a slow or frozen subscriber delays a publisher once, by 2 s"),
     (Check::OthersUnharmed, "a slow or frozen subscriber costs the others nothing"),
+    (Check::OnePauseOneLoss, "a reader that keeps up again after one pause loses nothing more"),
     (Check::LogIsBounded, "the log keeps to its limit, and is empty some time after the last publication"),
     (Check::Simulator, "the invariants of the simulator hold"),
 ];

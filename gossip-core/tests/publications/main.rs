@@ -1,8 +1,8 @@
 //! The promises of publish and subscribe, checked in simulated pools.
 //!
-//! Each seed is one of the `stories`: a healthy pool, late seeds, faults, or a burst beside a bad member. A `run` drives
-//! the programs of its `process`es and records what they publish and read, which the `checks` then judge. `scenarios` are
-//! scripted tests of single rules.
+//! Each seed is one of the `stories`: a healthy pool, late seeds, faults, or a burst beside a bad member. Every other
+//! seed also has one of the `shapes` of real programs. A `run` drives the programs of its `process`es and records what
+//! they publish and read, which the `checks` then judge. The other files have scripted tests of single rules.
 //!
 //! `campaign` runs the seeds, and lists the variables that select them.
 
@@ -12,8 +12,11 @@
 mod campaign;
 mod checks;
 mod process;
+mod queues;
+mod refusals;
 mod run;
 mod scenarios;
+mod shapes;
 mod stories;
 
 #[test]

@@ -7,7 +7,13 @@ use gossip_core::{Outcome, Subjects, TaskId, Time};
 
 /// The log and each queue hold 48 publications, so that a burst is cheap.
 pub const ROOM: usize = 12 << 10;
-const DATA_LEN: usize = 180;
+pub const DATA_LEN: usize = 180;
+
+/// A quarter of the room, like a publication of 1 MiB on a real node.
+pub const LARGE: usize = ROOM / 4;
+
+/// What a publication counts besides its data.
+const OVERHEAD: usize = 75;
 
 const SUBJECTS: [&str; 3] = ["a/1", "a/2", "b/1"];
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,9 +48,12 @@ pub struct Reading {
     /// The order of the moment at which `subscribe` returned.
     pub after: u64,
     pub until: Time,
-    /// The reader pauses for this long after each so many events.
+    /// The reader pauses for this long after each so many events. A longer publication counts as several.
     pace: (Duration, usize),
-    resumes: Time,
+    since_pause: usize,
+    pub resumes: Time,
+    /// The reader publishes a result for each publication of another process, and waits for that call.
+    pub forwards: bool,
     pub events: Vec<(Time, Option<Key>)>,
     /// A publication that had other contents than a publisher gave it.
     pub damaged: Option<String>,
@@ -64,6 +73,8 @@ pub struct Process {
     number: usize,
     pub started: Time,
     pub made: Vec<Made>,
+    pub subjects: &'static [&'static str],
+    pub data_len: usize,
     publishing: Option<TaskId>,
     /// How many publications it makes as fast as it can.
     pub burst: usize,
@@ -91,6 +102,8 @@ impl Process {
             number,
             started: now,
             made: Vec::new(),
+            subjects: &SUBJECTS,
+            data_len: DATA_LEN,
             publishing: None,
             burst: 0,
             steady: (Time::FAR, &[]),
@@ -112,10 +125,24 @@ impl Process {
             after: u64::MAX,
             until: Time::FAR,
             pace,
+            since_pause: 0,
             resumes: Time::ZERO,
+            forwards: false,
             events: Vec::new(),
             damaged: None,
         });
+    }
+
+    /// Reads everything from one queue, with a subscription for each subject.
+    pub fn subscribe_to_each(&mut self, world: &mut World, pace: (Duration, usize)) {
+        self.subscribe(world, Subjects::Exact(SUBJECTS[0]), pace);
+        let reading = self.readings.last_mut().unwrap();
+        reading.subjects = Subjects::Prefix("");
+        for subject in &SUBJECTS[1..] {
+            reading.task = Some(
+                world.subscribe_with_queue(self.host, Subjects::Exact(subject), Some(reading.id)).unwrap().1,
+            );
+        }
     }
 
     pub fn unsubscribe(&mut self, world: &mut World, index: usize) {
@@ -152,7 +179,9 @@ impl Process {
                 reading.after = *order;
                 progress.subscribed += 1;
             }
-            read(world, self.host, reading);
+            if !reading.forwards || self.publishing.is_none() {
+                self.burst += usize::from(read(world, (self.host, self.number), reading));
+            }
         }
         if self.will_leave && self.burst == 0 && self.publishing.is_none() && self.leaving.is_none() {
             self.stop_reading(world.now());
@@ -189,8 +218,13 @@ impl Process {
         } else {
             return false;
         }
-        let subject = SUBJECTS[world.rng().below(SUBJECTS.len())];
-        let data = data_of((self.number, self.made.len()), &world.name(self.host).to_string(), subject);
+        let subject = self.subjects[world.rng().below(self.subjects.len())];
+        let data = data_of(
+            (self.number, self.made.len()),
+            &world.name(self.host).to_string(),
+            subject,
+            self.data_len,
+        );
         *order += 1;
         self.made.push(Made { subject, begun: now, order: *order, succeeded: None, ended: Time::FAR });
         self.publishing = Some(world.publish(self.host, subject, data.as_bytes(), TIMEOUT).unwrap());
@@ -198,11 +232,14 @@ impl Process {
     }
 }
 
-fn data_of((process, index): Key, sender: &str, subject: &str) -> String {
-    format!("{:DATA_LEN$}", format!("{process} {index} {sender} {subject}"))
+fn data_of((process, index): Key, sender: &str, subject: &str, len: usize) -> String {
+    let text = format!("{process} {index} {sender} {subject} {len}");
+    let padding = " ".repeat(len - text.len());
+    text + &padding
 }
 
-fn read(world: &mut World, host: HostId, reading: &mut Reading) {
+/// Returns whether the reader must publish a result before it goes on.
+fn read(world: &mut World, (host, own): (HostId, usize), reading: &mut Reading) -> bool {
     while reading.resumes <= world.now()
         && let Some(received) = world.next_publication(host, reading.id)
     {
@@ -210,17 +247,23 @@ fn read(world: &mut World, host: HostId, reading: &mut Reading) {
             let text = String::from_utf8_lossy(publication.data());
             let mut numbers = text.split(' ').map(|word| word.parse().unwrap());
             let key = (numbers.next().unwrap(), numbers.next().unwrap());
-            let expected = data_of(key, &publication.sender().to_string(), publication.subject());
+            let expected = data_of(key, &publication.sender().to_string(), publication.subject(), text.len());
+            reading.since_pause += (text.len() + OVERHEAD) / (DATA_LEN + OVERHEAD);
             if text != expected || !reading.wants(publication.subject()) {
                 reading.damaged = Some(format!("{publication:?} has {}", text.trim()));
             }
             Some(key)
         } else {
+            reading.since_pause += 1;
             None
         };
         reading.events.push((world.now(), key));
-        if reading.events.len().is_multiple_of(reading.pace.1) {
-            reading.resumes = world.now() + reading.pace.0;
+        let (pause, events) = reading.pace;
+        reading.resumes = world.now() + pause * (reading.since_pause / events) as u32;
+        reading.since_pause %= events;
+        if reading.forwards && key.is_some_and(|(publisher, _)| publisher != own) {
+            return true;
         }
     }
+    false
 }

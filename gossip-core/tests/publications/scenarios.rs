@@ -9,10 +9,10 @@ use gossip_core::{
     TaskId,
 };
 
-const SECOND: Duration = Duration::from_secs(1);
-const ALL: Subjects<'_> = Subjects::Prefix("");
+pub const SECOND: Duration = Duration::from_secs(1);
+pub const ALL: Subjects<'_> = Subjects::Prefix("");
 
-fn pool<const N: usize>(world: &mut World) -> [HostId; N] {
+pub fn pool<const N: usize>(world: &mut World) -> [HostId; N] {
     let hosts = world.spawn(N, &PoolConfig::lan(1));
     world.join_all(&hosts);
     world.run_until_agreed();
@@ -21,26 +21,26 @@ fn pool<const N: usize>(world: &mut World) -> [HostId; N] {
 }
 
 /// Returns how long the task took.
-fn succeed(world: &mut World, host: HostId, task: TaskId) -> Duration {
+pub fn succeed(world: &mut World, host: HostId, task: TaskId) -> Duration {
     let took = world.run_until(10 * SECOND, |world| world.outcome(host, task).is_some());
     let outcome = world.outcome(host, task);
     assert!(matches!(outcome, Some(Outcome::Updated | Outcome::Left)), "{outcome:?}");
     took
 }
 
-fn subscribe(world: &mut World, host: HostId, subjects: Subjects<'_>) -> SubscriptionId {
+pub fn subscribe(world: &mut World, host: HostId, subjects: Subjects<'_>) -> SubscriptionId {
     let (id, task) = world.subscribe(host, subjects).unwrap();
     succeed(world, host, task);
     id
 }
 
-fn publish(world: &mut World, host: HostId, subject: &str, data: &[u8]) -> Duration {
+pub fn publish(world: &mut World, host: HostId, subject: &str, data: &[u8]) -> Duration {
     let task = world.publish(host, subject, data, 10 * SECOND).unwrap();
     succeed(world, host, task)
 }
 
 /// The subjects that have arrived within a second, and "lost".
-fn read(world: &mut World, host: HostId, id: SubscriptionId) -> Vec<String> {
+pub fn read(world: &mut World, host: HostId, id: SubscriptionId) -> Vec<String> {
     world.run_for(SECOND);
     let text = |received| match received {
         Received::Publication(publication) => publication.subject().to_owned(),

@@ -11,6 +11,7 @@ use crate::checks::{Check, Findings};
 use crate::process::ROOM;
 use crate::run::Act::{self, *};
 use crate::run::Run;
+use crate::shapes;
 
 const HEALTHY: [Act; 10] = [
     Client,
@@ -37,6 +38,10 @@ pub fn play(seed: u64, is_replay: bool) -> Outcome<Check> {
         _ => pressure(&mut run, &mut findings, TROUBLES[(seed / 10) as usize % TROUBLES.len()]),
     });
     findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
+    if seed.is_multiple_of(2) {
+        let played = Failure::catch(|| shapes::play(&mut Run::new(seed, is_replay), &mut findings, seed / 2));
+        findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
+    }
     findings.outcome(run.processes.len())
 }
 
@@ -88,21 +93,26 @@ enum Trouble {
     SlowReader,
     StuckReader,
     AllLinksSlow,
+    PausingReader,
+    /// Batches and questions arrive late and together, as on a link with little bandwidth.
+    Throttled,
 }
 
-const TROUBLES: [Trouble; 6] = [
+const TROUBLES: [Trouble; 8] = [
     Trouble::Frozen,
     Trouble::BrieflyFrozen,
     Trouble::SlowLink,
     Trouble::SlowReader,
     Trouble::StuckReader,
     Trouble::AllLinksSlow,
+    Trouble::PausingReader,
+    Trouble::Throttled,
 ];
 
 /// A publisher wants 125 publications a second for 12 s. The trouble of one subscriber begins at once.
 fn pressure(run: &mut Run, findings: &mut Findings, trouble: Trouble) {
     run.reactions = &[Nothing];
-    if trouble == Trouble::AllLinksSlow {
+    if matches!(trouble, Trouble::AllLinksSlow | Trouble::Throttled) {
         run.batch = ROOM / 16;
     }
     let [publisher, bystander, victim] = [(); 3].map(|()| run.spawn());
@@ -111,6 +121,7 @@ fn pressure(run: &mut Run, findings: &mut Findings, trouble: Trouble) {
     let pace = match trouble {
         Trouble::SlowReader => (SECOND / 10, 1),
         Trouble::StuckReader => (25 * SECOND, 100),
+        Trouble::PausingReader => (SECOND * 3 / 2, 100),
         _ => quick,
     };
     for (number, pace) in [(bystander, quick), (victim, pace), (victim, quick)] {
@@ -127,10 +138,15 @@ fn pressure(run: &mut Run, findings: &mut Findings, trouble: Trouble) {
         Trouble::BrieflyFrozen => run.pause(to, SECOND * 3 / 2),
         Trouble::SlowLink => run.world.set_quality_between(to, from, slow(SECOND * 3 / 2)),
         Trouble::AllLinksSlow => run.world.set_quality(slow(SECOND / 10)),
-        Trouble::SlowReader | Trouble::StuckReader => {}
+        Trouble::SlowReader | Trouble::StuckReader | Trouble::PausingReader | Trouble::Throttled => {}
     }
     run.processes[publisher].steady = (run.world.now(), &[8]);
-    run.run_for(12 * SECOND);
+    for _ in 0..15 {
+        if trouble == Trouble::Throttled {
+            run.pause(to, SECOND * 8 / 10);
+        }
+        run.run_for(SECOND * 8 / 10 + Duration::from_micros(100));
+    }
     run.calm_down();
     run.run_for(60 * SECOND);
 

@@ -1,0 +1,95 @@
+//! The queues of subscriptions, with the sizes of real nodes.
+
+use std::time::Duration;
+
+use gossip_core::sim::{HostId, Received, World, for_each_seed};
+use gossip_core::{PoolConfig, Subjects};
+
+use crate::scenarios::{ALL, SECOND, pool, publish, read, subscribe};
+
+const DATA: &[u8] = &[0; 250 << 10];
+
+fn pair_with_queues_of(world: &mut World, mebibytes: usize) -> [HostId; 2] {
+    let config = PoolConfig {
+        subscription_queue_size: mebibytes << 20,
+        enable_compression: false,
+        ..PoolConfig::lan(1)
+    };
+    let hosts = world.spawn(2, &config);
+    world.acquaint(&hosts);
+    hosts.try_into().unwrap()
+}
+
+#[test]
+fn a_burst_that_fits_the_chosen_size_needs_no_reader() {
+    for (mebibytes, fitting) in [(1, 4), (12, 49)] {
+        for_each_seed(1, |world| {
+            let [a, b] = pair_with_queues_of(world, mebibytes);
+            let [early, late] = [(); 2].map(|()| subscribe(world, b, ALL));
+
+            for _ in 0..fitting {
+                publish(world, a, "s", DATA);
+            }
+            world.run_for(5 * SECOND);
+            assert_eq!(read(world, b, early), vec!["s"; fitting]);
+            publish(world, a, "one more", DATA);
+
+            assert_eq!(read(world, b, late), ["lost", "one more"]);
+        });
+    }
+}
+
+#[test]
+fn a_healthy_reader_sets_the_pace_with_any_size_and_the_metric_shows_it() {
+    for mebibytes in [1, 12] {
+        for_each_seed(1, |world| {
+            let [a, b] = pair_with_queues_of(world, mebibytes);
+            let id = subscribe(world, b, ALL);
+
+            for _ in 0..120 {
+                world.publish(a, "s", DATA, 60 * SECOND).unwrap();
+            }
+            for _ in 0..120 {
+                world.run_for(SECOND / 20);
+                assert!(matches!(world.next_publication(b, id), Some(Received::Publication(_))));
+            }
+
+            // The log holds 16 of them, and the queue four for each MiB.
+            let expected = SECOND / 20 * (120 - 16 - 4 * mebibytes as u32);
+            let waited = world.machine(a).stats().publish_wait_duration.total();
+            assert!(waited.abs_diff(expected) < SECOND / 5, "{waited:?}");
+        });
+    }
+}
+
+#[test]
+fn a_stuck_reader_with_a_large_queue_delays_the_publisher_by_a_second() {
+    for_each_seed(1, |world| {
+        let [a, b] = pair_with_queues_of(world, 12);
+        subscribe(world, b, ALL);
+
+        let took: Duration = (0..120).map(|_| publish(world, a, "s", DATA)).sum();
+
+        assert!(took > SECOND && took < SECOND * 3 / 2, "{took:?}");
+    });
+}
+
+#[test]
+fn subscriptions_with_one_filter_share_their_data() {
+    for_each_seed(1, |world| {
+        let [a, b] = pool(world);
+        let ids = [(); 2].map(|()| subscribe(world, b, Subjects::Exact("news")));
+
+        for subject in ["other", "other", "news"] {
+            publish(world, a, subject, b"text");
+        }
+        world.run_for(SECOND);
+
+        let [Some(Received::Publication(one)), Some(Received::Publication(other))] =
+            ids.map(|id| world.next_publication(b, id))
+        else {
+            world.fail("a publication is missing")
+        };
+        assert_eq!(one.data().as_ptr(), other.data().as_ptr());
+    });
+}
