@@ -34,6 +34,12 @@ impl Machine {
         holder.subscribes |= topics.contains(&SUBSCRIBERS.to_be_bytes());
     }
 
+    /// Whether the node must keep joining, because only a join shows that the name has become free.
+    pub(super) fn awaits_free_name(&self) -> bool {
+        self.name_holder
+            .is_some_and(|holder| holder.has_responded && (holder.subscribes || self.publications.is_some()))
+    }
+
     pub(super) fn follow_name_holder(&mut self) {
         let Some(holder) = &mut self.name_holder else { return };
         holder.has_responded |= self.context.swim.has_namesake_at(holder.addr) == Some(true);

@@ -10,6 +10,10 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::request::RequestId;
 use crate::pool::context::{Context, TaskKind};
+use crate::pool::parts::publications::first_call::FIRST_WAIT;
+
+/// A batch must stay open long enough for its publisher to learn that it waits for a reader.
+const BATCH_TIMEOUT_MIN: Duration = Duration::from_secs(4);
 
 /// The first and the longest pause before a request is repeated. The pause doubles.
 const FIRST_PAUSE: Duration = Duration::from_millis(5);
@@ -49,8 +53,13 @@ impl Calls {
         purpose: Purpose,
         members: Vec<NodeName>,
         data: Bytes,
-        timeout: Duration,
     ) -> TaskId {
+        // A link replaces a connection that is silent for a quarter of its shortest timeout. So nothing that may follow a
+        // batch has a shorter one than the batch.
+        let timeout = match purpose {
+            Purpose::ListsMe(_) | Purpose::ListsOthers => FIRST_WAIT,
+            _ => context.config.tcp_timeout.max(BATCH_TIMEOUT_MIN),
+        };
         let task = context.begin(TaskKind::HiddenCall, None);
         self.open.insert(task, purpose);
         self.outputs.push_back(HiddenOutput::Request { task, members, data, timeout });

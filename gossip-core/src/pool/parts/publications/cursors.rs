@@ -185,8 +185,8 @@ impl Cursors {
             cursor.skip_dropped(context, name, log);
             let (data, sent) = log.batch(context, cursor.next, receiver, limits.batch.max(grown));
             (cursor.sent, cursor.question_due, cursor.answered) = (sent, sent.at + ASKED_AFTER, None);
-            let (purpose, timeout) = (Purpose::Batch(name.clone()), context.config.tcp_timeout.max(KEPT_FOR));
-            cursor.attempts.open = Some(calls.begin(context, purpose, vec![name.clone()], data, timeout));
+            let purpose = Purpose::Batch(name.clone());
+            cursor.attempts.open = Some(calls.begin(context, purpose, vec![name.clone()], data));
             due = due.min(cursor.question_due);
         }
         due

@@ -37,7 +37,7 @@ pub(super) fn ask_if_listed(
     member: NodeName,
 ) -> TaskId {
     let request = HiddenRequest::ListsMe { instance: context.instance(), name: context.swim.name().clone() };
-    calls.begin(context, purpose, vec![member], request.encode(), FIRST_WAIT)
+    calls.begin(context, purpose, vec![member], request.encode())
 }
 
 /// The live members that may be able to answer. A member that this node has learnt of from a Go node looks like a Go node
@@ -123,7 +123,7 @@ impl Survey {
             return Time::FAR;
         } else {
             let request = HiddenRequest::ListsOthers(hashes).encode();
-            attempts.open = Some(calls.begin(context, Purpose::ListsOthers, members, request, FIRST_WAIT));
+            attempts.open = Some(calls.begin(context, Purpose::ListsOthers, members, request));
         }
         attempts.due()
     }
