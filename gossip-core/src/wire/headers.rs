@@ -56,9 +56,16 @@ impl Headers {
         for (count, (name, value)) in pairs.into_iter().enumerate() {
             let (name, value) = (name.as_ref(), value.as_ref());
             check(&encoded, count, name, value)?;
+            if find_zero(value).is_some() {
+                return Err(HeaderError::ZeroByte(name.to_owned()));
+            }
+            let start = encoded.len();
             encoded.reserve(name.len() + value.len() + 2);
-            encoded.extend(name.chars().map(|letter| letter.to_ascii_lowercase()));
-            encoded.extend(["\0", value, "\0"]);
+            encoded.push_str(name);
+            encoded[start..].make_ascii_lowercase();
+            encoded.push('\0');
+            encoded.push_str(value);
+            encoded.push('\0');
         }
         Ok(Self((!encoded.is_empty()).then(|| encoded.into())))
     }
@@ -90,7 +97,9 @@ impl Headers {
 
     /// The value of the header with this name, in whatever case.
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.iter().find(|(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+        self.iter()
+            .find(|(other, _)| *other == name || other.eq_ignore_ascii_case(name))
+            .map(|(_, value)| value)
     }
 
     /// The names and values.
@@ -106,20 +115,43 @@ impl Headers {
 
 /// Checks a header that follows `count` others, which are encoded in `earlier`.
 fn check(earlier: &str, count: usize, name: &str, value: &str) -> Result<(), HeaderError> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
+    const ALLOWED: [bool; 256] = {
+        let (mut table, mut byte) = ([false; 256], 0_u8);
+        while byte < 128 {
+            table[byte as usize] = byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
+            byte += 1;
+        }
+        table
+    };
+    let is_allowed = |byte: u8| ALLOWED[usize::from(byte)];
     if count == MAX_HEADERS {
         Err(HeaderError::TooMany)
     } else if !(1..=MAX_HEADER_NAME_LEN).contains(&name.len()) || !name.bytes().all(is_allowed) {
         Err(HeaderError::InvalidName(name.chars().take(MAX_HEADER_NAME_LEN + 1).collect()))
     } else if earlier.len() - 2 * count + name.len() + value.len() > MAX_HEADERS_LEN {
         Err(HeaderError::TooLarge(name.to_owned()))
-    } else if value.contains('\0') {
-        Err(HeaderError::ZeroByte(name.to_owned()))
-    } else if HeaderIter(earlier).any(|(other, _)| other.eq_ignore_ascii_case(name)) {
+    } else if count > 0 && HeaderIter(earlier).any(|(other, _)| other.eq_ignore_ascii_case(name)) {
         Err(HeaderError::Repeated(name.to_owned()))
     } else {
         Ok(())
     }
+}
+
+/// Searches eight bytes at a time. The standard library's search needs longer texts to be quick.
+fn find_zero(text: &str) -> Option<usize> {
+    let (words, rest) = text.as_bytes().as_chunks::<8>();
+    for (index, word) in words.iter().map(|word| u64::from_le_bytes(*word)).enumerate() {
+        let zeros = word.wrapping_sub(0x0101_0101_0101_0101) & !word & 0x8080_8080_8080_8080;
+        if zeros != 0 {
+            return Some(8 * index + zeros.trailing_zeros() as usize / 8);
+        }
+    }
+    Some(8 * words.len() + rest.iter().position(|byte| *byte == 0)?)
+}
+
+fn split_at_zero(text: &str) -> Option<(&str, &str)> {
+    let at = find_zero(text)?;
+    Some((text.get(..at)?, text.get(at + 1..)?))
 }
 
 impl fmt::Debug for Headers {
@@ -145,8 +177,8 @@ impl<'a> Iterator for HeaderIter<'a> {
     type Item = (&'a str, &'a str);
 
     fn next(&mut self) -> Option<Self::Item> {
-        let (name, rest) = self.0.split_once('\0')?;
-        let (value, rest) = rest.split_once('\0')?;
+        let (name, rest) = split_at_zero(self.0)?;
+        let (value, rest) = split_at_zero(rest)?;
         self.0 = rest;
         Some((name, value))
     }

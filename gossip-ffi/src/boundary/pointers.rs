@@ -50,6 +50,10 @@ pub(crate) fn write_handle<T>(
 pub(crate) unsafe fn text<'a>(pointer: *const c_char, name: &'static str) -> Result<&'a str, Failure> {
     // SAFETY: this function's contract is the same.
     let text = unsafe { c_bytes(pointer, name) }?;
+    if text.is_ascii() {
+        // SAFETY: ASCII is UTF-8. For short texts, this check is several times quicker than the full one.
+        return Ok(unsafe { str::from_utf8_unchecked(text) });
+    }
     str::from_utf8(text).map_err(|_| Failure::argument(GOSSIP_ERR_INVALID_UTF8, name, "is not UTF-8"))
 }
 

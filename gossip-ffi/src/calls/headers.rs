@@ -13,7 +13,7 @@ use crate::boundary::status::Status::{
     GOSSIP_ERR_INVALID_UTF8, GOSSIP_ERR_NOT_FOUND, GOSSIP_ERR_NULL_ARG, GOSSIP_OK,
 };
 use crate::boundary::status::gossip_status_t;
-use crate::calls::pool::{gossip_pool_t, pool_of};
+use crate::calls::pool::gossip_pool_t;
 use crate::values::event::gossip_event_t;
 
 /// The limits of headers.
@@ -79,12 +79,13 @@ pub unsafe extern "C-unwind" fn gossip_pool_with_headers(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let (handle, pool) = (required(pool, "pool")?, pool_of(pool)?);
+        let handle = required(pool, "pool")?;
         // SAFETY: the header's rule for lists that end with NULL.
         let pairs = unsafe { pairs_of(headers) }?;
         write_handle(result, "result", || {
             let headers = Headers::new(pairs).map_err(|error| Error::Command(error.into()))?;
-            Ok(handle.sibling(pool.with_headers(headers.iter())?, headers))
+            let pool = handle.shared().borrowing(|pool| Ok(pool.with_checked_headers(headers.clone())))?;
+            Ok(handle.sibling(pool, headers))
         })
     })
 }
