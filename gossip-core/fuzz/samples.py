@@ -82,11 +82,12 @@ def requests() -> Iterator[bytes]:
 
 
 def publications() -> Iterator[bytes]:
-    """The batch of `PUBLICATIONS.md`, and the two questions."""
+    """The batch of `PUBLICATIONS.md`, the two questions, and a hint."""
     page = (RECORDED.parents[1] / "PUBLICATIONS.md").read_text("utf-8")
     yield bytes.fromhex(page.split("`")[-2])
     yield b"\2" + bytes(8) + b"\0\3ada"
     yield b"\3" + bytes(8) + b"\xff" * 8
+    yield b"\4" + bytes(8) + b"\0\3ada" + b"\x55" * (32 + 64)
 
 
 def main() -> None:

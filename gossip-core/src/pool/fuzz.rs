@@ -74,6 +74,9 @@ pub fn map_file(bytes: &[u8]) -> bool {
 pub fn publications(bytes: &[u8]) -> usize {
     let request = Bytes::copy_from_slice(bytes);
     if let Some(decoded) = HiddenRequest::decode(&request) {
+        if let HiddenRequest::Hint { name, interest: Some(interest), .. } = &decoded {
+            std::hint::black_box(interest.may_want(name.as_bytes()));
+        }
         debug_assert_eq!(HiddenRequest::decode(&decoded.encode()), Some(decoded));
     }
     let _answer = Answer::decode(bytes);

@@ -135,6 +135,13 @@ fn batches_of_publications_are_delivered_once_or_refused() {
 }
 
 #[test]
+fn damaged_hints_survive_a_round_trip_or_are_refused() {
+    let (hint, mut rng) = ([&[4][..], &[0; 8], b"\0\x03ada", &[0x55; 32 + 64]].concat(), Rng::from_seed(8));
+
+    assert!((0..500).all(|_| pool::fuzz::publications(&mutated(&hint, &mut rng)) == 0));
+}
+
+#[test]
 fn map_files_survive_a_round_trip() {
     let mut rng = Rng::from_seed(6);
     let restored = (0..3000).filter(|_| pool::fuzz::map_file(&mutated(crate::map_file::SAMPLE, &mut rng)));

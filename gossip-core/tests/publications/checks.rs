@@ -21,11 +21,13 @@ pub enum Check {
     DelayedOnce,
     OthersUnharmed,
     OnePauseOneLoss,
+    WantedComesAtOnce,
+    LostHintOnlyDelays,
     LogIsBounded,
     Simulator,
 }
 
-pub const CHECKS: [(Check, &str); 12] = [
+pub const CHECKS: [(Check, &str); 14] = [
     (
         Check::Contents,
         "a subscription gets only its subjects, as published, and nothing whose call has failed",
@@ -39,6 +41,8 @@ pub const CHECKS: [(Check, &str); 12] = [
     (Check::DelayedOnce, "a slow or frozen subscriber delays a publisher once, by 2 s"),
     (Check::OthersUnharmed, "a slow or frozen subscriber costs the others nothing"),
     (Check::OnePauseOneLoss, "a reader that keeps up again after one pause loses nothing more"),
+    (Check::WantedComesAtOnce, "a wanted publication is not deferred once its hint has arrived"),
+    (Check::LostHintOnlyDelays, "a lost hint delays a publication by at most 5 s"),
     (Check::LogIsBounded, "the log keeps to its limit, and is empty some time after the last publication"),
     (Check::Simulator, "the invariants of the simulator hold"),
 ];

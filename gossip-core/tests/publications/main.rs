@@ -1,7 +1,9 @@
 //! The promises of publish and subscribe, checked in simulated pools.
 //!
 //! Each seed is one of the `stories`: a healthy pool, late seeds, faults, or a burst beside a bad member. Every other
-//! seed also has one of the `shapes` of real programs. A `run` drives the programs of its `process`es and records what
+//! seed also has one of the `shapes` of real programs, and every fourth has `rooms`.
+//!
+//! A `run` drives the programs of its `process`es and records what
 //! they publish and read, which the `checks` then judge. The other files have scripted tests of single rules.
 //!
 //! `campaign` runs the seeds, and lists the variables that select them.
@@ -11,9 +13,11 @@
 #[path = "../campaign/mod.rs"]
 mod campaign;
 mod checks;
+mod hints;
 mod process;
 mod queues;
 mod refusals;
+mod rooms;
 mod run;
 mod scenarios;
 mod shapes;

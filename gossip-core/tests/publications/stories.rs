@@ -11,7 +11,7 @@ use crate::checks::{Check, Findings};
 use crate::process::ROOM;
 use crate::run::Act::{self, *};
 use crate::run::Run;
-use crate::shapes;
+use crate::{rooms, shapes};
 
 const HEALTHY: [Act; 10] = [
     Client,
@@ -40,6 +40,10 @@ pub fn play(seed: u64, is_replay: bool) -> Outcome<Check> {
     findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
     if seed.is_multiple_of(2) {
         let played = Failure::catch(|| shapes::play(&mut Run::new(seed, is_replay), &mut findings, seed / 2));
+        findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
+    }
+    if seed % 4 == 1 {
+        let played = Failure::catch(|| rooms::play(&mut Run::new(seed, is_replay), &mut findings));
         findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
     }
     findings.outcome(run.processes.len())

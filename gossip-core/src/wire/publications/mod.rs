@@ -1,8 +1,10 @@
 //! The format of publications. `gossip-core/PUBLICATIONS.md` specifies it.
 
+mod interest;
 mod records;
 mod requests;
 
+pub(crate) use interest::{HINTED_MAX, Interest};
 pub use records::{MAX_PUBLICATION_LEN, MAX_SUBJECT_LEN, Publication};
 pub(crate) use records::{Record, RecordWriter, Records, is_subject, size_of_records};
 pub(crate) use requests::{Acknowledgement, Answer, Batch, Group, HiddenRequest};

@@ -6,15 +6,19 @@ use bytes::{Buf, BufMut, Bytes};
 
 use crate::base::name::NodeName;
 use crate::wire::headers::Headers;
+use crate::wire::publications::interest::Interest;
 use crate::wire::publications::records::{MAX_PUBLICATION_LEN, Record, is_subject};
 
 /// The first byte of a request.
 const BATCH: u8 = 1;
 const LISTS_ME: u8 = 2;
 const LISTS_OTHERS: u8 = 3;
+const HINT: u8 = 4;
 
-/// The flag of a batch. Unknown flags are ignored.
+/// The flags of a batch. Unknown flags are ignored.
 const IS_LAST: u8 = 1;
+const TAKES_HINTS: u8 = 2;
+const HAS_HINT: u8 = 4;
 
 /// The longest name of a node, as in the hello of a link.
 const NAME_MAX: usize = 1024;
@@ -30,6 +34,8 @@ pub(crate) enum HiddenRequest {
     ListsMe { instance: u64, name: NodeName },
     /// Does it know a subscriber whose name has none of these ascending hashes?
     ListsOthers(Vec<u64>),
+    /// Which publications this process wants at once. Without an interest, it wants all at once.
+    Hint { instance: u64, name: NodeName, interest: Option<Interest> },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,6 +45,8 @@ pub(crate) struct Batch {
     pub(crate) sender: NodeName,
     /// The publisher is leaving, and has no further publication.
     pub(crate) is_last: bool,
+    /// Whether the publisher has a hint from this subscriber. `None` if it accepts none.
+    pub(crate) has_hint: Option<bool>,
     /// The number of the first record. A process counts from 1.
     pub(crate) first: u64,
     /// The age of the publication before it.
@@ -68,7 +76,12 @@ impl Batch {
     pub(crate) fn write_head(&self, out: &mut Vec<u8>) {
         out.put_u8(BATCH);
         put_process(out, self.instance, &self.sender);
-        out.put_u8(if self.is_last { IS_LAST } else { 0 });
+        let hint = match self.has_hint {
+            None => 0,
+            Some(false) => TAKES_HINTS,
+            Some(true) => TAKES_HINTS | HAS_HINT,
+        };
+        out.put_u8(if self.is_last { hint | IS_LAST } else { hint });
         out.put_u64(self.first);
         put_age(out, self.age_before);
         out.put_u32(self.groups.len() as u32);
@@ -80,14 +93,16 @@ impl Batch {
 
     fn read(bytes: &mut &[u8]) -> Option<Self> {
         let (instance, sender) = process(bytes)?;
-        let is_last = bytes.try_get_u8().ok()? & IS_LAST != 0;
+        let flags = bytes.try_get_u8().ok()?;
+        let (is_last, has_hint) =
+            (flags & IS_LAST != 0, (flags & TAKES_HINTS != 0).then_some(flags & HAS_HINT != 0));
         let (first, age_before) = (bytes.try_get_u64().ok()?, age(bytes)?);
         let groups = (0..bytes.try_get_u32().ok()?)
             .map(|_| {
                 Some(Group { count: bytes.try_get_u32().ok().filter(|count| *count > 0)?, age: age(bytes)? })
             })
             .collect::<Option<_>>()?;
-        let batch = Self { instance, sender, is_last, first, age_before, groups };
+        let batch = Self { instance, sender, is_last, has_hint, first, age_before, groups };
         (first > 0 && batch.end() < u64::MAX && count_valid(bytes)? == batch.end() - first).then_some(batch)
     }
 }
@@ -118,6 +133,11 @@ impl HiddenRequest {
                 out.put_u8(LISTS_ME);
                 put_process(&mut out, *instance, name);
             }
+            Self::Hint { instance, name, interest } => {
+                out.put_u8(HINT);
+                put_process(&mut out, *instance, name);
+                out.put_slice(interest.as_ref().map_or(&[], |interest| &interest.0));
+            }
             Self::ListsOthers(hashes) => {
                 out.put_u8(LISTS_OTHERS);
                 out.extend(hashes.iter().flat_map(|hash| hash.to_be_bytes()));
@@ -135,6 +155,11 @@ impl HiddenRequest {
                 let (hashes, []) = bytes.as_chunks() else { return None };
                 let hashes: Vec<_> = hashes.iter().copied().map(u64::from_be_bytes).collect();
                 hashes.is_sorted().then_some(Self::ListsOthers(hashes))
+            }
+            HINT => {
+                let (instance, name) = process(&mut bytes)?;
+                let interest = if bytes.is_empty() { None } else { Some(Interest::decode(bytes)?) };
+                Some(Self::Hint { instance, name, interest })
             }
             _ => None,
         }
@@ -214,7 +239,15 @@ mod tests {
         }
         let groups = vec![Group { count: writer.count as u32, age: Duration::from_nanos(5) }];
         let age_before = Duration::from_nanos(6);
-        let batch = Batch { instance: 7, sender: "ada".into(), is_last: true, first: 8, age_before, groups };
+        let batch = Batch {
+            instance: 7,
+            sender: "ada".into(),
+            is_last: true,
+            has_hint: None,
+            first: 8,
+            age_before,
+            groups,
+        };
         HiddenRequest::Batch(batch, writer.bytes.into()).encode()
     }
 

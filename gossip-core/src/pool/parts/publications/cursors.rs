@@ -9,12 +9,13 @@ use crate::base::name::NodeName;
 use crate::base::printable::Line;
 use crate::base::time::Time;
 use crate::pool::api::publication::{PublicationLimits, SUBSCRIBERS};
-use crate::pool::context::Context;
+use crate::pool::context::{Context, boot_id_of};
 use crate::pool::parts::publications::calls::{Attempts, Calls, Purpose};
+use crate::pool::parts::publications::deferral::Deferral;
 use crate::pool::parts::publications::log::{Entry, KEPT_FOR, Log, Receiver, SentBatch};
 use crate::pool::parts::publications::questions::ask_if_listed;
 use crate::swim::node::State;
-use crate::wire::publications::Acknowledgement;
+use crate::wire::publications::{Acknowledgement, Interest};
 
 /// How long a full log waits for a member.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -43,9 +44,10 @@ pub(super) struct Cursors {
 #[derive(Debug, Default)]
 struct Cursor {
     boot_id: u64,
-    /// Delays before this time weren't the member's fault: it wasn't listed yet, or it was waiting for a healthy reader.
+    /// Delays before this time weren't the member's fault: it wasn't listed yet, its publications were deferred, or it was
+    /// waiting for a healthy reader.
     excused_until: Time,
-    /// When the member last acknowledged a batch, or was known to hold one.
+    /// When the member last acknowledged a batch, was known to hold one, or was owed none yet.
     responded: Time,
     /// The member has acknowledged or missed everything before this number. It is 0 before the first acknowledgement.
     next: u64,
@@ -57,6 +59,9 @@ struct Cursor {
     /// When the member is asked next, and when it last answered, while the latest batch is open.
     question_due: Time,
     answered: Option<Time>,
+    /// `None` without a hint.
+    deferral: Option<Deferral>,
+    is_deferred: bool,
     has_goodbye: bool,
     not_awaited_until: Time,
     attempts: Attempts,
@@ -67,6 +72,16 @@ impl Cursor {
     fn awaited_until(&self, oldest: &Entry) -> Time {
         let since = oldest.sent.unwrap_or_else(|| oldest.made.max(self.responded)).max(self.excused_until);
         self.responded.clamp(since, since + self.slow_start) + PATIENCE
+    }
+
+    /// Until when its next batch can wait.
+    fn defer(&mut self, context: &Context, log: &Log, limits: PublicationLimits) -> Option<Time> {
+        self.deferral.take_if(|deferral| deferral.valid_until <= context.now() || context.swim.has_left());
+        // Neither the report of a gap nor the repetition of a failed batch may wait.
+        if self.next < log.start().max(self.sent.end) {
+            return None;
+        }
+        self.deferral.as_mut()?.defer(context.now(), log, self.next, limits.batch / 8)
     }
 
     /// Finds out whether the open `batch` waits for a reader. Returns when there is more to do.
@@ -132,6 +147,35 @@ impl Cursors {
         }
     }
 
+    /// The time for which publications were deferred counts neither towards a member's 2 s, nor towards their expiry.
+    pub(super) fn excuse_deferred(&mut self, now: Time) {
+        for cursor in self.by_member.values_mut().filter(|cursor| cursor.is_deferred) {
+            (cursor.excused_until, cursor.responded) = (now, now);
+        }
+    }
+
+    fn of_process(&mut self, member: &NodeName, instance: u64) -> Option<&mut Cursor> {
+        self.by_member.get_mut(member).filter(|cursor| cursor.boot_id == boot_id_of(instance))
+    }
+
+    pub(super) fn on_hint(
+        &mut self,
+        now: Time,
+        member: &NodeName,
+        instance: u64,
+        interest: Option<Interest>,
+    ) {
+        if let Some(cursor) = self.of_process(member, instance) {
+            cursor.deferral = interest.map(|interest| Deferral::new(now, interest));
+        }
+    }
+
+    pub(super) fn renew_hint(&mut self, now: Time, member: &NodeName, instance: u64) {
+        if let Some(Cursor { deferral: Some(deferral), .. }) = self.of_process(member, instance) {
+            deferral.renew(now);
+        }
+    }
+
     pub(super) fn names(&self) -> impl Iterator<Item = &NodeName> {
         self.by_member.keys()
     }
@@ -143,8 +187,11 @@ impl Cursors {
         awaited.map(|cursor| cursor.awaited_until(oldest)).max().unwrap_or(Time::ZERO)
     }
 
-    /// When the `oldest` entry expires. It is kept for a member that is still making its way through the log.
-    pub(super) fn expiry(&self, oldest: &Entry) -> Time {
+    /// The earliest expiry of the `oldest` entry. It is kept for a member that is still making its way through the log.
+    pub(super) fn expiry(&self, now: Time, oldest: &Entry) -> Time {
+        if now < oldest.made + KEPT_FOR {
+            return oldest.made + KEPT_FOR;
+        }
         let behind = self.by_member.values().filter(|cursor| cursor.next <= oldest.first);
         behind.map(|cursor| cursor.responded).fold(oldest.made, Time::max) + KEPT_FOR
     }
@@ -179,7 +226,17 @@ impl Cursors {
                 due = due.min(cursor.attempts.due());
                 continue;
             }
-            let receiver = Receiver { is_own: name == context.swim.name(), needs_goodbye };
+            let deferred_until = cursor.defer(context, log, limits);
+            cursor.is_deferred = deferred_until.is_some();
+            if let Some(until) = deferred_until {
+                due = due.min(until);
+                continue;
+            }
+            let receiver = Receiver {
+                is_own: name == context.swim.name(),
+                needs_goodbye,
+                has_hint: cursor.deferral.is_some(),
+            };
             // A batch grows in steps, because TCP needs many round trips for a long one after short ones.
             let grown = if cursor.is_distant { (4 * cursor.sent.size).min(limits.log / 4) } else { 0 };
             cursor.skip_dropped(context, name, log);

@@ -47,6 +47,11 @@ impl Log {
         self.oldest().map_or(self.end, |oldest| oldest.first)
     }
 
+    /// The entries from the number `first` on, newest first.
+    pub(super) fn newest(&self, first: u64) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().rev().take_while(move |entry| entry.first >= first)
+    }
+
     pub(super) fn append(&mut self, now: Time, records: Records) {
         let first = self.end;
         self.end += records.count as u64;
@@ -78,6 +83,7 @@ impl Log {
             instance: context.instance(),
             sender: context.swim.name().clone(),
             is_last: false,
+            has_hint: (!to.is_own).then_some(to.has_hint),
             first: self.entries.get(start).map_or(self.end, |entry| entry.first),
             age_before: now.since(before.map_or(self.dropped_made, |entry| entry.made)),
             groups: Vec::new(),
@@ -117,4 +123,5 @@ pub(super) struct SentBatch {
 pub(super) struct Receiver {
     pub(super) is_own: bool,
     pub(super) needs_goodbye: bool,
+    pub(super) has_hint: bool,
 }

@@ -101,6 +101,9 @@ impl Publisher {
             return self.first_call.due(join);
         }
         self.cursors.follow_members(context, &self.log);
+        if !context.swim.has_left() || join.is_leaving {
+            self.cursors.excuse_deferred(now);
+        }
         if self.first_call != FirstCall::Done
             && (self.first_call.due(join) <= now || self.cursors.have_reached(1))
         {
@@ -134,7 +137,7 @@ impl Publisher {
     /// do.
     fn fill_log(&mut self, context: &mut Context) -> Time {
         let now = context.now();
-        while self.log.oldest().is_some_and(|oldest| self.cursors.expiry(oldest) <= now) {
+        while self.log.oldest().is_some_and(|oldest| self.cursors.expiry(now, oldest) <= now) {
             self.log.drop_oldest();
         }
         while self.first_call == FirstCall::Done
@@ -146,7 +149,7 @@ impl Publisher {
                 if now < until {
                     context.stats.publish_waits += u64::from(self.delayed.is_none());
                     self.delayed.get_or_insert_with(|| (*first.key(), now));
-                    return until.min(self.cursors.expiry(oldest));
+                    return until.min(self.cursors.expiry(now, oldest));
                 }
                 self.cursors.on_overflow(now, oldest);
                 self.log.drop_oldest();
@@ -158,7 +161,7 @@ impl Publisher {
                 context.finish(task, Outcome::Updated);
             }
         }
-        self.log.oldest().map_or(Time::FAR, |oldest| self.cursors.expiry(oldest) + EXPIRY_DELAY)
+        self.log.oldest().map_or(Time::FAR, |oldest| self.cursors.expiry(now, oldest) + EXPIRY_DELAY)
     }
 
     /// A leave begins, and cancels the node's join.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::{Context, boot_id_of};
+use crate::pool::parts::publications::hints::HintAccount;
 
 /// How many are remembered. One that has ended may be back after a partition or a leave, and repeat its log.
 const SOURCES_MAX: usize = 4096;
@@ -23,7 +24,8 @@ pub(super) struct Sources {
 
 #[derive(Debug)]
 pub(super) struct Source {
-    name: NodeName,
+    pub(super) name: NodeName,
+    pub(super) hint: HintAccount,
     /// The number of the next publication that this node hasn't seen.
     pub(super) next: u64,
     heard: Time,
@@ -46,10 +48,26 @@ impl Sources {
             let (&oldest, _) = closed.min_by_key(|(_, source)| source.heard)?;
             self.by_instance.remove(&oldest);
         }
-        let new = || Source { name: name.clone(), next: 1, heard: now, state: SourceState::Closed };
+        let new = || Source {
+            name: name.clone(),
+            hint: HintAccount::NEW,
+            next: 1,
+            heard: now,
+            state: SourceState::Closed,
+        };
         let source = self.by_instance.entry(instance).or_insert_with(new);
         source.heard = now;
         Some(source)
+    }
+
+    pub(super) fn hint(&mut self, instance: u64) -> Option<&mut HintAccount> {
+        self.by_instance.get_mut(&instance).map(|source| &mut source.hint)
+    }
+
+    /// Those that may still publish.
+    pub(super) fn open(&mut self) -> impl Iterator<Item = (u64, &mut Source)> {
+        let open = self.by_instance.iter_mut().filter(|(_, source)| source.state != SourceState::Closed);
+        open.map(|(instance, source)| (*instance, source))
     }
 
     /// A batch that ends before the number `end` has been delivered. Returns the next number that this node wants.

@@ -3,13 +3,21 @@
 use std::collections::BTreeMap;
 
 use crate::pool::api::publication::{SubjectFilter, SubscriptionId};
+use crate::wire::publications::Interest;
 
 /// Identifies the subscriptions with one filter. It is the id of the first of them, which may have ended since.
 pub(super) type AudienceId = SubscriptionId;
 
-/// The key is the length of the prefixes, or `None` for whole subjects.
 #[derive(Debug, Default)]
-pub(super) struct SubjectIndex(BTreeMap<Option<usize>, BTreeMap<Box<[u8]>, AudienceId>>);
+pub(super) struct SubjectIndex {
+    /// The key is the length of the prefixes, or `None` for whole subjects.
+    tables: BTreeMap<Option<usize>, BTreeMap<Box<[u8]>, AudienceId>>,
+    /// Counts the changes.
+    pub(super) version: u64,
+    /// A filter has been added since the last announcement.
+    pub(super) has_unannounced: bool,
+    interest: Option<Interest>,
+}
 
 fn key_of(filter: &SubjectFilter) -> Option<usize> {
     filter.is_prefix.then_some(filter.text.len())
@@ -18,19 +26,36 @@ fn key_of(filter: &SubjectFilter) -> Option<usize> {
 impl SubjectIndex {
     /// Returns the audience of the filter, which is `new` if it had none.
     pub(super) fn insert(&mut self, filter: &SubjectFilter, new: AudienceId) -> AudienceId {
-        *self.0.entry(key_of(filter)).or_default().entry(filter.text.clone()).or_insert(new)
+        let audience =
+            *self.tables.entry(key_of(filter)).or_default().entry(filter.text.clone()).or_insert(new);
+        if audience == new {
+            (self.version, self.interest, self.has_unannounced) = (self.version + 1, None, true);
+        }
+        audience
     }
 
     pub(super) fn remove(&mut self, filter: &SubjectFilter) {
-        let Some(by_text) = self.0.get_mut(&key_of(filter)) else { return };
+        let Some(by_text) = self.tables.get_mut(&key_of(filter)) else { return };
         by_text.remove(&filter.text);
+        (self.version, self.interest) = (self.version + 1, None);
         if by_text.is_empty() {
-            self.0.remove(&key_of(filter));
+            self.tables.remove(&key_of(filter));
         }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.tables.values().map(BTreeMap::len).sum()
+    }
+
+    pub(super) fn interest(&mut self) -> Interest {
+        let count = self.len();
+        let filters =
+            self.tables.iter().flat_map(|(len, by_text)| by_text.keys().map(|text| (&**text, len.is_some())));
+        self.interest.get_or_insert_with(|| Interest::of(count, filters)).clone()
+    }
+
     pub(super) fn find(&self, subject: &[u8]) -> impl Iterator<Item = AudienceId> {
-        let tables = self.0.range(..=Some(subject.len()));
+        let tables = self.tables.range(..=Some(subject.len()));
         tables.filter_map(|(len, by_text)| by_text.get(subject.get(..len.unwrap_or(subject.len()))?)).copied()
     }
 }

@@ -17,6 +17,7 @@ use crate::pool::exchange::Refusal;
 use crate::pool::parts::publications::calls::{Calls, HiddenOutput};
 use crate::pool::parts::publications::first_call::{FirstCall, JoinState};
 use crate::pool::parts::publications::held_batch::HeldBatch;
+use crate::pool::parts::publications::hints::Announcements;
 use crate::pool::parts::publications::questions::Confirmations;
 use crate::pool::parts::publications::sources::Sources;
 use crate::pool::parts::publications::subscriptions::{Read, Subscriptions};
@@ -33,6 +34,7 @@ pub(crate) struct Subscriber {
     waiting: BTreeMap<SubscriptionId, (TaskId, SubjectFilter)>,
     pub(crate) subscriptions: Subscriptions,
     sources: Sources,
+    announcements: Announcements,
     /// The batches that aren't acknowledged yet, in the order in which they get room, and the sum of their sizes.
     held: VecDeque<HeldBatch>,
     held_size: usize,
@@ -50,6 +52,7 @@ impl Subscriber {
             waiting: BTreeMap::new(),
             subscriptions: Subscriptions::new(limits),
             sources: Sources::default(),
+            announcements: Announcements::default(),
             held: VecDeque::new(),
             held_size: 0,
             was_away: false,
@@ -95,6 +98,13 @@ impl Subscriber {
             && let Some(source) = self.sources.insert(now, answer.instance, &member)
         {
             source.next = source.next.max(answer.next);
+        }
+    }
+
+    /// The next batch of that publisher makes this node repeat the hint.
+    pub(super) fn on_hint_failed(&mut self, instance: u64) {
+        if let Some(hint) = self.sources.hint(instance) {
+            hint.version = None;
         }
     }
 
@@ -153,7 +163,9 @@ impl Subscriber {
                 );
             }
         }
-        due.min(self.sources.review_due)
+        let announced =
+            self.announcements.advance(context, calls, &mut self.sources, &mut self.subscriptions.index);
+        due.min(self.sources.review_due).min(announced)
     }
 
     fn begin_subscriptions(&mut self, context: &mut Context, calls: &mut Calls, join: &JoinState) -> Time {
@@ -237,6 +249,9 @@ impl Subscriber {
 
     fn accept(&mut self, context: &mut Context, calls: &mut Calls, held: HeldBatch, read: Read<'_>) {
         self.held_size -= held.size();
+        if let Some(hint) = self.sources.hint(held.batch.instance) {
+            hint.on_batch(context, calls, &held, &mut self.subscriptions.index);
+        }
         let end = held.batch.end();
         let base = self.subscriptions.reserve(context.now(), end - held.batch.first);
         for share in held.shares.into_iter().flatten() {
