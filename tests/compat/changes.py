@@ -14,17 +14,24 @@ TESTS = PACKAGE / "tests"
 # The folders with the programs that Python tests import, start or compile. Those of the manual are its code blocks.
 HELPERS = (TESTS, Path("examples"), Path("docs"), Path("tests/demo"))
 DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
+# These lines only choose whether `make test` or .ci/run runs a test.
+TIER_MARKS = re.compile(r"(?m)^(import pytest|(@|pytestmark = )pytest\.mark\.slow) *(#.*)?$")
 
 
 def read(path: Path) -> str:
     return path.read_text("utf-8", "surrogateescape") if path.is_file() else ""
 
 
+def statements(source: str) -> list[ast.stmt]:
+    """The statements of a module, without the marks that choose a tier."""
+    return ast.parse(TIER_MARKS.sub("", source)).body
+
+
 def tests_in(source: str) -> dict[str, str]:
     """The code of each test in a module, without comments and formatting."""
     return {
         each.name: ast.unparse(each)
-        for each in ast.parse(source).body
+        for each in statements(source)
         if isinstance(each, DEFINITIONS) and each.name.startswith(("test", "Test"))
     }
 
@@ -32,7 +39,7 @@ def tests_in(source: str) -> dict[str, str]:
 def shared_code(source: str, released: str) -> Iterator[str]:
     """The statements of a module that can affect the tests of its released version, except for the tests themselves."""
     known, tests = set(re.findall(r"\w+", released)), tests_in(source)
-    for each in ast.parse(source).body:
+    for each in statements(source):
         if isinstance(each, ast.Import | ast.ImportFrom):
             for alias in each.names:
                 if alias.name == "*" or (alias.asname or alias.name).partition(".")[0] in known:
@@ -52,8 +59,8 @@ class Changes:
     def __init__(self, released: Path, today: Path) -> None:
         self._released, self._today = released, today
         found = (path for folder in HELPERS for path in (released / folder).rglob("*") if path.is_file())
-        # slow.txt only chooses the tier of a test.
-        self._helpers = [path.relative_to(released) for path in found if path.name != "slow.txt"]
+        # tiers.py only chooses the tier of a test.
+        self._helpers = [path.relative_to(released) for path in found if path.name != "tiers.py"]
         self._seen: dict[Path, tuple[bool, list[Path]]] = {}
 
     def python_tests(self, module: Path) -> list[str]:

@@ -15,7 +15,8 @@ MODULE, HELPER = f"{TESTS}/api/test_a.py", f"{TESTS}/support.py"
 FILES = {
     "bindings/python/pyproject.toml": "[tool.pytest]\naddopts = '-ra'",
     MODULE: "from support import wait\nPORT = 1\ndef test_a(): wait(2)\ndef test_b(): run('map.py')\n",
-    HELPER: "def wait(n): run('chat.py', 'guide.md')\n",
+    HELPER: "import tiers\ndef wait(n): run('chat.py', 'guide.md')\n",
+    f"{TESTS}/tiers.py": "QUICK = 1",
     "examples/python/chat.py": "join()",
     "examples/python/map.py": "put()",
     "docs/guide.md": "Prose\n```\nleave()\n```\n",
@@ -45,6 +46,7 @@ class Choosing(unittest.TestCase):
             (MODULE, "wait(2)", "wait(4)"),
             (MODULE, "def test_a(): wait(2)", ""),
             (MODULE, "def test_a", "@skip\ndef test_a"),
+            (MODULE, "def test_a", "@pytest.mark.slow\n@pytest.mark.skip\ndef test_a"),
         )
 
     def test_a_test_runs_if_its_example_has_changed(self) -> None:
@@ -54,6 +56,7 @@ class Choosing(unittest.TestCase):
         self.check(
             ["test_a", "test_b"],
             (MODULE, "PORT = 1", "PORT = 2"),
+            (MODULE, "", "pytestmark = pytest.mark.slow, pytest.mark.skip\n"),
             (MODULE, "from support", "from other"),
             (MODULE, "", "@fixture(autouse=True)\ndef former_default(): pass\n"),
             (HELPER, "(n)", "(n=1)"),
@@ -69,6 +72,14 @@ class Choosing(unittest.TestCase):
             (MODULE, "", "import os\n# New.\ndef test_c(): pass\n"),
             (HELPER, "", "def another(): pass\n"),
             ("docs/guide.md", "Prose", "Text"),
+        )
+
+    def test_another_tier_makes_nothing_run(self) -> None:
+        self.check(
+            [],
+            (MODULE, "def test_a", "@pytest.mark.slow  # It needs root.\ndef test_a"),
+            (MODULE, "", "import pytest\npytestmark = pytest.mark.slow\n"),
+            (f"{TESTS}/tiers.py", "1", "2"),
         )
 
     def test_a_program_runs_if_an_indirect_header_has_changed(self) -> None:

@@ -1,15 +1,13 @@
 """Divides the tests between `make test` and .ci/run. A plain `pytest` runs all of them.
 
-`--quick=FILE` leaves out the tests that are marked `slow`, are listed in slow.txt, or call `need`. It writes the names
-of the tests that did run to FILE, and `--rest=FILE` runs all others. So no test can fall between the two.
+`--quick=FILE` leaves out the tests that are marked `slow`, or call `need`. It writes the names of the tests that did
+run to FILE, and `--rest=FILE` runs all others. So no test can fall between the two.
 """
 
-from fnmatch import fnmatchcase
 from pathlib import Path
 
 import pytest
 
-TESTS = Path(__file__).parent
 DEFERRED = "left to .ci/run"
 
 # These need a newer Python than the oldest supported one. `sh tests/python.sh newest` runs them.
@@ -39,15 +37,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rest", type=Path, metavar="FILE", help="run the tests that FILE doesn't list")
 
 
-def is_slow(item: pytest.Item, patterns: list[str]) -> bool:
-    name = f"{item.path.relative_to(TESTS)}::{item.name}"
-    return item.get_closest_marker("slow") is not None or any(fnmatchcase(name, f"{each}*") for each in patterns)
-
-
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if _is_quick:
-        patterns = [line for line in (TESTS / "slow.txt").read_text().splitlines() if line and line[0] != "#"]
-        left_out = {item for item in items if is_slow(item, patterns)}
+        left_out = {item for item in items if item.get_closest_marker("slow")}
     elif listed := config.getoption("rest"):
         ran = set(listed.read_text().splitlines() if listed.exists() else ())
         left_out = {item for item in items if item.nodeid in ran}

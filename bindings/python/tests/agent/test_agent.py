@@ -73,6 +73,7 @@ def test_a_second_signal_ends_it_at_once(agent: StartAgent, make_node: MakeNode)
     assert a.stop(signal.SIGINT) == 130
 
 
+@pytest.mark.slow
 def test_a_port_that_is_taken(agent: StartAgent, tmp_path: Path) -> None:
     a = agent()
     done = run(tmp_path, "agent", "--bind", a.address)
@@ -84,6 +85,7 @@ def test_a_port_that_is_taken(agent: StartAgent, tmp_path: Path) -> None:
     assert run(tmp_path, "demo", "--port", str(a.endpoint[1])).stderr == done.stderr.replace("--bind", "--port")
 
 
+@pytest.mark.slow
 def test_a_hangup_takes_over_new_keys_seeds_and_metadata(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
@@ -150,6 +152,7 @@ def test_members(agent: StartAgent, make_node: MakeNode) -> None:
     assert run_here(a.folder, "members").returncode == 0
 
 
+@pytest.mark.slow
 def test_messages(agent: StartAgent, make_node: MakeNode) -> None:
     recorder = Recorder()
     a = agent("a")
@@ -188,6 +191,7 @@ def test_several_pools_need_a_choice(agent: StartAgent) -> None:
     assert "pool is 3, must be one of 1, 2" in a.tell("ping", "a", "--pool", "3").stderr
 
 
+@pytest.mark.slow
 def test_keys_are_changed_by_fingerprint_and_never_shown(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a", "--key-file", key_file(tmp_path, KEYS[0]))
     old, new = fingerprint(KEYS[0]), fingerprint(KEYS[1])
@@ -209,6 +213,7 @@ def test_keys_are_changed_by_fingerprint_and_never_shown(agent: StartAgent, tmp_
         assert base64.b64encode(key).decode() not in a.tell("keys", "list").stdout
 
 
+@pytest.mark.slow
 def test_commands_over_the_port_need_the_token(agent: StartAgent, tmp_path: Path) -> None:
     closed = agent("a")
     done = run_here(tmp_path, "broadcast", "x", "--agent", closed.address)
@@ -240,6 +245,7 @@ def test_a_token_for_reading_allows_no_command(agent: StartAgent, tmp_path: Path
         assert done.returncode == 4 and "this token allows only reading" in done.stderr
 
 
+@pytest.mark.slow
 def test_the_control_socket_is_its_owners_alone(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a", "--control", str(tmp_path / "c.sock"))
     assert (tmp_path / "c.sock").stat().st_mode & 0o777 == 0o600
@@ -255,6 +261,7 @@ def test_the_control_socket_is_its_owners_alone(agent: StartAgent, tmp_path: Pat
     assert (tmp_path / "file").read_text() == "precious"
 
 
+@pytest.mark.slow
 def test_several_agents_are_told_apart(agent: StartAgent, tmp_path: Path) -> None:
     a, b = agent("a"), agent("b")
     done = run_here(tmp_path, "members")
@@ -262,6 +269,7 @@ def test_several_agents_are_told_apart(agent: StartAgent, tmp_path: Path) -> Non
     assert run_here(tmp_path, "members", GOSSIP_AGENT=b.ready["control"]).returncode == 0
 
 
+@pytest.mark.slow
 def test_metrics_and_what_the_port_serves(agent: StartAgent) -> None:
     a = agent("a")
     metrics = a.tell_apart("metrics").stdout
@@ -285,6 +293,7 @@ def test_no_agent_answers(tmp_path: Path) -> None:
         assert re.fullmatch(rf"gossip: no agent answers at {where}: .*; start it, .* --agent\n", done.stderr)
 
 
+@pytest.mark.slow
 def test_watch_prints_events_and_ends_with_the_agent(agent: StartAgent, make_node: MakeNode) -> None:
     a = agent("a")
     watching = [
@@ -345,6 +354,7 @@ def on_a_terminal(folder: Path, *arguments: str, until: str, **more: str) -> str
     return out.decode()
 
 
+@pytest.mark.slow
 def test_watch_restores_the_terminal_while_it_is_suspended(agent: StartAgent, tmp_path: Path) -> None:
     leader, follower = pty.openpty()
     # As a shell starts it: the kernel does not stop an orphaned process group.
@@ -374,6 +384,7 @@ def test_watch_restores_the_terminal_while_it_is_suspended(agent: StartAgent, tm
         os.close(follower)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("with_rich", [True, False])
 def test_a_terminal_is_used_with_rich_and_without(agent: StartAgent, tmp_path: Path, with_rich: bool) -> None:
     if with_rich:
@@ -390,6 +401,7 @@ def test_a_terminal_is_used_with_rich_and_without(agent: StartAgent, tmp_path: P
     )
 
 
+@pytest.mark.slow
 def test_a_reader_that_has_enough_is_no_error(agent: StartAgent) -> None:
     a = agent("a")
     command = [sys.executable, "-m", "gossip", "metrics", "--agent", a.ready["control"]]
@@ -400,6 +412,7 @@ def test_a_reader_that_has_enough_is_no_error(agent: StartAgent) -> None:
     assert done.stderr == "" and done.returncode == 0 and done.stdout.count("\n") == 1
 
 
+@pytest.mark.slow
 def test_the_demonstration_plays_to_its_end(tmp_path: Path) -> None:
     done = run(tmp_path, "demo", "--once", "--nodes", "3", "--json")
     assert done.returncode == 0, done.stderr

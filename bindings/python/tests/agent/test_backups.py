@@ -16,6 +16,8 @@ from gossip_agent.cli.client import Agent
 from gossip_agent.status import Failure
 from support import DEADLINE, eventually, pool_config
 
+pytestmark = pytest.mark.slow
+
 TOKEN = "t" * 16
 BEARER = f"Authorization: Bearer {TOKEN}"
 INCOMPLETE = "has not received the whole map"

@@ -179,6 +179,7 @@ def test_options_may_come_between_the_addresses_to_join(capsys: pytest.CaptureFi
     assert "unrecognized arguments: --jsn" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [["broadcast"], ["keys", "install", "-"]])
 def test_an_unreadable_standard_input_is_named(words: list[str], tmp_path: Path) -> None:
     # `nohup` replaces a terminal with such an input.
@@ -205,6 +206,7 @@ def test_a_non_blocking_standard_input_is_read_to_its_end(tmp_path: Path) -> Non
     assert process.communicate(timeout=DEADLINE)[1].startswith("gossip: no agent answers")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unbuffered", ["", "1"])
 def test_a_full_non_blocking_output_is_named(unbuffered: str, tmp_path: Path) -> None:
     reader, writer = os.pipe2(os.O_NONBLOCK)
@@ -219,6 +221,7 @@ def test_a_full_non_blocking_output_is_named(unbuffered: str, tmp_path: Path) ->
     assert done.stderr == "gossip: the output cannot be written: resource temporarily unavailable\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unbuffered", ["", "1"])
 def test_help_that_cannot_be_written_is_an_error(unbuffered: str, tmp_path: Path) -> None:
     with open(os.devnull) as unwritable:
@@ -238,6 +241,7 @@ def test_an_error_that_cannot_be_written_keeps_its_exit_status(tmp_path: Path) -
     assert done.returncode == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unbuffered", ["", "1"])
 def test_a_closed_pipe_does_not_hide_a_failure(unbuffered: str, tmp_path: Path) -> None:
     reader, writer = os.pipe()

@@ -184,6 +184,7 @@ def test_words_count_in_any_case_and_numbers_as_text(tmp_path: Path) -> None:
     assert settings(GOSSIP_CONTROL="OFF").control == "off"
 
 
+@pytest.mark.slow
 def test_a_name_is_the_same_in_every_locale(tmp_path: Path) -> None:
     (tmp_path / "agent.toml").write_text("[node]\nname = 'Zoë'\n", "utf-8")
     # As in a locale of ISO 8859-1, or one that knows ASCII alone.
@@ -212,6 +213,7 @@ def test_a_relative_path_lies_in_the_working_directory_or_beside_the_file(
     assert f"key file {config.parent / 'none'} cannot be read: no such file or directory" in done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounts a file system")
 @pytest.mark.parametrize(
     ("prepare", "is_secret"),

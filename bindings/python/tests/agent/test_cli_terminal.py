@@ -22,6 +22,8 @@ from gossip_agent.output.table import cut, fit, width
 from gossip_agent.state import GONE
 from support import DEADLINE
 
+pytestmark = pytest.mark.slow
+
 HEAD = ("pool", "name", "address", "state", "rtt", "meta")
 LONG = "ip-10-0-12-31.eu-west-1.compute.internal"
 

@@ -8,6 +8,7 @@ import pytest
 from hostile import targets
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["http", "config", "keys"])
 def test_whatever_the_agent_reads_it_has_an_answer(tmp_path: Path, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     # The targets add a handler that raises, which later tests must not find.

@@ -8,10 +8,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from cli import COMMAND, environment, get, run, run_here
 from support import DEADLINE
 
 
+@pytest.mark.slow
 def test_the_suggested_commands_reach_the_demo(tmp_path: Path) -> None:
     with subprocess.Popen(
         [*COMMAND, "demo", "--nodes", "2"], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
@@ -38,6 +40,7 @@ def test_the_suggested_commands_reach_the_demo(tmp_path: Path) -> None:
     assert not Path(control).parent.exists()
 
 
+@pytest.mark.slow
 def test_the_demo_runs_without_a_place_for_its_socket(tmp_path: Path) -> None:
     too_long = tmp_path / ("x" * 120)
     too_long.mkdir()

@@ -19,6 +19,7 @@ FORGETFUL = f"{FAST_POOL},gossip_to_the_dead_time=0.4,reconnect_interval=0.2"
 """A pool that forgets the dead after a moment, and looks for those who are missing as often."""
 
 
+@pytest.mark.slow
 def test_a_process_that_stood_still_for_longer_than_it_is_remembered_is_found_again(agent: StartAgent) -> None:
     a = agent("a", pool=FORGETFUL)
     b = agent("b", "--seed", a.address, pool=FORGETFUL)
@@ -43,6 +44,7 @@ def test_a_process_that_stood_still_for_longer_than_it_is_remembered_is_found_ag
     assert a.stop() == b.stop() == 0
 
 
+@pytest.mark.slow
 def test_a_process_that_was_killed_starts_again_elsewhere_under_its_name(agent: StartAgent) -> None:
     a = agent("a", pool=FORGETFUL)
     b = agent("b", "--seed", a.address, pool=FORGETFUL)
@@ -62,6 +64,7 @@ def test_a_process_that_was_killed_starts_again_elsewhere_under_its_name(agent: 
     again.event("join", name="a")
 
 
+@pytest.mark.slow
 def test_explain(agent: StartAgent, make_node: MakeNode) -> None:
     a = agent("a")
     b = make_node("b\x1b[31m")
@@ -87,6 +90,7 @@ def test_explain(agent: StartAgent, make_node: MakeNode) -> None:
     assert "no member is named nobody" in unknown.stderr
 
 
+@pytest.mark.slow
 def test_doctor_by_an_agent(agent: StartAgent, make_node: MakeNode) -> None:
     a = agent("a")
     b = make_node("b")
@@ -178,6 +182,7 @@ for address in ("127.0.0.1", "::1"):
 """
 
 
+@pytest.mark.slow
 def test_doctor_finds_a_node_that_listens_on_one_family_of_its_host_name(tmp_path: Path) -> None:
     (tmp_path / "hosts").write_text("::1 localhost\n127.0.0.1 localhost\n")
     script = 'ip link set lo up; ip address replace ::1/128 dev lo; mount --bind "$0" /etc/hosts; exec "$@"'

@@ -38,6 +38,7 @@ def reload(agent: AgentProcess) -> None:
     agent.event("reloaded")
 
 
+@pytest.mark.slow
 def test_one_call_rotates_the_key_of_every_member_and_writes_it_to_the_key_files(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
@@ -71,6 +72,7 @@ def test_one_call_rotates_the_key_of_every_member_and_writes_it_to_the_key_files
     assert [ring(each) for each in (a, b, c)] == [[fingerprint(new)]] * 3
 
 
+@pytest.mark.slow
 def test_a_member_in_the_way_is_named_with_what_can_be_done(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a", "--key-file", key_file(tmp_path, OLD))
     b = agent("b", "--key-file", key_file(folder(tmp_path, "b"), OLD), "--seed", a.address)
@@ -87,6 +89,7 @@ def test_a_member_in_the_way_is_named_with_what_can_be_done(agent: StartAgent, t
     assert ring(a) == [fingerprint(new)] and new != OLD
 
 
+@pytest.mark.slow
 def test_a_reload_after_a_rotation_by_hand_leaves_the_ring_alone(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a", "--key-file", key_file(tmp_path, OLD))
     new = key_file(folder(tmp_path, "new"), NEW)
@@ -107,6 +110,7 @@ def test_a_reload_after_a_rotation_by_hand_leaves_the_ring_alone(agent: StartAge
     assert ring(a) == [fingerprint(OTHER)]
 
 
+@pytest.mark.slow
 def test_reloads_in_the_middle_of_a_rotation_put_nothing_back(agent: StartAgent, tmp_path: Path) -> None:
     files = [key_file(folder(tmp_path, name), OLD) for name in "ab"]
     a = agent("a", "--key-file", files[0])
@@ -134,6 +138,7 @@ def test_reloads_in_the_middle_of_a_rotation_put_nothing_back(agent: StartAgent,
     assert ring(a) == ring(b) == [fingerprint(new)]
 
 
+@pytest.mark.slow
 def test_a_key_that_no_file_would_keep_is_not_made(agent: StartAgent, tmp_path: Path) -> None:
     import base64
 
@@ -150,6 +155,7 @@ def test_a_key_that_no_file_would_keep_is_not_made(agent: StartAgent, tmp_path: 
     assert ring(a) == [fingerprint(NEW)]
 
 
+@pytest.mark.slow
 def test_pools_with_one_key_file_are_rotated_together(agent: StartAgent, tmp_path: Path) -> None:
     file = key_file(tmp_path, OLD)
     a = agent("a", "--pool", "2,preset=local", "--key-file", file)
@@ -162,6 +168,7 @@ def test_pools_with_one_key_file_are_rotated_together(agent: StartAgent, tmp_pat
     assert new != OLD and ring(a, 1) == ring(a, 2) == [fingerprint(new)]
 
 
+@pytest.mark.slow
 def test_a_read_only_file_stops_a_rotation_until_it_has_the_new_key(agent: StartAgent, tmp_path: Path) -> None:
     secret = Path(key_file(folder(tmp_path, "b"), OLD, mode=0o400))
     a = agent("a", "--key-file", key_file(tmp_path, OLD))
@@ -179,6 +186,7 @@ def test_a_read_only_file_stops_a_rotation_until_it_has_the_new_key(agent: Start
     assert ring(a) == ring(b) == [fingerprint(NEW)]
 
 
+@pytest.mark.slow
 def test_a_rotation_follows_a_read_only_secret_step_by_step(agent: StartAgent, tmp_path: Path) -> None:
     """The steps for a read-only file in keys.md."""
     secret = key_file(folder(tmp_path, "secret"), OLD, mode=0o400)
@@ -198,6 +206,7 @@ def test_a_rotation_follows_a_read_only_secret_step_by_step(agent: StartAgent, t
         assert ring(a) == ring(b) == [fingerprint(key) for key in keys]
 
 
+@pytest.mark.slow
 def test_a_rotation_with_a_generated_key_stops_where_it_is_told_and_continues(
     agent: StartAgent, tmp_path: Path
 ) -> None:
@@ -212,6 +221,7 @@ def test_a_rotation_with_a_generated_key_stops_where_it_is_told_and_continues(
     assert read_keys(file) == (new,)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shown", [(OLD,), (OLD, NEW)], ids=["old secret", "secret with both"])
 def test_after_a_leak_an_installed_key_replaces_that_of_a_read_only_file(
     agent: StartAgent, tmp_path: Path, shown: tuple[bytes, ...]
@@ -238,6 +248,7 @@ def test_after_a_leak_an_installed_key_replaces_that_of_a_read_only_file(
     assert "a refuses: it cannot write" in other.stderr and ring(a) == ring(b) == [fingerprint(NEW)]
 
 
+@pytest.mark.slow
 def test_steps_by_hand_work_with_a_read_only_file_and_say_what_is_not_saved(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a", "--key-file", key_file(tmp_path, OLD, mode=0o400))
     new, other = (key_file(folder(tmp_path, name), key) for name, key in (("new", NEW), ("other", OTHER)))
@@ -257,6 +268,7 @@ def test_steps_by_hand_work_with_a_read_only_file_and_say_what_is_not_saved(agen
     assert ring(a) == [fingerprint(NEW)]
 
 
+@pytest.mark.slow
 def test_a_key_file_that_its_group_can_write_is_used_with_one_warning_and_keeps_its_mode(
     agent: StartAgent, tmp_path: Path
 ) -> None:
@@ -270,6 +282,7 @@ def test_a_key_file_that_its_group_can_write_is_used_with_one_warning_and_keeps_
     assert read_keys(file) != (OLD,) and Path(file).stat().st_mode & 0o777 == 0o660
 
 
+@pytest.mark.slow
 def test_a_rotation_skips_a_member_whose_crash_was_proved(agent: StartAgent, tmp_path: Path) -> None:
     pool = "1,preset=local,suspicion_mult=30"
     a = agent("a", "--key-file", key_file(tmp_path, OLD), pool=pool)
@@ -286,6 +299,7 @@ def test_a_rotation_skips_a_member_whose_crash_was_proved(agent: StartAgent, tmp
     assert fingerprint(OLD) not in ring(a)
 
 
+@pytest.mark.slow
 def test_a_credential_is_told_of_as_soon_as_members_speak_the_new_key(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
@@ -304,6 +318,7 @@ def test_a_credential_is_told_of_as_soon_as_members_speak_the_new_key(
     assert not [event for event in a.seen if event["event"] == "log" and "cannot be written" in event["text"]][1:]
 
 
+@pytest.mark.slow
 def test_a_member_in_the_way_in_one_pool_leaves_a_file_with_which_both_pools_start(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
@@ -322,6 +337,7 @@ def test_a_member_in_the_way_in_one_pool_leaves_a_file_with_which_both_pools_sta
     assert read_keys(file)[0] == OLD == first.keyring.primary == second.keyring.primary
 
 
+@pytest.mark.slow
 def test_pools_that_other_programs_rotate_apart_keep_their_keys_in_the_file(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
@@ -348,6 +364,7 @@ def test_two_names_of_one_key_file_are_one_file(agent: StartAgent, tmp_path: Pat
     assert new != OLD and ring(a, 1) == ring(a, 2) == [fingerprint(new)]
 
 
+@pytest.mark.slow
 def test_the_next_rotation_goes_on_with_the_key_of_one_that_stopped(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
@@ -368,6 +385,7 @@ def test_the_next_rotation_goes_on_with_the_key_of_one_that_stopped(
     assert ring(a) == ring(b) == [fingerprint(NEW)] and pool.keyring.keys() == [NEW]
 
 
+@pytest.mark.slow
 def test_a_node_that_was_restarted_in_a_rotation_is_told_to_wait(make_node: MakeNode) -> None:
     first = make_node("a").register_pool(pool_config(keys=[OLD]))
     first.migrate(key=NEW, until="accept", timeout=DEADLINE)
@@ -380,6 +398,7 @@ def test_a_node_that_was_restarted_in_a_rotation_is_told_to_wait(make_node: Make
         again.rotate_key(OTHER, timeout=1)
 
 
+@pytest.mark.slow
 def test_after_a_leak_the_new_key_is_sent_to_nobody(agent: StartAgent, tmp_path: Path, make_node: MakeNode) -> None:
     a = agent("a", "--key-file", key_file(tmp_path, OLD))
     b = agent("b", "--key-file", key_file(folder(tmp_path, "b"), OLD), "--seed", a.address)
@@ -444,6 +463,7 @@ def test_an_unencrypted_pool_has_no_key_to_rotate(agent: StartAgent) -> None:
     assert done.returncode == 1 and "pool 1 has no keys" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_spare_key_does_not_make_the_next_rotation_repeat_the_last(agent: StartAgent, tmp_path: Path) -> None:
     file = key_file(tmp_path, OLD)
     a = agent("a", "--key-file", file)
@@ -456,6 +476,7 @@ def test_a_spare_key_does_not_make_the_next_rotation_repeat_the_last(agent: Star
     assert ring(a)[0] not in (first, fingerprint(OTHER))
 
 
+@pytest.mark.slow
 def test_a_blocked_rotation_does_not_continue_with_a_spare_key(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
@@ -491,6 +512,7 @@ def test_keys_that_were_changed_by_hand_are_not_mistaken_for_a_rotation(node: go
     assert files.unfinished(pool) is None
 
 
+@pytest.mark.slow
 def test_a_reload_holds_back_a_first_key_whose_settings_need_a_restart(agent: StartAgent, tmp_path: Path) -> None:
     file = tmp_path / "agent.toml"
     file.write_text("[[pool]]\nid = 1\n")
@@ -512,6 +534,7 @@ def test_a_reload_holds_back_a_first_key_whose_settings_need_a_restart(agent: St
     assert read_keys(str(tmp_path / "keys")) == (NEW,)
 
 
+@pytest.mark.slow
 def test_a_program_keeps_its_keys_in_the_format_of_the_agent(node: gossip.Gossip, tmp_path: Path) -> None:
     pool = node.register_pool(pool_config(key_file=Path(key_file(tmp_path, OLD))))
     assert pool.keyring.keys() == [OLD]

@@ -32,6 +32,7 @@ def joined(agent: StartAgent, writer: gossip.Pool) -> AgentProcess:
     return a
 
 
+@pytest.mark.slow
 def test_it_shows_who_wrote_what_and_when(agent: StartAgent, writer: gossip.Pool) -> None:
     before = time.time()
     writer.map["flags/é &"] = b"on\x1b[2J\xff"
@@ -75,6 +76,7 @@ def test_values_require_the_token(agent: StartAgent, writer: gossip.Pool) -> Non
         assert b"hunter2" not in get(a.endpoint, path)[2]
 
 
+@pytest.mark.slow
 def test_large_maps_and_values_come_in_bounded_pages(agent: StartAgent, writer: gossip.Pool) -> None:
     large, keys = bytes(range(256)) * 4096, [f"k{number:04}" for number in range(1100)]
     writer.map.update({**dict.fromkeys(keys, b"v"), keys[0]: large, keys[1]: "日".encode() * 100})
@@ -140,6 +142,7 @@ def test_changes_and_dumps_require_the_token(agent: StartAgent, writer: gossip.P
     assert [json.loads(line)["key"] for line in a.tell("map", "--dump").stdout.splitlines()] == ["password"]
 
 
+@pytest.mark.slow
 def test_a_saved_map_survives_a_restart_of_everything(agent: StartAgent, writer: gossip.Pool, tmp_path: Path) -> None:
     shared = {f"\x01{number:04}": b"%d" % number for number in range(1500)}
     shared |= {"large": bytes(range(256)) * 4096, "latin-1": b"caf\xe9", "escaped": rb"caf\xe9", "empty": b""}

@@ -37,6 +37,7 @@ def test_where_the_text_of_a_message_is_printed(output: str, message_text: str) 
     assert json.loads(line).keys() == MESSAGE.keys() if output == "json" else "300 bytes from b" in line
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("variables", "is_shown"), [({}, False), ({"GOSSIP_MESSAGE_TEXT": "always"}, True)])
 def test_the_log_of_an_agent(tmp_path: Path, make_node: MakeNode, variables: dict[str, str], is_shown: bool) -> None:
     pool, log = make_node("b").register_pool(pool_config()), tmp_path / "log"
@@ -53,6 +54,7 @@ def test_the_log_of_an_agent(tmp_path: Path, make_node: MakeNode, variables: dic
     assert (SECRET in log.read_text()) == is_shown
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options", [["--message-text", "auto"], ["--json", "--all", "--message-text", "never"]], ids=["plain", "json"]
 )

@@ -114,6 +114,7 @@ def test_the_log_level_applies_to_the_warnings_of_the_agent(agent: StartAgent) -
     assert "log" not in [event["event"] for event in a.seen]
 
 
+@pytest.mark.slow
 def test_commands_read_durations_and_name_the_checks_without_a_result(agent: StartAgent) -> None:
     a = agent("a", pool=f"{FAST_POOL},map_size=1MiB")
     client = Agent(a.ready["control"], None)
@@ -138,6 +139,7 @@ sys.meta_path.insert(0, Finder())
 SCRIPT = [sys.executable, "-c", "import sys; from gossip_agent.cli.main import main; sys.exit(main())"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [COMMAND, SCRIPT], ids=["module", "script"])
 @pytest.mark.parametrize(("number", "status"), [(signal.SIGHUP, 0), (signal.SIGTERM, 0), (signal.SIGINT, 130)])
 def test_a_signal_during_the_import(tmp_path: Path, command: list[str], number: int, status: int) -> None:

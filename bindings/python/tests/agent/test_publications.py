@@ -94,6 +94,7 @@ def test_a_program_receives_what_the_command_publishes(agent: StartAgent, make_n
     assert "secret" not in json.dumps(a.seen)
 
 
+@pytest.mark.slow
 def test_a_subscriber_prints_foreign_text_with_escapes(agent: StartAgent, make_node: MakeNode) -> None:
     a, pool = agent("a", pool=PATIENT), patient_pool(make_node("b\u202e"))
     pool.join([a.address], timeout=DEADLINE)

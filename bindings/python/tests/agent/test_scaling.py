@@ -9,6 +9,8 @@ import pytest
 from cli import environment
 from support import DEADLINE, TESTS
 
+pytestmark = pytest.mark.slow
+
 
 def cost(folder: Path, kind: str, size: int) -> tuple[float, float]:
     done = subprocess.run(

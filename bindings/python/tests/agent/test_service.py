@@ -41,6 +41,7 @@ def test_it_is_ready_once_it_has_the_map_and_stays_ready(agent: StartAgent) -> N
     assert readiness(a)[0] == 200
 
 
+@pytest.mark.slow
 def test_a_first_node_is_ready_at_the_deadline_and_says_so(agent: StartAgent) -> None:
     with socket.socket() as down:
         down.bind(("127.0.0.1", 0))
@@ -88,6 +89,7 @@ def test_it_reports_that_it_was_declared_dead(agent: StartAgent, make_node: Make
     assert 'gossip_agent_declared_dead_total{pool="1"} 1\n' in a.tell("metrics").stdout
 
 
+@pytest.mark.slow
 def test_a_repeated_sigterm_does_not_end_the_shutdown(agent: StartAgent, make_node: MakeNode) -> None:
     recorder = Recorder()
     pool = make_node("b").register_pool(pool_config(suspicion_mult=1000), recorder)
@@ -102,6 +104,7 @@ def test_a_repeated_sigterm_does_not_end_the_shutdown(agent: StartAgent, make_no
     assert recorder.named("notify_leave", "a").state is gossip.MemberState.LEFT
 
 
+@pytest.mark.slow
 def test_running_commands_finish_before_it_leaves(agent: StartAgent) -> None:
     a = agent("a", pool=f"{FAST_POOL},tcp_timeout={DEADLINE}")
     with socket.create_server(("127.0.0.1", 0)) as slow, ThreadPoolExecutor(1) as thread:

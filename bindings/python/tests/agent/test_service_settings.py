@@ -4,6 +4,7 @@ import json
 import socket
 from pathlib import Path
 
+import pytest
 from cli import AgentProcess, StartAgent, get
 from conftest import MakeNode
 from rpc.busy_server import Servers, patient
@@ -43,6 +44,7 @@ def test_an_agent_says_how_many_members_are_missing(agent: StartAgent, make_node
         assert readiness(a) == (200, "ok")
 
 
+@pytest.mark.slow
 def test_calls_follow_the_settings_of_the_file(agent: StartAgent, make_node: MakeNode, tmp_path: Path) -> None:
     servers = Servers(make_node)
     (file := tmp_path / "agent.toml").write_text(f"""

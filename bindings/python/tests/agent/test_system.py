@@ -23,6 +23,8 @@ from gossip_agent.daemon.systemd import notify
 from gossip_agent.output.writer import Output
 from support import DEADLINE, ROOT, bound, eventually, pool_config
 
+pytestmark = pytest.mark.slow
+
 IS_ROOT = os.geteuid() == 0
 
 

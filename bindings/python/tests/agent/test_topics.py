@@ -66,6 +66,7 @@ def test_each_result_has_its_exit_status(a: AgentProcess, shop: gossip.Pool) -> 
     assert a.tell("request", "shop", "echo", "--timeout", "nan").returncode == 2
 
 
+@pytest.mark.slow
 def test_the_longest_data_passes_through_pipes_unchanged(a: AgentProcess, shop: gossip.Pool) -> None:
     data = bytes(range(256)) * 4096
     command = [*COMMAND, "request", "shop", "echo", "--agent", a.ready["control"]]

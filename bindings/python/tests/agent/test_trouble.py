@@ -27,6 +27,8 @@ from gossip_agent.daemon.agent import _Log
 from gossip_agent.status import Failure
 from support import DEADLINE, eventually, pool_config
 
+pytestmark = pytest.mark.slow
+
 PATIENT = f"{FAST_POOL},suspicion_mult=1000"
 """A pool that declares no member dead during a test, however loaded the machine is."""
 

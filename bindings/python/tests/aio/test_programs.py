@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 import gossip
+import pytest
 from gossip import aio
 from support import DEADLINE
 
@@ -34,6 +35,7 @@ print("the loop is gone")
 """
 
 
+@pytest.mark.slow
 def test_a_program_may_end_with_everything_left_open(silent: socket.socket) -> None:
     """The loop ends before the node, and the interpreter with both, every time without a crash."""
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}

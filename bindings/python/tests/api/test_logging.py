@@ -121,6 +121,7 @@ def run(script: str) -> subprocess.CompletedProcess[str]:
     )  # fmt: skip
 
 
+@pytest.mark.slow
 def test_without_a_handler_nothing_is_printed_and_with_one_nothing_is_lost_at_the_end() -> None:
     silent = run("import gossip, support\nsupport.gossip.Gossip(support.config('a')).start().close()")
     assert (silent.returncode, silent.stdout, silent.stderr) == (0, "", "")

@@ -21,6 +21,8 @@ from gossip_agent.dashboard import Access
 from gossip_agent.output.lines import render
 from support import DEADLINE, ROOT, eventually, pool_config
 
+pytestmark = pytest.mark.slow
+
 # The headless shell has no user interface to draw, and needs much less CPU time.
 BROWSERS = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")
 CHROMIUM = next(filter(None, map(shutil.which, BROWSERS)), None)

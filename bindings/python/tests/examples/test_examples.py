@@ -83,6 +83,7 @@ def start() -> Iterator[Any]:
         yield start
 
 
+@pytest.mark.slow
 def test_two_demonstration_nodes_use_everything(start: Any) -> None:
     a, b, c = (start(str(ROOT / "tests" / "demo" / "demo_node.py"), name) for name in "abc")
     address = a.event(event="ready", name="a", lang="Python")["addr"]
@@ -130,6 +131,7 @@ def test_hello_greets_and_is_heard(start: Any, make_node: MakeNode) -> None:
     assert at_alice.named("notify_leave", "bob").state is gossip.MemberState.LEFT
 
 
+@pytest.mark.slow
 def test_key_rotation_loses_nothing_and_keeps_the_old_key_out(start: Any) -> None:
     example = start(str(EXAMPLES / "key_rotation.py"))
 
@@ -152,6 +154,7 @@ def ports() -> Iterator[list[str]]:
         yield [str(first), str(second)]
 
 
+@pytest.mark.slow
 def test_the_rejoin_example_reconnects(start: Any, ports: list[str]) -> None:
     seeds = [f"127.0.0.1:{port}" for port in ports]
     program = str(EXAMPLES / "rejoin.py")

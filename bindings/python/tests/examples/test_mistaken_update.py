@@ -41,6 +41,7 @@ class Deployment:
             self.ready.add(pod.name)
 
 
+@pytest.mark.slow
 def test_the_successors_of_stuck_pods_stay_unready(file: str) -> None:
     with Simulation(1) as sim:
         deployment = Deployment(sim, file)

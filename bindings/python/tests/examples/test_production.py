@@ -27,6 +27,8 @@ from support import DEADLINE, eventually, need
 from examples.test_examples import ENVIRONMENT, EXAMPLES
 from examples.test_sharded_cache import LIBRARY, ROOT
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["make_lab"]
 
 MANIFEST = (ROOT / "examples" / "service.yaml").read_text()

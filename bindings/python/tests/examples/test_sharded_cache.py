@@ -25,6 +25,8 @@ from support import DEADLINE, eventually
 
 from examples.test_examples import ENVIRONMENT, EXAMPLES, Process
 
+pytestmark = pytest.mark.slow
+
 ROOT = EXAMPLES.parents[1]
 LIBRARY = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve() / "debug" / "libgossip.so"
 

@@ -4,9 +4,11 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
 from support import ROOT
 
 
+@pytest.mark.slow
 def test_crates_that_were_built_without_the_wrapper_are_not_reused(tmp_path: Path) -> None:
     (tmp_path / "Cargo.toml").write_text("package.name = 'probe'\nlib.path = 'lib.rs'\n[workspace]")
     (tmp_path / "lib.rs").write_text("#[inline(never)] pub fn work() {}")

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from support import DEADLINE, PACKAGE, TESTS
 
 INNER_TESTS = """
@@ -32,6 +33,7 @@ def test_closes_in_another_thread():
 """
 
 
+@pytest.mark.slow
 def test_a_leak_fails_its_own_test(tmp_path: Path) -> None:
     (tmp_path / "test_inner.py").write_text(INNER_TESTS)
     path = os.pathsep.join([str(TESTS), str(PACKAGE / "src")])

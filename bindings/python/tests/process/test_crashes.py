@@ -12,6 +12,8 @@ from support import eventually
 
 from process.crash_lab import Lab, Member
 
+pytestmark = pytest.mark.slow
+
 NO_PROBES = {"probe_interval": 3600, "probe_timeout": 5}
 """Only a watch can find a failure."""
 

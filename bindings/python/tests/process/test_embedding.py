@@ -11,6 +11,8 @@ import pytest
 
 from process.test_signals_and_forks import ENVIRONMENT, run
 
+pytestmark = pytest.mark.slow
+
 FORKS = """
     import os, signal, threading
     import gossip
@@ -129,7 +131,6 @@ LIMITED = """
 """
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux" or os.geteuid() != 0, reason="becomes a user with a limit on threads")
 def test_at_the_limit_on_threads_failed_calls_are_undone_and_a_shutdown_works() -> None:
     ended = run(LIMITED)
@@ -178,7 +179,6 @@ while any(has_timeout(task) for task in glob.glob("/proc/self/task/*") if not ta
 """
 
 
-@pytest.mark.slow
 def test_only_the_first_interpreter_that_imports_the_package_can_use_it(tmp_path: Path) -> None:
     built = sysconfig.get_config_vars()
     if not shutil.which("cc") or not Path(built["INCLUDEPY"], "Python.h").exists():

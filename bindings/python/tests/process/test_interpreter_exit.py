@@ -4,6 +4,8 @@ import pytest
 
 from process.test_signals_and_forks import run
 
+pytestmark = pytest.mark.slow
+
 BUSY = """
     import atexit, logging, threading
 

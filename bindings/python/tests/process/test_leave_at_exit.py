@@ -62,6 +62,7 @@ def expect_goodbyes(news: gossip.Subscription[gossip.Event], count: int) -> None
         assert not event.failed, event.member.name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
 def test_workers_of_every_start_method_say_goodbye(seed: gossip.Pool, tmp_path: Path, method: str) -> None:
     news = seed.events(gossip.MemberLeft)
@@ -154,6 +155,7 @@ WAYS_TO_WAIT = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS_TO_WAIT)
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_a_program_that_is_told_to_end_says_goodbye(
@@ -171,6 +173,7 @@ def test_a_program_that_is_told_to_end_says_goodbye(
     assert program.returncode == 0
 
 
+@pytest.mark.slow
 def test_workers_that_their_pool_terminates_say_goodbye(seed: gossip.Pool, tmp_path: Path) -> None:
     news = seed.events(gossip.MemberLeft)
     script = """
@@ -218,6 +221,7 @@ def test_a_signal_breaks_off_no_goodbye_that_is_under_way(seed: gossip.Pool, tmp
     assert program.returncode == 0
 
 
+@pytest.mark.slow
 def test_workers_that_end_without_a_signal_say_goodbye(seed: gossip.Pool, tmp_path: Path) -> None:
     news = seed.events(gossip.MemberLeft)
     script = """

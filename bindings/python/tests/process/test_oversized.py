@@ -4,6 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from cli import environment
 from support import DEADLINE
 
@@ -92,6 +93,7 @@ with Simulation(seed=1) as simulation:
 """
 
 
+@pytest.mark.slow
 def test_it_is_refused_with_its_size_and_limit(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-c", PROGRAM], env=environment(tmp_path), capture_output=True, text=True, timeout=DEADLINE

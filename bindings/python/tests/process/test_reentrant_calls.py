@@ -128,6 +128,7 @@ def test_who_waits_for_news_of_a_node_wakes_though_its_shutdown_was_cut_short() 
     assert node.events().ended
 
 
+@pytest.mark.slow
 def test_closed_subscriptions_of_a_node_are_forgotten(node: gossip.Gossip) -> None:
     def size() -> int:
         with open("/proc/self/statm") as numbers:

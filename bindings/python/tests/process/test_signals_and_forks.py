@@ -78,6 +78,7 @@ INTERRUPTED = """
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "call",
     [
@@ -181,6 +182,7 @@ BUSY_EXIT = """
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attempt", range(int(os.environ.get("GOSSIP_EXITS", "8"))))
 def test_the_interpreter_ends_with_open_busy_nodes(attempt: int) -> None:
     ended = run(BUSY_EXIT)
@@ -436,6 +438,7 @@ def test_a_shutdown_that_was_cut_short_is_finished_by_the_next(monkeypatch: pyte
         pass
 
 
+@pytest.mark.slow
 def test_a_node_ends_in_silence_amid_a_large_state(make_node: MakeNode, capfd: pytest.CaptureFixture[str]) -> None:
     state = bytes(range(256)) * (32 << 10)
     for milliseconds in range(16):

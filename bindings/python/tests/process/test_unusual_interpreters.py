@@ -8,6 +8,8 @@ from support import need
 
 from process.test_signals_and_forks import run
 
+pytestmark = pytest.mark.slow
+
 NODE = """
     import gossip
     from support import config, pool_config

@@ -1,10 +1,12 @@
 """Publications with few file descriptors, with Ctrl-C, after a fork and at the interpreter's exit."""
 
 import gossip
+import pytest
 from gossip import Publication
 from process.test_signals_and_forks import run
 
 
+@pytest.mark.slow
 def test_subscriptions_of_coroutines_need_no_file_descriptors() -> None:
     ended = run("""
         import asyncio, resource
@@ -82,6 +84,7 @@ def test_a_forked_child_gets_errors_and_the_exit_of_the_parent_delivers(node: go
     assert subscription.drain() == [Publication("s", data, "parent", {}) for data in (b"before", b"after")]
 
 
+@pytest.mark.slow
 def test_the_exit_of_a_forked_child_is_quiet_and_does_not_deafen_the_reader_of_its_parent() -> None:
     ended = run("""
         import asyncio, os, sys, time

@@ -10,12 +10,15 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import gossip
+import pytest
 from examples.test_examples import Process
 from gossip import aio
 from loops import until
 from support import DEADLINE, config, eventually
 
 from rpc import member
+
+pytestmark = pytest.mark.slow
 
 NAMES = ("b", "c")
 IN_FLIGHT = 8

@@ -47,6 +47,7 @@ def test_ctrl_c_ends_a_request_and_the_block_answers_it() -> None:
     assert errors.count("Traceback") == 1 and errors.endswith("KeyboardInterrupt\n")
 
 
+@pytest.mark.slow
 def test_the_interpreter_exits_quietly_with_stuck_and_busy_handlers() -> None:
     assert output_of("""
         entered = threading.Semaphore(0)

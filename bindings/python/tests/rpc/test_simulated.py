@@ -87,6 +87,7 @@ def test_a_blocking_request_from_a_handler_is_refused_before_it_is_sent() -> Non
         assert handled == [b"from the test"]
 
 
+@pytest.mark.slow
 def test_a_limit_on_tasks_keeps_an_overloaded_topic_busy_with_timely_replies() -> None:
     async def work(request: Message) -> bytes:
         await asyncio.sleep(0.05)

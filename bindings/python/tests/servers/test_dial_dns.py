@@ -15,6 +15,8 @@ from gossip import aio
 from loops import cancelled
 from support import DEADLINE, config, pool_config
 
+pytestmark = pytest.mark.slow
+
 
 def answer(connection: socket.socket) -> None:
     """Answers that every name has the addresses 127.0.0.2 and 127.0.0.1."""

@@ -329,6 +329,7 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return both
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "serve", [http_server, asyncio_server, aio_server, aio_server_on_uvloop], ids=lambda serve: serve.__name__
 )

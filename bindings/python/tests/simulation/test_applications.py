@@ -49,6 +49,7 @@ def test_one_coroutine_runs_on_real_and_simulated_pools() -> None:
     assert simulated()[0] == asyncio.run(real()) == [{"n001", "n002"}, {"n000", "n002"}, {"n000", "n001"}]
 
 
+@pytest.mark.slow
 def test_blocking_code_advances_the_simulation() -> None:
     def first_failure(pool: gossip.Pool) -> str:
         pool.join(["n001"], timeout=10)

@@ -23,6 +23,7 @@ def pool_with(simulation: Simulation, size: int, keys: list[str]) -> list[Node]:
     return nodes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keys", [["deleted"], ["deleted", "kept"]])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_node_that_leaves_just_after_a_partition_hands_over_its_old_deletions(seed: int, keys: list[str]) -> None:

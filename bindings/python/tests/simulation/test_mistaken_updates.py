@@ -47,6 +47,7 @@ def update(seed: int, mistake: str, surge: int, min_members: int) -> str:
         return "completes" if "flag" in new[0].map else "loses the map"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("surge", [1, 2])
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_a_mistaken_update_halts(mistake: str, surge: int) -> None:

@@ -24,6 +24,7 @@ def test_a_seed_that_responds_after_join_has_returned_is_still_joined(outage: fl
         simulation.run_until(lambda: all(len(node) == 5 for node in [first, second, *old]), 20)
 
 
+@pytest.mark.slow
 def test_one_member_that_loses_half_of_its_datagrams_causes_little_traffic() -> None:
     with Simulation(2) as simulation:
         lossy, *others = settled_pool(simulation, 40)

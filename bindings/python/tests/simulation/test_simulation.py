@@ -86,6 +86,7 @@ def test_the_same_seed_gives_the_same_trace() -> None:
     assert sum(len(log) for log in once[2]) > 100
 
 
+@pytest.mark.slow
 def test_the_trace_is_the_same_in_another_process() -> None:
     program = (
         f"import sys; sys.path.insert(0, {str(TESTS)!r})\n"
@@ -326,6 +327,7 @@ def test_configurations_are_those_of_real_pools() -> None:
     assert sim.spawn_one(config=LOCAL.replace(name="e")).name == "e"
 
 
+@pytest.mark.slow
 def test_a_hundred_nodes_are_quick() -> None:
     """A fifth of the ten minutes of which the manual speaks; a debug build needs about 2 s of CPU time."""
     began = time.process_time()
