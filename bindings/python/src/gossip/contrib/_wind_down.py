@@ -4,8 +4,8 @@ Members and clients connect to the same port, so the port can't refuse clients a
 keeps serving until its clients have gone, and closes only its listener. If they keep coming, their load balancer is
 waiting for a refused connection, and the port has to close before the last requests have ended.
 
-Health checks go on for as long as the process runs, so they don't count as clients. A WebSocket may never end
-either, so it counts only until the load balancers have noticed. Its client then reconnects to another server.
+Health checks go on for as long as the process runs, so they don't count as clients. A WebSocket or an event stream
+may never end either, so it counts only until the load balancers have noticed. Its client then reconnects elsewhere.
 """
 
 from collections.abc import Collection, Hashable
@@ -25,7 +25,7 @@ PATIENCE = 3.0
 """Seconds that load balancers get to notice the stop. Requests that begin later don't keep the port open."""
 
 EARLIER_REQUESTS = 10.0
-"""The most seconds for which a long request, such as a stream of events, keeps the port open while clients arrive."""
+"""The most seconds for which a long request, such as a download, keeps the port open while clients arrive."""
 
 PROBE_PATHS = ("/healthz", "/livez", "/readyz", "/health", "/health/live", "/health/ready", "/ready")
 
@@ -81,7 +81,7 @@ class WindDown:
         self._closing = now + min(EARLIER_REQUESTS, (self._deadline - now) / 2)
         self._is_quiet = False
 
-    def is_over(self, oldest: float, latest: float, *, has_queued: bool = False, has_websockets: bool = False) -> bool:
+    def is_over(self, oldest: float, latest: float, *, has_queued: bool = False, has_streams: bool = False) -> bool:
         """Whether to close the listener now. The times are those of `Requests`; a queued connection may be a probe."""
         now = monotonic()
         has_clients = now - latest < QUIET
@@ -89,7 +89,7 @@ class WindDown:
         if now >= self._deadline:
             return True
         if self._is_quiet:
-            return oldest == inf and not (has_websockets and now < self._noticed)
+            return oldest == inf and not (has_streams and now < self._noticed)
         return has_clients and min(now, oldest) > self._noticed or now > self._closing
 
     def left(self) -> float:

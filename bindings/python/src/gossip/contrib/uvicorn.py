@@ -7,6 +7,7 @@ import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextlib import contextmanager
+from functools import partial
 from math import ceil
 from typing import Any
 
@@ -17,6 +18,7 @@ from .._wait import monotonic
 from ..aio import AnyListener, Listener, Server, create_server
 from ..aio._queues import socket_without_tls
 from ..aio._shield import shielded
+from ._event_streams import EventStreams
 from ._sigterm import exit_on_sigterm, wind_down
 from ._wind_down import PROBE_PATHS, Probes, Requests, WindDown
 
@@ -57,6 +59,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         self._ending = False
         self._requests = Requests()
         self._websockets = 0
+        self._event_streams = EventStreams()
         self._wind_down: WindDown | None = None
         self._is_draining = False
         self.serving = asyncio.ensure_future(self.serve())
@@ -81,9 +84,8 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             return True
         if self._wind_down is None:
             self._wind_down = WindDown(listener, self.config.timeout_graceful_shutdown)
-        return self._wind_down.is_over(
-            self._requests.oldest, self._requests.latest, has_websockets=self._websockets > 0
-        )
+        has_streams = bool(self._websockets or self._event_streams)
+        return self._wind_down.is_over(self._requests.oldest, self._requests.latest, has_streams=has_streams)
 
     def drain(self) -> None:
         """Accepts no more connections. The server ends when it has served the accepted ones."""
@@ -138,10 +140,14 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             await asyncio.sleep(0)
         if self._wind_down is not None and self.config.timeout_graceful_shutdown:
             self.config.timeout_graceful_shutdown = max(1, ceil(self._wind_down.left()))
-        await super().shutdown(sockets)
+        ending = asyncio.create_task(self._event_streams.keep_ending())
+        try:
+            await super().shutdown(sockets)
+        finally:
+            ending.cancel()
 
     def _counted(self, application: Any) -> Any:
-        """Wraps the application to record its requests and WebSockets."""
+        """Wraps the application to record its requests, WebSockets and event streams."""
 
         async def counted(scope: Any, receive: Any, send: Any) -> Any:
             if scope["type"] == "websocket":
@@ -159,10 +165,13 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             path = scope["path"].removeprefix(self.config.root_path)
             if not self._probes.include(scope["method"], path, user_agent.decode("latin-1")):
                 self._requests.begin(request)
+            if self._wind_down is not None:
+                send = _last(send)
+            end_request = partial(self._requests.end, request)
             try:
-                return await application(scope, receive, send if self._wind_down is None else _last(send))
+                return await self._event_streams.run(application, scope, receive, send, on_stream=end_request)
             finally:
-                self._requests.end(request)
+                end_request()
 
         return counted
 
@@ -212,6 +221,10 @@ async def serve(
     Open WebSockets delay the shutdown only by the time that load balancers get to notice it: 3 s, or half of
     `timeout_graceful_shutdown` if that is less. uvicorn then closes them with code 1012, and their clients should
     reconnect.
+
+    Streams of server-sent events end at the same time, and browsers then reconnect. The application receives
+    `http.disconnect`, and is cancelled if it doesn't read that within a second. This applies only to GET. A stream in
+    response to a POST is a running request, because its client can't safely repeat it.
 
     Health checks don't count as clients. They are known by `probe_paths`, or by user agents such as the kubelet's.
 
