@@ -127,21 +127,41 @@ class _SendingSpan(_Span):
 
     def _with_injected(self, headers: dict[str, str], parent: context.Context) -> TracedHeaders:
         """Adds the headers of the propagator that fit. They replace any of the same name."""
-        injected: dict[str, str] = {}
-        with self._contained():
-            propagate.inject(injected, self._within(parent))
-        added = {str(name).lower(): value for name, value in injected.items()}
+        current = self._within(parent)
+        added = self._injected(current)
         if "traceparent" in added:
             # It belongs to the `traceparent` that is replaced.
             headers.pop("tracestate", None)
         if _are_valid(headers | added):
             return TracedHeaders(headers | added)
-        for name in sorted(added, key=lambda name: (name != "traceparent", len(str(added[name])))):
-            if _are_valid(headers | {name: added[name]}):
-                headers[name] = added[name]
+        for name, value in self._by_importance(added, trace.get_current_span(current)):
+            if _are_valid(headers | {name: value}):
+                headers[name] = value
         hint = "a request or publication has up to 64 headers of text with 16 KiB in all; send less baggage"
         self._warn("a call has lost a header of the propagator", hint)
         return TracedHeaders(headers)
+
+    def _injected(self, source: context.Context) -> dict[str, str]:
+        injected: dict[str, str] = {}
+        with self._contained():
+            propagate.inject(injected, source)
+        return {str(name).lower(): value for name, value in injected.items()}
+
+    def _by_importance(self, added: dict[str, str], span: trace.Span) -> list[tuple[str, str]]:
+        """The headers that the propagator writes for the span alone, followed by those with baggage.
+
+        A name can occur in both parts, because some propagators put the ids and the baggage into one header.
+        """
+        bare = self._injected(trace.set_span_in_context(span, context.Context()))
+        ids = span.get_span_context()
+        # Some formats have only the lower half of the trace id.
+        trace_id, span_id = f"{ids.trace_id:032x}"[16:], f"{ids.span_id:016x}"
+
+        def rank(header: tuple[str, str]) -> tuple[bool, bool, bool, int]:
+            name, value = header[0], str(header[1])
+            return name != "traceparent", trace_id not in value, span_id not in value, len(value)
+
+        return sorted(bare.items(), key=rank) + sorted(added.items(), key=rank)
 
 
 class _ReceivingSpan(_Span):
