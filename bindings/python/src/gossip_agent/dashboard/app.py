@@ -177,7 +177,7 @@ class App:
         if self._followers >= SUBSCRIBERS:
             raise HttpError(503, f"{SUBSCRIBERS} clients already follow the events", {"Retry-After": "5"})
         stream = None if request.method == "HEAD" else self._follow()
-        return Response(content_type="text/event-stream; charset=utf-8", stream=stream)
+        return Response(content_type="text/event-stream; charset=utf-8", stream=stream, heartbeat=b"\n")
 
     async def _follow(self) -> AsyncIterator[bytes]:
         """A snapshot, then every event; ends when the client doesn't keep up, and then has to reconnect."""
@@ -277,7 +277,7 @@ class App:
         except (GossipError, OSError, ValueError, TypeError) as error:
             raise HttpError(409, str(error) or type(error).__name__) from None
         if isinstance(answer, AsyncIterator):
-            return Response(content_type=JSON_LINES, stream=answer, waits_for_client=True)
+            return Response(content_type=JSON_LINES, stream=answer, waits_for_client=True, heartbeat=b"\n")
         return _json(answer)
 
 

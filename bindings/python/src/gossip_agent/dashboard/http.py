@@ -5,8 +5,8 @@ Malformed requests get an error status, and slow clients are disconnected.
 
 import asyncio
 import re
+import select
 import socket
-from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -35,6 +35,8 @@ METHODS = ("GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE"
 ONCE = ("host", "content-length", "authorization", "transfer-encoding", "expect")
 """Header fields that are ambiguous if repeated."""
 CHUNK = 65536
+RESET_PAUSES = (0.001, 0.01, 0.05, 0.25)
+"""Seconds between checks for the reset from a closed client, which takes a round trip."""
 
 HEADERS = {
     # Pages load scripts and styles only from this server, and cannot be framed.
@@ -71,7 +73,7 @@ class Limits:
     write_timeout: float = 10.0
     """Seconds within which a client must read each piece of a response."""
     connections: int = 128
-    """Concurrent connections."""
+    """Concurrent connections. Each counts until its response is written, or its client has disconnected."""
     per_source: int = 32
     """Concurrent connections from one address."""
 
@@ -104,6 +106,8 @@ class Response:
     stream: AsyncIterator[bytes] | None = None
     waits_for_client: bool = False
     """Whether the stream pauses, without a time limit, while the client reads nothing."""
+    heartbeat: bytes = b""
+    """Bytes that clients ignore between two chunks of an endless stream."""
 
 
 Read = TypeVar("Read")
@@ -120,7 +124,8 @@ class Server:
         self._body_limit = body_limit
         self._limits = limits or Limits()
         self._tasks: set[asyncio.Task[None]] = set()
-        self._sources: Counter[str] = Counter()
+        self._sources: dict[asyncio.StreamWriter, str] = {}
+        """The client's address for each connection that counts towards the limits."""
         self._servers: list[asyncio.Server] = []
         self.refused = 0
         """Connections closed because too many were open."""
@@ -150,7 +155,6 @@ class Server:
             return writer.transport.abort()
         peer = _ip_address(writer, "peername")
         self._tasks.add(task)
-        self._sources[peer] += 1
         try:
             await self._serve_connection(reader, writer, peer)
         # The client has disconnected, or reads too slowly.
@@ -158,16 +162,25 @@ class Server:
             writer.transport.abort()
         finally:
             self._tasks.discard(task)
-            self._sources[peer] -= 1
-            if not self._sources[peer]:
-                del self._sources[peer]
+            self._sources.pop(writer, None)
+
+    def _admit(self, writer: asyncio.StreamWriter, peer: str) -> None:
+        """Counts a connection, or raises if too many are open."""
+        if self._is_full(peer):
+            self._sources = {other: source for other, source in self._sources.items() if not _has_hung_up(other)}
+        if self._is_full(peer):
+            self.refused += 1
+            raise HttpError(503, "too many connections are open, try again", {"Retry-After": "1"})
+        self._sources[writer] = peer
+
+    def _is_full(self, peer: str) -> bool:
+        sources = list(self._sources.values())
+        return len(sources) >= self._limits.connections or sources.count(peer) >= self._limits.per_source > 0
 
     async def _serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, peer: str) -> None:
         head = b""
         try:
-            if len(self._tasks) > self._limits.connections or self._sources[peer] > self._limits.per_source > 0:
-                self.refused += 1
-                raise HttpError(503, "too many connections are open, try again", {"Retry-After": "1"})
+            self._admit(writer, peer)
             until = asyncio.get_running_loop().time() + self._limits.read_timeout
             head = await self._in_time(reader.readuntil(b"\r\n\r\n"), until)
             response = await self._handler(await self._in_time(self._read(head, reader, writer, peer), until))
@@ -180,7 +193,9 @@ class Server:
         except Exception:
             log.exception("%s: a request failed", peer or "control socket")
             response = Response(b"internal error; see the agent's log\n", status=500)
-        await self._write(writer, response, is_head=head.lstrip(b"\r\n").startswith(b"HEAD "))
+        await self._write(reader, writer, response, is_head=head.lstrip(b"\r\n").startswith(b"HEAD "))
+        # The client may open its next connection before this one is closed here.
+        self._sources.pop(writer, None)
         await self._finish(reader, writer)
 
     async def _in_time(self, reading: Awaitable[Read], until: float) -> Read:
@@ -253,7 +268,9 @@ class Server:
     def _too_large(self, limit: int) -> HttpError:
         return HttpError(413, f"the body is too long: the limit is {limit} bytes")
 
-    async def _write(self, writer: asyncio.StreamWriter, response: Response, *, is_head: bool) -> None:
+    async def _write(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, response: Response, *, is_head: bool
+    ) -> None:
         writer.transport.set_write_buffer_limits(CHUNK)
         status = HTTPStatus(response.status)
         headers = {"Date": formatdate(usegmt=True), "Cache-Control": "no-store", **HEADERS}
@@ -267,17 +284,35 @@ class Server:
         if not is_head:
             await self._send(writer, response.body, timeout)
             if response.stream is not None:
-                await self._send_stream(writer, response.stream, None if response.waits_for_client else timeout)
+                await self._send_stream(reader, writer, response)
         await self._drain(writer, timeout)
 
     async def _send_stream(
-        self, writer: asyncio.StreamWriter, stream: AsyncIterator[bytes], timeout: float | None
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, response: Response
     ) -> None:
+        task, stream = asyncio.current_task(), response.stream
+        assert task and stream
+        timeout = None if response.waits_for_client else self._limits.write_timeout
+        sending = asyncio.Lock()
+        watching: asyncio.Task[None] | None = None
+
+        async def end_with_client() -> None:
+            if await _disconnects(reader, writer, response.heartbeat, sending):
+                task.cancel()
+
         try:
             async for chunk in stream:
-                await self._send(writer, chunk, timeout)
+                async with sending:
+                    await self._send(writer, chunk, timeout)
+                if response.heartbeat and watching is None:
+                    watching = asyncio.create_task(end_with_client())
         finally:
+            if watching is not None:
+                watching.cancel()
             await stream.aclose()  # type: ignore[attr-defined]
+        if watching is not None:
+            # Only one task at a time may read.
+            await asyncio.wait([watching])
 
     async def _send(self, writer: asyncio.StreamWriter, data: bytes, timeout: float | None) -> None:
         """Writes in pieces with a timeout for each, so that slow clients can finish."""
@@ -301,6 +336,32 @@ class Server:
         writer.close()
         async with asyncio.timeout(self._limits.write_timeout):
             await writer.wait_closed()
+
+
+async def _disconnects(
+    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, heartbeat: bytes, sending: asyncio.Lock
+) -> bool:
+    """Waits for the end of a client's input, and returns whether it has gone. Some clients, such as nc, still read."""
+    with suppress(OSError):
+        if await reader.read(1):
+            return False
+    # With TCP, only a write shows the difference.
+    async with sending:
+        writer.write(heartbeat)
+    for pause in RESET_PAUSES:
+        if _has_hung_up(writer):
+            return True
+        await asyncio.sleep(pause)
+    return _has_hung_up(writer)
+
+
+def _has_hung_up(writer: asyncio.StreamWriter) -> bool:
+    if writer.is_closing():
+        return True
+    poller = select.poll()
+    # Errors and hang-ups are reported without being requested (poll(2)).
+    poller.register(writer.get_extra_info("socket"), 0)
+    return bool(poller.poll(0))
 
 
 def _ip_address(writer: asyncio.StreamWriter, end: str) -> str:
