@@ -16,7 +16,7 @@ from ..config.settings import given
 from ..config.tokens import parse_token, read_token
 from ..status import FAILED, REFUSED, UNREACHABLE, USAGE, Failure
 
-__all__ = ["Agent", "Unsupported", "find"]
+__all__ = ["Agent", "Busy", "Unsupported", "find"]
 
 DEFAULT = "127.0.0.1:7946"
 TIMEOUT = 20.0
@@ -32,6 +32,10 @@ UNKNOWN_TO_AGENT = ("not found; try /", "there is no command ")
 
 class Unsupported(Failure):
     """The agent lacks this route or command."""
+
+
+class Busy(Failure):
+    """The agent is at one of its limits, and has not run the command."""
 
 
 class Agent:
@@ -187,6 +191,8 @@ class Agent:
             text = self._read(response).decode("utf-8", "backslashreplace").strip() or response.reason
             if response.status == 404 and text.startswith(UNKNOWN_TO_AGENT):
                 raise Unsupported(f"the agent at {self.where} is too old for this command; it says: {text}")
+            if response.status == 503 and "Retry-After" in response.headers:
+                raise Busy(f"the agent at {self.where} says: {text}")
             refused = response.status in (401, 403, 421)
             hint = "; give it with --token-file or GOSSIP_TOKEN" if response.status == 401 else ""
             raise Failure(f"the agent at {self.where} says: {text}{hint}", REFUSED if refused else FAILED)

@@ -18,7 +18,7 @@ from ..status import DONE, FAILED, USAGE, Failure
 from .client import Agent, find
 
 __all__ = [
-    "broadcast", "done", "explain", "forget", "generate", "join", "keys", "leave", "lines_of", "members", "meta", "metrics", "ping", "read_input", "rotate", "send",
+    "broadcast", "done", "explain", "forget", "generate", "join", "keys", "leave", "lines_of", "members", "meta", "metrics", "ping", "read_input", "read_some", "rotate", "send",
 ]  # fmt: skip
 
 HEAD = ("pool", "name", "address", "state", "rtt", "meta")
@@ -265,16 +265,20 @@ def _message(arguments: argparse.Namespace) -> bytes:
 
 def read_input(limit: int) -> bytes:
     """Reads `limit` bytes of standard input, or fewer at its end."""
+    data = bytearray()
+    while len(data) < limit and (part := read_some(limit - len(data))):
+        data += part
+    return bytes(data)
+
+
+def read_some(limit: int) -> bytes:
+    """Waits for standard input, and returns up to `limit` bytes that have arrived. At its end, the result is empty."""
     # If another program has made the input non-blocking, a buffered read takes a pause for the end.
     source = getattr(sys.stdin.buffer, "raw", sys.stdin.buffer)
-    data = bytearray()
     try:
-        while len(data) < limit and (part := source.read(limit - len(data))) != b"":
-            if part is None:
-                wait_until_ready([source], [], [])
-            else:
-                data += part
-        return bytes(data)
+        while (part := source.read(limit)) is None:
+            wait_until_ready([source], [], [])
+        return bytes(part)
     except OSError as error:
         raise Failure(f"standard input cannot be read: {(error.strerror or str(error)).lower()}") from None
 

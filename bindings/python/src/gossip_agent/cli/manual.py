@@ -47,6 +47,10 @@ RESULTS = {
     "gossip call --all": "--json prints one object for each server. Replies beyond 32 MiB in total are left out. The "
     "exit status is the first that applies: 6 if no server has taken the request, 7 if a result is in doubt, 5 if a "
     "handler has failed, 1 if a server has not taken the request or a reply was left out, and otherwise 0.",
+    "gossip publish --lines": "Each line, even an empty one, is a publication without its LF or CRLF. A UTF-8 byte order "
+    "mark before the first line is dropped. --header and --timeout apply to each line. The command stops at the first "
+    "line that fails, and gives its number; all earlier lines were published. After a lost connection, some later "
+    "lines may have been published too. At the end of the input, --json prints pool, subject, lines and bytes.",
     "gossip subscribe": "A line has the time, the subject and the headers in quotes, the size, the sender and the whole "
     "data, with escapes for unprintable characters. With --json, each object has time (when the agent read it), pool "
     "and event: publication or publications_lost. A publication also has subject, sender, headers, size, data_base64 "
@@ -97,14 +101,16 @@ HTTP = {
     "as seconds or as text such as 1m30s, to the control socket or "
     "with the token. The response is a JSON object, or a line of text for an error. Responses about the map say "
     "whether it is complete. For example: curl --unix-socket /run/gossip/agent-7946.sock "
-    """http://localhost/control/send -d '{"pool": 1, "to": "b", "data": "aGVsbG8=", "reliable": true}'""",
+    """http://localhost/control/publish -d '{"subject": "room:42", "data": "aGVsbG8="}'""",
     "POST /control/send": "to, data, reliable (then the response has delivery: acknowledged or closed)",
     "POST /control/request": "to, topic, data, headers (an object of texts), timeout (default 10 s, at most 300). "
     "The response has result: replied "
     "with reply_base64; failed or not_taken with error and reason; or in_doubt with error. At most 16 run at a time",
     "POST /control/call": "topic, data, headers, timeout, and optionally key, as text. The response is that of a request, "
     "and to names the server. With all: true, its field results has to and the result of each server",
-    "POST /control/publish": "subject, data, headers, timeout (default 10 s, at most 300). At most 16 run at a time",
+    "POST /control/publish": "subject, data, headers, timeout (default 10 s, at most 300). At most 16 run at a time. "
+    "The optional list more has further data, which is published in order until an item would wait or fail. The "
+    "response then has count, which includes the first publication; send the remaining items again",
     "POST /control/subscribe": "subject, prefix (true or false). The response has one JSON object per line: the event "
     "subscribed, then those of gossip subscribe --json without text. An empty line follows each second without an "
     "event. The subscription lasts until the client disconnects, even if it reads nothing. At most 16 run at a time",
@@ -112,7 +118,7 @@ HTTP = {
     "POST /control/ping, /control/explain, /control/forget": "to",
     "POST /control/doctor": "to, timeout (default 5 s, at most 15)",
     "POST /control/join": "seeds, a list",
-    "POST /control/get": "key of the map; member for an own entry",
+    "POST /control/get": "key of the map; member for an own entry. The response has data, or the status 404",
     "POST /control/set, /control/delete": "key; for set also data, and ttl",
     "POST /control/load": "entries, each with key, data and expires (Unix time)",
     "POST /control/room": "no fields; the response has the map's free bytes",
@@ -122,7 +128,8 @@ HTTP = {
     "POST /control/leave": "no fields",
     "Limits": "The server accepts one HTTP/1.1 request per connection: up to 8 KiB of headers and 72 KiB of body "
     "(2 MiB for calls, publications and writes to the map), within 5 s. It allows 128 connections, 32 per address, and 64 followers of "
-    "/events. It disconnects a client that reads nothing for 10 s or falls 512 events behind; gossip watch then "
+    "/events. The control socket allows 32 connections of its own. "
+    "The server disconnects a client that reads nothing for 10 s or falls 512 events behind; gossip watch then "
     "reconnects, and prints or counts the missed events.",
     "Browsers": "Other web sites can link to the dashboard, but cannot send it requests through your browser. This "
     "protection is complete only on loopback and over TLS, where browsers name the site that made a request.",

@@ -378,6 +378,7 @@ def _add_publications(commands: Any) -> None:
     publish.add_argument(
         "--header", action="append", default=[], metavar="NAME=VALUE", help="a header for subscribers; can be repeated"
     )
+    publish.add_argument("--lines", action="store_true", help="publish each line of standard input as it arrives")
     publish.add_argument("--timeout", type=seconds, metavar="SECONDS", help="time limit, at most 300 (default: 10)")
     _add_target(publish)
     _add_json(publish)

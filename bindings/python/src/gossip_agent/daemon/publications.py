@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any
 
-from gossip import ClosedError, Pool, Publication, PublicationsLost, aio
+from gossip import ClosedError, GossipError, Pool, Publication, PublicationsLost, aio
 
 from ..dashboard.http import CHUNK, HttpError
 from ..state import now
@@ -37,18 +37,20 @@ class Publications:
     async def publish(self, pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
         """Returns once the publication is in the pool's log."""
         subject, data, headers = _subject(body), data_field(body), headers_field(body)
-        timeout = timeout_field(body, PUBLISH_TIMEOUT, PUBLISH_LONGEST)
+        timeout, more = timeout_field(body, PUBLISH_TIMEOUT, PUBLISH_LONGEST), _more(body)
         if self._publishing >= RUNNING:
             raise HttpError(503, f"{RUNNING} publications are already waiting; try again", {"Retry-After": "1"})
         self._publishing += 1
         try:
-            await asyncio.wrap_future(self._threads.submit(pool.publish, subject, data, headers, timeout))
+            publishing = self._threads.submit(_publish, pool, subject, [data, *more], headers, timeout)
+            sizes = await asyncio.wrap_future(publishing)
         except TimeoutError:
             why = "the agent is still joining, or waits for slow subscribers"
             raise TimeoutError(f"nothing was published within {timeout:g} s: {why}") from None
         finally:
             self._publishing -= 1
-        return {"pool": pool.id, "subject": subject, "bytes": len(data)}
+        count = {"count": len(sizes)} if "more" in body else {}
+        return {"pool": pool.id, "subject": subject, "bytes": sum(sizes), **count}
 
     async def subscribe(self, pool: Pool, body: dict[str, Any]) -> AsyncIterator[bytes]:
         """Returns the events as JSON lines. The caller must begin to iterate, and then close the iterator."""
@@ -77,6 +79,23 @@ class Publications:
                 self._subscriptions -= 1
 
         return lines()
+
+
+def _publish(pool: Pool, subject: str, items: list[bytes], headers: dict[str, str], timeout: float) -> list[int]:
+    """Returns the sizes of the published items. Only the first may wait or fail, so an error means that none was sent."""
+    pool.publish(subject, items[0], headers, timeout)
+    sizes = [len(items[0])]
+    with suppress(GossipError, OSError):
+        for data in items[1:]:
+            pool.publish(subject, data, headers, 0)
+            sizes.append(len(data))
+    return sizes
+
+
+def _more(body: dict[str, Any]) -> list[bytes]:
+    if not isinstance(more := body.get("more", []), list):
+        raise ValueError("more must be a list of data in base64")
+    return [data_field({"more": data}, "more") for data in more]
 
 
 def _subject(body: dict[str, Any]) -> str:

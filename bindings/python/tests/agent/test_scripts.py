@@ -1,0 +1,129 @@
+"""`gossip publish --lines`, and the manual's command for curl."""
+
+import asyncio
+import base64
+import json
+import shlex
+import subprocess
+from collections.abc import Iterator
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any
+
+import gossip
+import pytest
+from cli import COMMAND, StartAgent, environment, run_here, serving
+from gossip_agent.daemon.publications import Publications
+from gossip_agent.dashboard import Access
+from gossip_agent.dashboard.http import HttpError
+from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
+from support import DEADLINE, ROOT, reserved_port
+
+from agent.test_publications import PATIENT, TOKEN, patient_pool
+
+MIB = 1 << 20
+
+
+class Recording:
+    """Stands in for an agent of version 0.1.4, which publishes one line for each request. It first raises the `errors`."""
+
+    def __init__(self, folder: Path, address: str) -> None:
+        self.folder, self.address = folder, address
+        self.published: list[str] = []
+        self.errors: list[Exception] = []
+
+    async def __call__(self, command: str, body: dict[str, Any]) -> dict[str, int]:
+        if "subject" not in body:
+            raise ValueError("subject must be text")
+        if self.errors:
+            raise self.errors.pop()
+        self.published.append(base64.b64decode(body["data"]).decode())
+        return {"pool": 1}
+
+    def publish(self, text: str, *options: str) -> "subprocess.CompletedProcess[str]":
+        return run_here(self.folder, "publish", "log", *options, "--lines", "--agent", self.address, input=text)
+
+
+@pytest.fixture
+def recording(node: gossip.Gossip, tmp_path: Path) -> Iterator[Recording]:
+    with serving(node, Access("open", trusted=True), body=2 * MIB) as served:
+        served.app._control = recording = Recording(tmp_path, "{}:{}".format(*node.address))
+        yield recording
+
+
+def test_each_line_is_a_publication(recording: Recording) -> None:
+    done = recording.publish("\ufeffone\r\n\n a\rb \nlast", "--json")
+    assert recording.published == ["one", "", " a\rb ", "last"]
+    assert json.loads(done.stdout) == {"pool": 1, "subject": "log", "bytes": 12, "lines": 4}
+    assert recording.publish("").stdout == 'published 0 lines to "log"\n'
+    assert recording.publish("", "data").returncode == USAGE
+
+
+@pytest.mark.parametrize("size", [MIB + 1, 2 * MIB])
+def test_a_line_that_is_too_long_stops_the_command(recording: Recording, size: int) -> None:
+    done = recording.publish(f"{'a' * MIB}\r\n{'b' * size}\nc\n")
+    assert done.returncode == FAILED and "stopped at line 2: the line is longer than 1048576" in done.stderr
+    assert list(map(len, recording.published)) == [MIB]
+
+
+def test_a_busy_agent_gets_a_line_again_until_the_timeout(recording: Recording) -> None:
+    busy = HttpError(503, "try again", {"Retry-After": "1"})
+    recording.errors.append(busy)
+    assert recording.publish("a\nb\n").returncode == DONE
+    recording.errors.append(busy)
+    assert "stopped at line 1" in recording.publish("c\n", "--timeout", "0.01").stderr
+    assert recording.published == ["a", "b"]
+
+
+def test_a_batch_ends_before_the_first_item_that_fails(node: gossip.Gossip) -> None:
+    data, *more = (base64.b64encode(item).decode() for item in (b"a", b"bc", bytes(MIB + 1), b"d"))
+    publications = Publications()
+    with publications._threads:
+        answer = asyncio.run(publications.publish(patient_pool(node), {"subject": "s", "data": data, "more": more}))
+    assert (answer["count"], answer["bytes"]) == (2, 3)
+
+
+def test_a_missing_agent_is_reported_before_the_first_line(tmp_path: Path) -> None:
+    with reserved_port() as port:
+        assert Recording(tmp_path, f"127.0.0.1:{port}").publish("").returncode == UNREACHABLE
+
+
+@pytest.mark.slow
+def test_lines_arrive_while_the_input_is_open(agent: StartAgent, node: gossip.Gossip) -> None:
+    a, pool = agent("agent", pool=PATIENT), patient_pool(node)
+    pool.join([a.address], timeout=DEADLINE)
+    command = [*COMMAND, "publish", "--lines", "log", "--header", "host=a", "--agent", a.ready["control"]]
+    pipe, env = subprocess.PIPE, environment(a.folder)
+    with pool.subscribe("log") as log, subprocess.Popen(command, 0, stdin=pipe, stderr=pipe, env=env) as process:
+        assert process.stdin
+        for written, line in [(b"one\ntw", b"one"), (b"o\xff\n", b"two\xff")]:
+            process.stdin.write(written)
+            event = log.get(DEADLINE)
+            assert isinstance(event, gossip.Publication) and (event.data, event.headers) == (line, {"host": "a"})
+        burst = [b"%d" % number for number in range(1000)]
+        process.stdin.write(b"\n".join([*burst, b""]))
+        assert [getattr(log.get(DEADLINE), "data", None) for _ in burst] == burst
+        a.stop()
+        assert b"stopped at line 1003" in process.communicate(b"three\n", DEADLINE)[1]
+        assert process.returncode == UNREACHABLE
+
+
+@pytest.mark.slow
+def test_the_request_in_the_manual_reaches_one_subscriber_after_another(agent: StartAgent) -> None:
+    [curl] = [line for line in (ROOT / "docs/agent.md").read_text("utf-8").splitlines() if line.startswith("curl ")]
+    *_, url, _, body = shlex.split(curl)
+    a = agent("a", GOSSIP_TOKEN=TOKEN)
+
+    def post(route: str, body: str) -> Any:
+        connection = HTTPConnection(*a.endpoint, timeout=DEADLINE)
+        connection.request("POST", route, body, {"Authorization": f"Bearer {TOKEN}"})
+        return connection.getresponse()
+
+    # More than the limits of subscriptions and of connections.
+    for _ in range(40):
+        with post("/control/subscribe", '{"subject": "room:", "prefix": true}') as response:
+            events = (json.loads(line) for line in response if line.strip())
+            assert next(events)["event"] == "subscribed"
+            with post(url, body) as published:
+                assert json.load(published)["bytes"] == 5
+            assert base64.b64decode(next(events)["data_base64"]) == b"hello"
