@@ -4,14 +4,15 @@
     chat.py ada 7001 127.0.0.1:7002 &       open http://127.0.0.1:7001/?user=Ann
     chat.py bob 7002 127.0.0.1:7001 &       open http://127.0.0.1:7002/?user=Ben&room=lobby
 
-Messages are publications, and presence is in the shared map. Behind a load balancer, a rolling update loses and repeats
-nothing: chat.html reconnects, gets the recent messages, skips those that it has, and sends its unconfirmed ones again.
+Messages are publications, and presence is in the shared map. A page gets the list of users once, and then only changes.
+
+When its copy stops, chat.html reconnects, gets the recent messages, skips those that it has, and sends its unconfirmed
+ones again. A copy has only the messages since its own start, so the page also says that some may be missing.
 Anyone can use any name, so add your own login.
 """
 
 import asyncio
 import json
-import re
 import sys
 import uuid
 from collections import OrderedDict
@@ -40,6 +41,11 @@ class Chat:
         self.pool = pool
         self.rooms: dict[str, set[asyncio.Queue[str]]] = {}
         self.recent: OrderedDict[tuple[str, str], str] = OrderedDict()
+        self.present: dict[str, dict[str, str]] = {}
+        """For each room, the users on all copies by their keys in the map. A user has one key for each open page."""
+
+    def everyone(self, room: str) -> str:
+        return json.dumps({"type": "presence", "users": sorted(set(self.present.get(room, {}).values()))})
 
     def tell(self, room: str, event: str) -> None:
         for queue in self.rooms.get(room, ()):
@@ -47,6 +53,7 @@ class Chat:
                 while not queue.empty():
                     queue.get_nowait()
                 queue.put_nowait(RELOAD)
+                queue.put_nowait(self.everyone(room))
             queue.put_nowait(event)
 
     async def relay_messages(
@@ -68,18 +75,40 @@ class Chat:
 
     async def relay_presence(self) -> None:
         async for change in self.pool.events(gossip.EntryChanged):
-            for room in self.rooms.keys() if change.key is None else self.rooms.keys() & {change.key.split("/")[0]}:
-                users = {entry.value.decode() for entry in self.pool.map.entries(f"{room}/")}
-                self.tell(room, json.dumps({"type": "presence", "users": sorted(users)}))
+            if change.key is None:
+                self.load_presence()
+            else:
+                self.change_presence(change.key, change.value)
+
+    def load_presence(self) -> None:
+        self.present.clear()
+        for entry in self.pool.map.entries():
+            self.present.setdefault(entry.key.rpartition("/")[0], {})[entry.key] = entry.value.decode(errors="replace")
+        for room in self.rooms:
+            self.tell(room, self.everyone(room))
+
+    def change_presence(self, key: str, value: bytes | None) -> None:
+        room = key.rpartition("/")[0]
+        users = self.present.setdefault(room, {})
+        before = set(users.values())
+        if value is None:
+            users.pop(key, None)
+        else:
+            users[key] = value.decode(errors="replace")
+        if (now := set(users.values())) != before:
+            self.tell(room, json.dumps({"type": "presence", "joined": [*now - before], "left": [*before - now]}))
+        if not users:
+            del self.present[room]
 
     async def serve(self, socket: WebSocket) -> None:
-        room, user = socket.query_params.get("room", "lobby"), socket.query_params.get("user", "guest")[:40]
-        if not re.fullmatch(r"[\w-]{1,40}", room):
-            return await socket.close()
+        room, user = socket.query_params.get("room") or "lobby", socket.query_params.get("user", "")[:40] or "guest"
         await socket.accept()
+        if len(room) > 40 or "\0" in room:
+            return await socket.close(1008, "The name of a room has at most 40 characters, and no zero byte.")
         # An own entry disappears with this copy, even after a crash.
         self.pool.map.own[presence := f"{room}/{uuid.uuid4()}"] = user.encode()
         queue: asyncio.Queue[str] = asyncio.Queue(BACKLOG)
+        queue.put_nowait(self.everyone(room))
         for (its_room, _), event in self.recent.items():
             if its_room == room:
                 queue.put_nowait(event)
@@ -121,4 +150,5 @@ async def main(name: str, port: str, *seeds: str) -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(main(*sys.argv[1:]))
+    with suppress(KeyboardInterrupt):
+        asyncio.run(main(*sys.argv[1:]))

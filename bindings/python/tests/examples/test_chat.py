@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import AsyncExitStack, ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
@@ -88,7 +88,7 @@ class Client:
     def _handle(self, event: dict[str, Any], known: set[str]) -> None:
         """Skips only the messages of earlier connections, so that a copy that repeats one is noticed."""
         self.reloads += event["type"] == "reload"
-        self.users = event.get("users", self.users)
+        self.users = sorted({*event.get("users", self.users), *event.get("joined", ())} - {*event.get("left", ())})
         if event["type"] == "message" and event["id"] not in known:
             self.shown.append(event["id"])
             self.unconfirmed.pop(event["id"], None)
@@ -221,3 +221,50 @@ def test_browsers_on_two_copies_see_each_others_text(copies: Copies, browser: An
     copies.start("bob", port)
     assert lines(ann, 3)[2:] == lines(ben, 3)[2:] == ["Benback"]
     assert not wrong
+    assert ben.locator("#reload").is_visible()
+
+    ann.get_by_text("Here: <i>Ann</i>, Ben").wait_for()
+    ben.goto(f"http://{addresses[1]}/?room={'x' * 41}")
+    ben.get_by_text("at most 40 characters").wait_for()
+    ann.get_by_text("Here: <i>Ann</i>", exact=True).wait_for()
+
+
+def test_a_client_gets_only_the_changes_of_its_room(copies: Copies) -> None:
+    aiohttp = need("aiohttp")
+    ada, bob = copies.start("ada"), copies.start("bob")
+
+    async def main() -> None:
+        async with asyncio.timeout(DEADLINE), aiohttp.ClientSession() as session, AsyncExitStack() as stack:
+
+            async def enter(address: str, user: str, room: str = "tea time") -> Any:
+                connecting = session.ws_connect(f"http://{address}/socket", params={"user": user, "room": room})
+                return await stack.enter_async_context(connecting)
+
+            ann = await enter(ada, "ann")
+            while "ann" not in await ann.receive_str():
+                pass
+            await enter(bob, "eve", "tea time/2")
+            pages = [await enter(bob, "ben"), await enter(bob, "ben")]
+            assert await ann.receive_json() == {"type": "presence", "joined": ["ben"], "left": []}
+            await pages[0].close()
+            await enter(bob, "cat")
+            assert await ann.receive_json() == {"type": "presence", "joined": ["cat"], "left": []}
+            await pages[1].close()
+            assert await ann.receive_json() == {"type": "presence", "joined": [], "left": ["ben"]}
+            assert (await (await enter(ada, "ann")).receive_json())["users"] == ["ann", "cat"]
+
+    asyncio.run(main())
+
+
+def test_ctrl_c_prints_no_traceback(copies: Copies, capfd: pytest.CaptureFixture[str]) -> None:
+    aiohttp = need("aiohttp")
+    address = copies.start("ada")
+    process = copies.running[address].process
+
+    async def main() -> None:
+        async with aiohttp.ClientSession() as session, session.ws_connect(f"http://{address}/socket"):
+            process.send_signal(signal.SIGINT)
+            assert await asyncio.to_thread(process.wait, DEADLINE) == 0
+
+    asyncio.run(main())
+    assert "Traceback" not in capfd.readouterr().err
