@@ -1,0 +1,114 @@
+"""The example for FastAPI, under the real `uvicorn` command."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from http.client import HTTPConnection, HTTPResponse
+from pathlib import Path
+
+import gossip
+import pytest
+from support import DEADLINE, eventually, need, reserved_port
+
+from examples.test_examples import ENVIRONMENT, EXAMPLES
+
+pytestmark = pytest.mark.slow
+
+RELOAD = b"event: reload\ndata: null\n"
+ROOM = "/rooms/tea%20time"
+
+
+class Site:
+    """It has no time limit for its shutdown, so it stops only if the example ends its streams."""
+
+    def __init__(self, stack: ExitStack, folder: Path, seed_port: int, workers: int) -> None:
+        for package in ("fastapi", "uvicorn"):
+            need(package)
+        self.stack, self.workers, self.log = stack, workers, folder / "log"
+        self.port = stack.enter_context(reserved_port())
+        options = [f"--port={self.port}", f"--workers={workers}", f"--timeout-worker-healthcheck={DEADLINE:.0f}"]
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen(
+                [sys.executable, "-m", "uvicorn", "rooms:app", f"--app-dir={EXAMPLES}", *options],
+                env={**ENVIRONMENT, "ROOMS_SEEDS": f" 127.0.0.1:{seed_port}, "},
+                stdout=log, stderr=log, start_new_session=True,
+            )  # fmt: skip
+        stack.callback(self.kill)
+
+    def all_log(self, text: str) -> None:
+        eventually(lambda: self.log.read_text().count(text) == self.workers, text)
+
+    def request(self, path: str, body: bytes | None = None) -> HTTPResponse:
+        connection = HTTPConnection("127.0.0.1", self.port, timeout=DEADLINE)
+        self.stack.callback(connection.close)
+        connection.request("GET" if body is None else "POST", path, body)
+        return self.stack.enter_context(connection.getresponse())
+
+    def stop(self, number: int) -> None:
+        # A terminal sends Ctrl-C to all processes.
+        (os.killpg if number == signal.SIGINT else os.kill)(self.process.pid, number)
+        self.process.wait(DEADLINE)
+        self.all_log("Application shutdown complete")
+        assert "Traceback" not in self.log.read_text()
+
+    def kill(self) -> None:
+        with suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+
+
+def next_event(stream: HTTPResponse) -> bytes:
+    event = b""
+    while (line := stream.readline()) not in (b"", b"\n"):
+        event += line
+    return next_event(stream) if event.startswith(b":") else event
+
+
+@contextmanager
+def frozen(worker: str) -> Iterator[None]:
+    """Leaves all new connections to the other worker."""
+    pid = int(worker.rpartition("-")[2])
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_workers_share_rooms_and_leave_despite_open_streams(node: gossip.Gossip, tmp_path: Path, number: int) -> None:
+    pool = node.register_pool(gossip.PoolConfig.lan(1, suspicion_mult=100))
+    with ExitStack() as stack:
+        site = Site(stack, tmp_path, node.address[1], workers=2)
+        site.all_log("has joined")
+        pool.wait_for(3, timeout=DEADLINE)
+        workers, streams = [member.name for member in pool.members() if member.name != "a"], list[HTTPResponse]()
+        for worker in workers:
+            with frozen(worker):
+                streams.append(site.request(ROOM))
+        assert list(map(next_event, streams)) == [RELOAD] * 2
+
+        text = "Zoë\n\nevent: forged"
+        assert site.request(ROOM, bytes(17 << 10)).status == 413
+        assert site.request("/rooms/a%00", b"").status == 422
+        assert site.request("/rooms/tea", b"elsewhere").status == site.request(ROOM, text.encode()).status == 204
+        assert [json.loads(next_event(stream).removeprefix(b"data: ")) for stream in streams] == [text] * 2
+
+        site.stop(number)
+        assert list(map(next_event, streams)) == [b""] * 2
+        eventually(lambda: all(pool.explain(worker).member.state == gossip.MemberState.LEFT for worker in workers))
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_a_worker_without_members_refuses_messages_and_stops(tmp_path: Path, number: int) -> None:
+    with reserved_port() as seed_port, ExitStack() as stack:
+        site = Site(stack, tmp_path, seed_port, workers=1)
+        site.all_log("Uvicorn running")
+        stream = site.request(ROOM)
+        assert site.request(ROOM, b"hello").status == 503
+        assert stream.status == 200 and b"waiting for members" in stream.read()
+        site.stop(number)
