@@ -1,4 +1,4 @@
-// For the dashboard's scripts, which browsers run as they are, and the test in Node; tests/lint.sh finds the modules.
+// For the dashboard's scripts, which browsers run as they are, and the programs for Node.js; tests/lint.sh finds the modules.
 const js = require("@eslint/js");
 const globals = require("globals");
 
@@ -9,7 +9,7 @@ module.exports = [
     languageOptions: { globals: globals.browser, sourceType: "module" },
   },
   {
-    files: ["tests/ffi/*.js", "*.cjs"],
+    files: ["examples/node/*.js", "tests/ffi/*.js", "*.cjs"],
     languageOptions: { globals: globals.node, sourceType: "commonjs" },
   },
 ];

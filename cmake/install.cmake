@@ -11,7 +11,7 @@ install(FILES LICENSE-MIT LICENSE-APACHE THIRD_PARTY.md DESTINATION "${gossip_do
 install(FILES cmake/checkers/valgrind.supp cmake/checkers/tsan.supp DESTINATION "${CMAKE_INSTALL_DATADIR}/gossip")
 install(DIRECTORY docs/ DESTINATION "${gossip_doc}/manual")
 # The manual links to all of them.
-install(DIRECTORY examples DESTINATION "${gossip_doc}" REGEX "/(__pycache__|\\.[a-z]+_cache)$" EXCLUDE)
+install(DIRECTORY examples DESTINATION "${gossip_doc}" REGEX "/(__pycache__|node_modules|\\.[a-z]+_cache)$" EXCLUDE)
 if(GOSSIP_SHARED)
     install(PROGRAMS "${gossip_shared}" DESTINATION "${CMAKE_INSTALL_LIBDIR}")
     install(FILES ${gossip_links} DESTINATION "${CMAKE_INSTALL_LIBDIR}")
@@ -28,12 +28,10 @@ endif()
 set(gossip_pc_root "")
 string(REPLACE ";" " " gossip_private_libs "${gossip_system_libs}")
 # -lgossip is the static library where the shared one is not installed, or packaged by itself. The linker then
-# needs the system's libraries, and leaves them out otherwise. As one word, or pkg-config would sort them.
+# needs the system's libraries, which on Linux are all parts of the C library. They are plain -l options, because cgo
+# refuses libraries inside -Wl.
 set(gossip_libs_if_static "")
-if(GOSSIP_STATIC AND CMAKE_SYSTEM_NAME STREQUAL Linux)
-    string(REPLACE ";" "," gossip_libs_if_static "${gossip_system_libs}")
-    set(gossip_libs_if_static " -Wl,--push-state,--as-needed,${gossip_libs_if_static},--pop-state")
-elseif(NOT GOSSIP_SHARED)
+if(NOT GOSSIP_SHARED OR (GOSSIP_STATIC AND CMAKE_SYSTEM_NAME STREQUAL Linux))
     set(gossip_libs_if_static " ${gossip_private_libs}")
 endif()
 if(IS_ABSOLUTE "${CMAKE_INSTALL_LIBDIR}")

@@ -274,6 +274,14 @@ class PkgConfig(unittest.TestCase):
         self.assertEqual([], needed(program))
         self.assertIn("works", run(program))
 
+    def test_cgo_accepts_the_flags(self) -> None:
+        go, program = need("go"), WORK / "go-member"
+        environment = {name: value for name, value in loading().items() if not name.startswith("CGO_")}
+        environment |= {"CGO_ENABLED": "1", "GOWORK": "off", "PKG_CONFIG_PATH": str(self.tree / "lib/pkgconfig")}
+        source = self.tree / "share/doc/gossip/examples/go"
+        run(go, "build", "-buildvcs=false", "-o", program, cwd=source, env=environment)
+        self.assertIn('reply "HELLO"', run(program, "ada", "0", input="call shout hello\n", env=environment))
+
     def test_every_example_builds_from_the_installed_tree_and_runs(self) -> None:
         for source in examples.sources():
             installed = self.tree / "share/doc/gossip/examples" / source.relative_to(ROOT / "examples")
