@@ -1,5 +1,6 @@
 //! Push/pulls that are not merged, or not yet: recorded ones that Go refuses, and too many at a time.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,8 +10,10 @@ use gossip_core::pool::action::{Asks, Outcome, Question, Reply};
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::swim::node::State;
+use gossip_core::wire::encode::encode_node_record;
 use gossip_core::wire::layers::Wire;
 use gossip_core::wire::limits::INBOUND_PUSH_PULLS;
+use gossip_core::wire::message::NodeRecord;
 use gossip_core::wire::push_pull::begin_state;
 use gossip_core::wire::stream::{Frame, FrameReader};
 use serde_json::Value;
@@ -65,6 +68,40 @@ fn a_small_state_does_not_wait_for_a_large_one() {
     assert_eq!(hosts.list[0].machine.stats().merges_waiting, 1);
     hosts.run_for(Duration::from_secs(1));
     assert_eq!(hosts.list[0].machine.stats().push_pulls, 2);
+}
+
+#[test]
+fn a_state_larger_than_a_slice_is_merged_completely() {
+    // The members stand at both ends of each slice of 512 records. The other records are empty.
+    const PLACES: [u32; 6] = [0, 511, 512, 1023, 1024, 1099];
+    const RECORDS: u32 = 1100;
+    let mut hosts = Hosts::new(&vec![PoolConfig::lan(1); 1 + PLACES.len()]);
+    let mut state = Vec::new();
+    begin_state(true, RECORDS, 0, b"", &mut state);
+    for place in 0..RECORDS {
+        let record = PLACES.binary_search(&place).map(|index| record_of(1 + index));
+        encode_node_record(&record.unwrap_or_default(), &mut state);
+    }
+    send_state(&mut hosts, &state);
+
+    hosts.run_for(Duration::from_millis(1));
+    assert_eq!(names(&hosts, 0, State::Alive), ["n0", "n1", "n2"], "the size of a slice has changed");
+    hosts.run_for(Duration::from_millis(10));
+
+    assert_eq!(names(&hosts, 0, State::Alive), ["n0", "n1", "n2", "n3", "n4", "n5", "n6"]);
+    assert_eq!(hosts.list[0].machine.stats().merges_waiting, 0);
+}
+
+/// A record that lists a host as alive.
+fn record_of(host: usize) -> NodeRecord<'static> {
+    let IpAddr::V4(ip) = addr(host).ip() else { panic!("the hosts use IPv4") };
+    NodeRecord {
+        name: format!("n{host}").into_bytes().into(),
+        addr: Some(ip.octets().to_vec().into()),
+        port: addr(host).port(),
+        incarnation: 1,
+        ..NodeRecord::default()
+    }
 }
 
 #[test]

@@ -249,18 +249,6 @@ fn a_join_reports_reached_and_failed_seeds() {
 }
 
 #[test]
-#[ignore = "slow: make test-release"]
-fn a_state_larger_than_a_slice_is_merged_completely() {
-    for_each_seed(1, |world| {
-        let nodes = cluster(world, 300, &PoolConfig::lan(1));
-        let latecomer = world.spawn(1, &PoolConfig::lan(1))[0];
-
-        world.join(latecomer, nodes[42]);
-        world.run_until(10 * SECOND, |world| world.machine(latecomer).stats().members[0] == 301);
-    });
-}
-
-#[test]
 fn every_dress_of_the_wire_carries_a_cluster() {
     let plain = PoolConfig { enable_compression: false, ..PoolConfig::lan(1) };
     let label = || b"production".as_slice().into();
