@@ -214,7 +214,7 @@ version:
 	$(MAKE) header
 
 # The tag or commit of the last release. tests/compat reads this line too.
-RELEASE ?= dc78c123
+RELEASE ?= 5cd2e329
 
 # Checks that programs and nodes of a release work with the current library.
 test-compat former: built

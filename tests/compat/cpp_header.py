@@ -13,8 +13,8 @@ from history import RELEASE, ROOT, extract, git, link_flags, require
 from layout import Layout, differences, layout
 
 HEADER = "include/gossip/gossip.hpp"
-# 0.1.1 and 0.1.2. They share an inline namespace, but have different layouts.
-MIXED = ("998e98fb", "9dabd25e", RELEASE)
+# The releases since 0.1.1. The first two share an inline namespace, but have different layouts.
+MIXED = ("998e98fb", "9dabd25e", "dc78c123", RELEASE)
 VARIANTS = {"with_exceptions": "-fexceptions", "without_exceptions": "-fno-exceptions"}
 
 
