@@ -34,10 +34,28 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 demo: demo-node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py "$(OUT)/demo_node" tests/demo/demo_node.py "$(BUILD)/debug/demo_node"
 
+# These use the demo's build: make run FILE=hello.c ARGS="ada 'two words'", or make gossip ARGS="demo --nodes 8".
+# Only the shell reads ARGS. Exporting it, or omitting $(value), would let make expand its dollar signs first.
+unexport FILE ARGS
+QUOTED_FILE = '$(subst ','\'',$(value FILE))'
+# The program replaces the shell, so that it gets the signals that make passes on.
+START = unset MAKEFLAGS MAKELEVEL; exec env $(PYPATH)"$${PYTHONPATH:+:$$PYTHONPATH}"
+.PHONY: run file-to-run gossip
+run: file-to-run linkable
+	@$(START) CC="$(CC)" CXX="$(CXX)" PYTHON="$(PYTHON)" sh tests/demo/run.sh "$(ABSOLUTE_BUILD)" $(QUOTED_FILE) $(value ARGS)
+
+file-to-run:
+	@sh tests/demo/run.sh --check $(QUOTED_FILE)
+
+gossip: built
+	@$(START) $(PYTHON) -P -m gossip $(or $(value ARGS),--help)
+
 define HELP
 Common
   make demo              three local nodes, in C, Python and Rust
-  make test              the quick tests of every feature; needs no root
+  make run               your C, C++ or Python program with the demo's build: FILE=hello.py ARGS="its arguments"
+  make gossip            the agent and its commands from that build: ARGS=agent, ARGS=members, ARGS=demo
+  make test              the quick tests; needs no root
   make install           the library for C and C++, in PREFIX=/usr/local; make library only builds it
   make wheel             the Python package; OPTIMISE=1 gives it, or the library, the speed of a release
   make check             after an edit: make lint, and the tests without a network
@@ -58,7 +76,7 @@ More tests
 A release
   make version           sets VERSION
   make dist              the packages, in target/dist
-  make test-release      all seeds and fresh ones, valgrind, other versions of Python and memberlist, and the following:
+  make test-release      all seeds and fresh ones, other versions of Python and memberlist, and the following:
   make test-platforms    ARM and musl under emulation, and a compile check for macOS
   make test-compat       programs and nodes of the former RELEASE
   make test-upgrade      rolling updates under load, also from the former RELEASE
@@ -92,14 +110,19 @@ help:
 
 # Everything that the demo runs: the C library and program, the Python module, the Rust program.
 .PHONY: demo-node
-demo-node: built
+demo-node: linkable
 	@mkdir -p "$(OUT)"
-	@[ -L "$(BUILD)/debug/$(SONAME)" ] || ln -sf libgossip.so "$(BUILD)/debug/$(SONAME)"
 	@$(C99) tests/demo/demo_node.c -o "$(OUT)/demo_node" $(LINK) -pthread
 
+# Programs load the library by its soname.
+.PHONY: linkable
+linkable: built
+	@[ -L "$(BUILD)/debug/$(SONAME)" ] || ln -sf libgossip.so "$(BUILD)/debug/$(SONAME)"
+
+# It prints only to standard error, because standard output belongs to the program of make run.
 .PHONY: built
 built:
-	@echo "building the library for C, Python and Rust; the first time takes some minutes"
+	@[ -e "$(BUILD)/debug/libgossip.so" ] || echo "building the library for C, Python and Rust; this takes some minutes" >&2
 	@$(CARGO) build --locked $(TOGETHER)
 	@$(PYTHON) bindings/python/dev_build.py --quiet --locked >/dev/null
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the README's commands as an ordinary user, on a machine with few features and unusual settings. It needs root.
 
-    ordinary.py             `make demo`, `make test` and `cargo test`, in a new copy of the sources
+    ordinary.py             `make demo`, `make run`, `make test` and `cargo test`, in a new copy of the sources
     ordinary.py COMMAND     a shell command, in the last copy with today's sources; its build is kept
 
 The copy is in target/ordinary. The user sees it in /home, in a mount namespace and a network namespace of its own.
@@ -26,7 +26,12 @@ SOURCES = "zoë's files/gossip main"
 # /etc/passwd doesn't list it, as with `docker run --user`.
 USER = 54321
 # rustdoc runs its examples from TMPDIR, and no program can run from this machine's /tmp.
-COMMANDS = ("make -j16 demo", "make -j16 test", 'TMPDIR="$PWD/target/tmp" cargo test --locked --no-fail-fast')
+COMMANDS = (
+    "make -j16 demo",
+    "python3 -E tests/first_steps.py",
+    "make -j16 test",
+    'TMPDIR="$PWD/target/tmp" cargo test --locked --no-fail-fast',
+)
 # This machine lacks nothing else that the tests need.
 EXPECTED_SKIP = re.compile("needs IPv6|this processor has no")
 

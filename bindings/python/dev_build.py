@@ -9,6 +9,7 @@ For work on the library and for machines without pip:
 Users install with `pip install ./bindings/python` instead.
 """
 
+import filecmp
 import json
 import os
 import shutil
@@ -18,6 +19,19 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 TARGET = HERE / "src" / "gossip" / "_core.abi3.so"
+
+
+def install(library: str) -> None:
+    """Replaces the module in one step, so that a running program keeps the file it has loaded."""
+    if TARGET.exists() and filecmp.cmp(library, TARGET):
+        return
+    # Several `make run` can be here at once.
+    copy = TARGET.with_suffix(f".{os.getpid()}.new")
+    try:
+        shutil.copy2(library, copy)
+        copy.replace(TARGET)
+    finally:
+        copy.unlink(missing_ok=True)
 
 
 def main() -> None:
@@ -44,9 +58,7 @@ def main() -> None:
         for name in message["filenames"]
         if name.endswith((".so", ".dylib"))
     )
-    # Replaced in one step, so that a running program keeps the file it has loaded.
-    shutil.copy2(library, TARGET.with_suffix(".new"))
-    TARGET.with_suffix(".new").replace(TARGET)
+    install(library)
     print(TARGET)
 
 

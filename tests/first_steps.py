@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Saves the README's programs and types its commands for them, after `make demo`. They must not build the library again."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from jobs import ROOT
+
+# A program, and the first command after it.
+STEP = re.compile(r"<!-- tested: \w+ -->\n```\w+\n(.*?)```.*?```sh\n(make run FILE=)(\S+)", re.DOTALL)
+OUTPUTS = {"hello.c": "hello from ada\n", "hello.py": "ada b'HELLO'\nb'on'\nb'welcome'\n"}
+# For all commands together. CPU time doesn't depend on what else the machine runs.
+CPU_SECONDS = 30
+
+
+def output_of(command: str) -> str:
+    print(f"$ {command}", flush=True)
+    ended = subprocess.run(command, shell=True, cwd=ROOT, capture_output=True, text=True, check=False)
+    print(ended.stderr + ended.stdout, end="")
+    if ended.returncode:
+        sys.exit(f"the command ended with status {ended.returncode}")
+    if "Compiling" in ended.stderr:
+        sys.exit("the command has built the library again")
+    return ended.stdout
+
+
+def main() -> None:
+    # A make below another one would print its folder.
+    for variable in ("MAKEFLAGS", "MAKELEVEL"):
+        os.environ.pop(variable, None)
+    outputs = {}
+    # The user may have files of these names in the clone.
+    with tempfile.TemporaryDirectory(prefix="my programs ") as folder:
+        for program, command, name in STEP.findall((ROOT / "README.md").read_text(encoding="utf-8")):
+            file = Path(folder, name)
+            file.write_text(program, encoding="utf-8")
+            outputs[name] = output_of(command + shlex.quote(str(file)))
+    if outputs != OUTPUTS:
+        sys.exit(f"the programs printed {outputs} instead of {OUTPUTS}")
+    if not output_of("make gossip ARGS=--version").startswith("gossip "):
+        sys.exit("make gossip printed no version")
+
+    used = os.times().children_user + os.times().children_system
+    print(f"the commands needed {used:.1f} s of CPU time")
+    if used > CPU_SECONDS:
+        sys.exit(f"the limit is {CPU_SECONDS} s")
+
+
+if __name__ == "__main__":
+    main()

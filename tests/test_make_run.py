@@ -1,0 +1,155 @@
+"""`make run` and `make gossip` behave like the programs that they start. Run `make built` before these tests."""
+
+import os
+import select
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from contextlib import suppress
+from pathlib import Path
+
+from first_steps import OUTPUTS, STEP
+from jobs import ROOT, TARGET
+
+PATIENCE = 120
+
+# Both print their arguments and their input. They fail at the end of the input, and clean up after a signal.
+ECHO_C = r"""
+#include <gossip/gossip.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+static void stop(int number) { _exit(write(1, "stopped\n", 8) < 0); }
+int main(int argc, char **argv) {
+    signal(SIGINT, stop);
+    signal(SIGTERM, stop);
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    for (int i = 1; i < argc; i++) puts(argv[i]);
+    for (int letter; (letter = getchar()) != EOF;) putchar(letter);
+    return gossip_abi_version() == GOSSIP_ABI_VERSION ? 7 : 0;
+}
+"""
+ECHO_PYTHON = r"""
+import os, select, signal, sys, gossip
+for number in (signal.SIGINT, signal.SIGTERM):
+    signal.signal(number, lambda *_: os._exit(os.write(1, b"stopped\n") < 0))
+for argument in sys.argv[1:]:
+    print(argument, flush=True)
+# Python would miss a signal that arrives just before a read without a time limit.
+while not select.select([0], [], [], 0.05)[0]:
+    pass
+print(sys.stdin.read(), end="")
+sys.exit(7)
+"""
+ECHOES = {"ada's echo.c": ECHO_C, "-echo $1.py": ECHO_PYTHON}
+
+
+def end(make: subprocess.Popen[str]) -> None:
+    if make.returncode is None:
+        with suppress(ProcessLookupError):
+            os.killpg(make.pid, signal.SIGKILL)
+
+
+class Commands(unittest.TestCase):
+    def setUp(self) -> None:
+        """Makes a clone with a space in its path, which borrows the build. Some systems run no programs from /tmp."""
+        self.clone = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="ada's clone ", dir=TARGET)))
+        for name in ("Makefile", "Cargo.toml", "bindings", "include", "tests"):
+            (self.clone / name).symlink_to(ROOT / name)
+        (self.clone / "target/debug").mkdir(parents=True)
+        (self.clone / "target/debug/libgossip.so").symlink_to(TARGET / "debug/libgossip.so")
+        left_out = ("CARGO_TARGET_DIR", "MAKEFLAGS", "MAKELEVEL")
+        self.variables = {name: value for name, value in os.environ.items() if name not in left_out}
+        self.variables |= {"PYTHON": sys.executable, "CARGO": "echo cargo has failed >&2; false"}
+
+    def save(self, name: str, text: str) -> str:
+        (self.clone / name).parent.mkdir(exist_ok=True)
+        (self.clone / name).write_text(text, encoding="utf-8")
+        return f"FILE={name}"
+
+    def start(self, *words: str, is_built: bool = True) -> subprocess.Popen[str]:
+        make = subprocess.Popen(
+            ["make", *(["--old-file=built"] if is_built else []), *words],
+            cwd=self.clone,
+            env=self.variables,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            process_group=0,
+        )
+        self.enterContext(make)
+        self.addCleanup(end, make)
+        return make
+
+    def output_of(self, make: subprocess.Popen[str]) -> str:
+        output, errors = make.communicate(timeout=PATIENCE)
+        self.assertEqual(make.returncode, 0, errors)
+        return output
+
+    def errors_of(self, make: subprocess.Popen[str]) -> str:
+        output, errors = make.communicate(timeout=PATIENCE)
+        self.assertEqual((make.returncode, output), (2, ""), errors)
+        return errors
+
+    def next_line(self, make: subprocess.Popen[str]) -> str:
+        assert make.stdout
+        self.assertTrue(select.select([make.stdout], [], [], PATIENCE)[0], "the program prints nothing")
+        return str(make.stdout.readline())
+
+    def test_the_programs_of_the_readme_run(self) -> None:
+        steps = STEP.findall((ROOT / "README.md").read_text(encoding="utf-8"))
+        outputs = {name: self.output_of(self.start("run", self.save(name, text))) for text, _, name in steps}
+        self.assertEqual(outputs, OUTPUTS)
+
+    def test_a_cpp_program_gets_the_users_flags(self) -> None:
+        text = "#include <gossip/gossip.hpp>\n#include <cstdio>\nint main() { gossip::config c; std::putchar(LETTER); }"
+        self.assertEqual(self.output_of(self.start("run", self.save("a.cc", text), "CXXFLAGS=-DLETTER=65")), "A")
+
+    def test_arguments_input_and_failure_are_passed_on(self) -> None:
+        for name, text in ECHOES.items():
+            make = self.start("run", self.save(name, text), "ARGS=--one 'two words' '' '$(x #'")
+            output, errors = make.communicate("typed\n", PATIENCE)
+            self.assertEqual((make.returncode, output), (2, "--one\ntwo words\n\n$(x #\ntyped\n"), errors)
+            self.assertIn("Error 7", errors)
+
+    def test_two_copies_start_together_and_get_ctrl_c_and_sigterm(self) -> None:
+        for name, text in ECHOES.items():
+            file = self.save(name, text)
+            copies = [self.start("run", file, "ARGS=ready") for _ in range(2)]
+            self.assertEqual([self.next_line(make) for make in copies], ["ready\n"] * 2)
+            # A terminal signals the whole group, but `kill` only make.
+            os.killpg(copies[0].pid, signal.SIGINT)
+            copies[1].terminate()
+            self.assertEqual([self.next_line(make) for make in copies], ["stopped\n"] * 2)
+            for make in copies:
+                make.wait(PATIENCE)
+
+    def test_the_old_program_does_not_run_after_a_compile_error(self) -> None:
+        self.output_of(self.start("run", self.save("a.c", "int main(void) { return 0; }")))
+        self.assertIn("a.c:1", self.errors_of(self.start("run", self.save("a.c", "int main("))))
+
+    def test_the_users_modules_are_found_but_not_another_gossip(self) -> None:
+        self.save("home/gossip.py", "raise SystemExit('another project')")
+        self.save("home/mine.py", "print('mine')")
+        self.save("home/code/a.py", "import gossip, mine")
+        self.variables |= dict.fromkeys(("HOME", "PYTHONPATH"), str(self.clone / "home"))
+        self.assertEqual(self.output_of(self.start("run", "FILE=~/code/a.py")), "mine\n")
+
+    def test_the_library_is_built_first(self) -> None:
+        for words in (["run", self.save("a.py", "print('too early')")], ["gossip", "ARGS=--version"]):
+            self.assertIn("cargo has failed", self.errors_of(self.start(*words, is_built=False)))
+
+    def test_a_wrong_name_is_refused_before_the_build(self) -> None:
+        for name, message in (("", "name a program"), ("absent.c", "there is no file"), ("Cargo.toml", "must end in")):
+            self.assertIn(message, self.errors_of(self.start("run", f"FILE={name}", is_built=False)))
+
+    def test_the_command_gossip_runs_a_cluster(self) -> None:
+        self.assertIn("hello from", self.output_of(self.start("gossip", "ARGS=demo --nodes 2 --port 0 --once")))
+        self.assertIn("nonsense", self.errors_of(self.start("gossip", "ARGS=nonsense")))
+
+
+if __name__ == "__main__":
+    unittest.main()
