@@ -12,19 +12,28 @@ from programs import CARGO, PYTHON, WORKSPACE, Program
 
 PARTS = {
     "core": "the Rust library: protocol, simulator, port, runtime",
-    "c": "the C and C++ interface, its programs and examples, also under sanitizers",
+    "c": "the C and C++ interface, its programs and examples, also under sanitizers and valgrind",
     "python": "the Python package, the command and the agent; their types and their installation",
     "demo": "the demonstration, and the programs of the manual",
     "install": "the installed library, and the packages",
     "interop": "clusters with Go programs",
     "ffi": "other languages and servers that call the C interface",
-    "compat": "programs of earlier releases",
+    "compat": "programs of earlier releases, and a pool with the last one",
     "bench": "the programs, tables and pictures of the benchmarks",
     "project": "linters, advisories, other platforms, an ordinary user, and this runner",
 }
 
-# The usual duration in seconds of the Rust programs that take long.
-LONG = {"interop": 200, "tools": 150, "runtime": 70, "c_programs": 60, "sim": 50, "cpp_programs": 40, "promises": 30}
+# The usual duration in seconds of the Rust programs and their jobs that take long.
+LONG = {
+    "interop": 200,
+    "tools": 150,
+    "runtime": 70,
+    "c_programs": 60,
+    "sim": 50,
+    "cpp_programs": 40,
+    "promises": 30,
+    "cpp_programs-slow": 400,
+}
 
 # The programs that simulate, and the most seeds that .ci/run gives one of their tests. `make test-release` gives all.
 CI_SEEDS = {"sim": 1, "promises": 50, "links": 100, "publications": 50}
@@ -89,12 +98,15 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         if program.name == "interop":
             # Go peers would miss their deadlines beside the simulator and the compilers.
             yield replace(rust(program), stage=1, lane="calm")
-        elif program.name not in ("valgrind", *CI_SEEDS):
+        elif program.name == "valgrind":
+            # It uses all cores, and its programs could miss their deadlines beside other jobs.
+            yield replace(rust(program), stage=2)
+        elif program.name not in CI_SEEDS:
             yield rust(program)
     for program in (*programs, *others):
         seeds = {"GOSSIP_SIM_SEEDS_AT_MOST": "1"} if program.name == "sim" else {}
         for job in ignored(program, "ci", "-slow", **seeds):
-            yield replace(job, background=program.name in CI_SEEDS)
+            yield replace(job, background=program.name in CI_SEEDS, seconds=LONG.get(job.name, job.seconds))
         if most := CI_SEEDS.get(program.name):
             yield replace(rust(program, "-seeds", GOSSIP_SIM_SEEDS_AT_MOST=str(most)), background=True)
         if program.name in PORTABLE:
@@ -104,6 +116,8 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "former-c", [PYTHON, "tests/compat/former.py", "c"], seconds=30)
     yield Job("compat", "cpp-header", [PYTHON, "tests/compat/cpp_header.py"], seconds=30)
     yield Job("compat", "compat-checks", [PYTHON, "tests/compat/test_checks.py"])
+    yield Job("compat", "former-build", [PYTHON, "tests/compat/release_build.py"], seconds=100)
+    yield Job("demo", "make-run", [PYTHON, "tests/test_make_run.py"], seconds=10)
     yield Job("install", "optimise-tools", [PYTHON, "tests/test_optimise.py", "Tools"])
     yield Job("bench", "harness", [PYTHON, "bench/test_harness.py"])
     rows = "ROWS='retried 1.5' 'late of 30 s, same' 'visible: 3x of 8'"
@@ -130,6 +144,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
         yield Job("core", "without-sockets", bare, stage=1, lane="cargo")
     yield Job("c", "rollout", [PYTHON, "tests/rollout/run.py", TARGET / "debug"], stage=1, lane="calm", seconds=30)
+    yield Job("compat", "mixed-pool", [PYTHON, "tests/compat/mixed_pool.py"], stage=1, lane="calm", seconds=30)
     without = {"BENCH_WITHOUT": "foca,al8n,euforia,cmux,nats,redis,zeromq"}
     short = make("bench", "SHORT=1", "CASE=codec memory idle headers publish")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
@@ -138,6 +153,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
 
 def _builds() -> Iterator[Job]:
     """The jobs that use cargo's folder, where they would wait for each other's lock."""
+    yield Job("demo", "first-steps", ["sh", "-ec", 'make built; exec "$0" tests/first_steps.py', PYTHON])
     yield Job("install", "installed", ["sh", "tests/install/run.sh"])
     yield Job("python", "package", python("package"))
     yield Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"])
@@ -167,9 +183,6 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
             yield replace(job, stage=1, lane="alone")
         if program.name in CI_SEEDS:
             yield rust(program, "-all-seeds")
-        if program.name == "valgrind":
-            # Its programs would miss their deadlines beside other jobs.
-            yield replace(rust(program), stage=1, lane="alone")
         if program.name == "sim":
             yield from ignored(program, "ci", "-slow-seeds")
         if program.name == "interop":

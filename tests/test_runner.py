@@ -1,6 +1,7 @@
 """The runner counts tests correctly, and ends a job that hangs."""
 
 import os
+import re
 import sys
 import tempfile
 import unittest
@@ -9,9 +10,9 @@ from unittest.mock import patch
 
 from counts import Count, count
 from environment import for_tests
-from jobs import Job, Result, run
-from parts import together, with_prefix
-from programs import tier_of
+from jobs import ROOT, Job, Result, run
+from parts import ci, quick, together, with_prefix
+from programs import Program, tier_of
 from run import Runner, has_failed, lanes
 
 
@@ -100,6 +101,15 @@ class Running(unittest.TestCase):
     def test_a_job_checks_its_assertions_even_if_the_user_has_turned_them_off(self) -> None:
         with patch.dict(os.environ, PYTHONOPTIMIZE="1"):
             self.assertTrue(has_failed(self.result(Job("python", "false", [sys.executable, "-c", "assert False"]))))
+
+
+class Workflow(unittest.TestCase):
+    def test_its_parallel_jobs_run_each_part_once(self) -> None:
+        # A program that lists no ignored tests.
+        interop = Program("interop", Path("true"), ROOT / "tests/interop")
+        parts = {job.part for job in (*quick([]), *ci([], [interop]))}
+        (matrix,) = re.findall(r" parts:\n((?: +- .*\n)+)", (ROOT / ".github/workflows/ci.yml").read_text())
+        self.assertCountEqual(re.findall(r"\w+", matrix), parts)
 
 
 class Variables(unittest.TestCase):

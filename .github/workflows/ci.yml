@@ -10,6 +10,16 @@ permissions:
 
 jobs:
   ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The parts of tests/parts.py. Each job builds the library first, so the short parts share jobs.
+        # The released programs of compat use the packages that python and install have built.
+        parts:
+          - core
+          - c
+          - python install compat
+          - demo interop bench project
     runs-on: ubuntu-latest
     timeout-minutes: 60
     # .ci/run needs root on Debian. Its tests create network namespaces and mount file systems.
@@ -23,4 +33,4 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.parts }}

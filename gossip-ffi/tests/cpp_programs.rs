@@ -12,7 +12,7 @@ use std::sync::OnceLock;
 
 use support::chatter::{Chatter, check_rejoin_example, the_registry_works};
 use support::compile::compile_stale;
-use support::{has, has_header, include_dir, library_dir, root, run};
+use support::{has, has_header, include_dir, library_dir, programs, root, run};
 
 /// Where programs are put: apart from those in C.
 fn program_dir() -> &'static Path {
@@ -50,22 +50,23 @@ fn compile(compiler: &str, source: &str, name: &str, flags: &[&str]) -> PathBuf 
 /// The flags of `plain.cpp`.
 const PLAIN: [&str; 2] = ["-fno-exceptions", "-fno-rtti"];
 
-/// A precompiled header that includes `check.hpp`, so that the compiler parses `gossip.hpp` only once.
-fn precompiled_header() -> &'static str {
-    static HEADER: OnceLock<PathBuf> = OnceLock::new();
-    let header = HEADER.get_or_init(|| {
-        let header = program_dir().join("precompiled.hpp");
-        // Rewriting the file would make all programs stale.
-        if !header.exists() {
-            written("precompiled.hpp", "#include \"check.hpp\"\n");
-        }
-        let mut command = Command::new("g++");
-        command.args(["-g1", "-std=c++17", "-pthread"]).args(WARNINGS).arg("-I").arg(include_dir());
-        command.arg("-iquote").arg(root().join("tests/cpp")).arg(&header);
-        compile_stale(&mut command, &program_dir().join("precompiled.hpp.gch"));
-        header
-    });
-    header.to_str().expect("the path is text")
+/// Precompiles a header that includes `check.hpp`, so that the compiler parses `gossip.hpp` only once.
+fn precompile(name: &str, flags: &[&str]) -> String {
+    let header = program_dir().join(name);
+    // Rewriting the file would make all programs stale.
+    if !header.exists() {
+        written(name, "#include \"check.hpp\"\n");
+    }
+    let mut command = Command::new("g++");
+    command.args(["-g1", "-pthread"]).args(flags).args(WARNINGS).arg("-I").arg(include_dir());
+    command.arg("-iquote").arg(root().join("tests/cpp")).arg(&header);
+    compile_stale(&mut command, &program_dir().join(format!("{name}.gch")));
+    header.to_str().expect("the path is text").to_owned()
+}
+
+/// The flags that use such a header. Without -fpch-deps, a change of `gossip.hpp` wouldn't make the program stale.
+fn including(header: &str) -> [&str; 4] {
+    ["-include", header, "-fpch-deps", "-Winvalid-pch"]
 }
 
 /// Compiles a program of `tests/cpp` as C++17, and runs it.
@@ -78,9 +79,9 @@ fn passes_with(name: &str, flags: &[&str]) {
 
 /// The same with the precompiled header, for a program that begins by including `check.hpp`.
 fn passes(name: &str) {
+    static HEADER: OnceLock<String> = OnceLock::new();
     if has("g++", name) {
-        // Without -fpch-deps, a change of `gossip.hpp` wouldn't make the program stale.
-        passes_with(name, &["-include", precompiled_header(), "-fpch-deps", "-Winvalid-pch"]);
+        passes_with(name, &including(HEADER.get_or_init(|| precompile("precompiled.hpp", &["-std=c++17"]))));
     }
 }
 
@@ -90,13 +91,11 @@ fn every_program_passes_as_cpp20_with_clang() {
     if !has("clang++", "C++20") {
         return;
     }
-    for entry in fs::read_dir(root().join("tests/cpp")).expect("tests/cpp is there") {
-        let file = entry.expect("the folder reads").file_name().into_string().expect("the name is text");
-        let Some(name) = file.strip_suffix(".cpp") else { continue };
+    for name in programs("cpp") {
         let flags = [&["-std=c++20"][..], if name == "plain" { &PLAIN } else { &[] }].concat();
         run(&mut Command::new(compile(
             "clang++",
-            &format!("tests/cpp/{file}"),
+            &format!("tests/cpp/{name}.cpp"),
             &format!("{name}-clang"),
             &flags,
         )));
@@ -203,12 +202,6 @@ fn without_exceptions_and_type_information() {
 
 const SANITIZERS: [&str; 3] = ["-std=c++20", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"];
 
-fn passes_under_sanitizers(name: &str) {
-    let program =
-        compile("g++", &format!("tests/cpp/{name}.cpp"), &format!("{name}-sanitizers"), &SANITIZERS);
-    run(&mut Command::new(program));
-}
-
 /// The sanitizers look into the C++ side; that they are there is shown by a program that is
 /// wrong.
 #[test]
@@ -222,16 +215,17 @@ fn the_sanitizers_find_nothing() {
     let wrong = compile("g++", wrong.to_str().expect("the path is text"), "wrong", &SANITIZERS);
     assert!(!Command::new(wrong).output().expect("it starts").status.success());
 
-    passes_under_sanitizers("lifetime");
-}
-
-#[test]
-#[ignore = "slow: make test-release"]
-fn the_sanitizers_find_nothing_in_the_long_programs() {
-    if has("g++", "programs under sanitizers") {
-        for name in ["pool", "port", "requests"] {
-            passes_under_sanitizers(name);
+    let header = precompile("sanitizers.hpp", &SANITIZERS);
+    for name in programs("cpp") {
+        let mut flags = SANITIZERS.to_vec();
+        match name.as_str() {
+            "plain" => flags.extend(PLAIN),
+            // It defines macros before it includes the header.
+            "exits" => {}
+            _ => flags.extend(including(&header)),
         }
+        let program = compile("g++", &format!("tests/cpp/{name}.cpp"), &format!("{name}-sanitizers"), &flags);
+        run(&mut Command::new(program));
     }
 }
 

@@ -22,6 +22,18 @@ pub(crate) fn include_dir() -> PathBuf {
     root().join("include")
 }
 
+/// The names of the programs in `tests/c` or `tests/cpp`, sorted and without their extension.
+pub(crate) fn programs(language: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(root().join("tests").join(language)).expect("the folder is there") {
+        let file = entry.expect("the folder reads").file_name().into_string().expect("the name is text");
+        names.extend(file.strip_suffix(&format!(".{language}")).map(str::to_owned));
+    }
+    assert!(!names.is_empty(), "tests/{language} has no programs");
+    names.sort();
+    names
+}
+
 /// Whether `tool` is there; without it, what it would have shown is skipped in sight of all.
 pub(crate) fn has(tool: &str, would_show: &str) -> bool {
     Command::new(tool).arg("--version").output().is_ok() || skips(tool, would_show)

@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""Processes of the last release and of today's library share an encrypted pool, with calls, publications and the map."""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+import select
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+from typing import Any
+
+from history import ROOT
+from release_build import SOURCES, released_package
+
+PATIENCE = 90
+KEYS = [f"user:{number}" for number in range(40)]
+# Compression can't make it fit into a datagram.
+LARGE = random.Random(0).randbytes(100_000).hex()
+# The publications of four members fit into a subscription's queue, so a slow machine loses none.
+TEXTS = ["", LARGE, *map(str, range(100))]
+
+
+class Member:
+    """A process of pool_member.py."""
+
+    def __init__(self, name: str, package: Path, map_file: Path, seeds: list[str]) -> None:
+        self.name, self.package = name, package
+        self.process = subprocess.Popen(
+            [sys.executable, Path(__file__).with_name("pool_member.py"), name, map_file, *seeds],
+            env={**os.environ, "PYTHONPATH": str(package)},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+
+    def ask(self, method: str, *arguments: object) -> Any:
+        assert self.process.stdin and self.process.stdout
+        print(json.dumps([method, *arguments]), file=self.process.stdin, flush=True)
+        assert select.select([self.process.stdout], [], [], PATIENCE)[0], f"{self.name} hangs in {method}"
+        line = self.process.stdout.readline()
+        assert line, f"{self.name} has failed in {method}"
+        return json.loads(line)
+
+    def expect(self, wanted: object, method: str, *arguments: object) -> None:
+        """Repeats a command until it has this result."""
+        deadline = time.monotonic() + PATIENCE
+        while (result := self.ask(method, *arguments)) != wanted:
+            assert time.monotonic() < deadline, f"{method} of {self.name}: {result!r:.500} instead of {wanted!r:.500}"
+            time.sleep(0.05)
+
+    def leave(self) -> None:
+        self.process.communicate(timeout=PATIENCE)
+        assert self.process.returncode == 0, f"{self.name} has failed to leave"
+
+
+class MixedPool(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.members: list[Member] = []
+        self.entries: dict[str, str] = {}
+        former, today = released_package(), ROOT / SOURCES
+        self.other_version = {former: today, today: former}
+        for name, package in (("ada", former), ("bob", today), ("eve", former), ("ken", today)):
+            self.start(name, package)
+
+    def start(self, name: str, package: Path) -> None:
+        """Starts a member, which joins through the newest one."""
+        seeds = [member.ask("address") for member in self.members[-1:]]
+        member = Member(name, package, self.folder / name, seeds)
+        self.enterContext(member.process)
+        self.addCleanup(member.process.kill)
+        self.assertEqual(Path(member.ask("library")).parents[1], package)
+        self.members.append(member)
+        self.wait_until_agreed()
+
+    def wait_until_agreed(self) -> None:
+        for member in self.members:
+            member.expect(sorted(each.name for each in self.members), "servers")
+            member.expect(self.entries, "entries")
+
+    def check_calls(self) -> None:
+        for caller in self.members:
+            for server in self.members:
+                for text in ("", LARGE):
+                    reply = caller.ask("request", server.name, text)
+                    self.assertTrue(reply == f"{server.name} to {caller.name}: {text}", reply[:100])
+
+        # A call passes over an owner that is slow for a moment.
+        deadline = time.monotonic() + PATIENCE
+        while len(owners := {tuple(member.ask("call", KEYS)) for member in self.members}) > 1:
+            self.assertLess(time.monotonic(), deadline, f"the members choose different owners: {owners}")
+        self.assertEqual(set(owners.pop()), {member.name for member in self.members})
+
+    def expect_publications(self, *publishers: Member) -> None:
+        for member in self.members:
+            received = member.ask("receive", len(publishers) * len(TEXTS))
+            for publisher in publishers:
+                problem = f"{member.name} has received other texts than {publisher.name} has published"
+                self.assertTrue(received.get(publisher.name) == TEXTS, problem)
+
+    def check_publications(self) -> None:
+        for member in self.members:
+            member.ask("publish", TEXTS)
+        self.expect_publications(*self.members)
+
+    def put(self, member: Member, key: str, text: str) -> None:
+        member.ask("put", key, text)
+        self.entries[key] = text
+
+    def check_map(self) -> None:
+        """Each member overwrites one entry of the member before it, and deletes another."""
+        for member in self.members:
+            for key in [key for key in self.entries if key.startswith("large/")]:
+                member.ask("delete", key)
+                del self.entries[key]
+            self.put(member, "last writer", member.name)
+            self.put(member, f"large/{member.name}", LARGE)
+            self.wait_until_agreed()
+
+    def test_everything_works_while_members_are_upgraded_and_rolled_back(self) -> None:
+        for _ in range(len(self.members)):
+            self.check_calls()
+            self.check_publications()
+            self.check_map()
+
+            oldest = self.members.pop(0)
+            oldest.ask("publish", TEXTS)
+            self.put(oldest, f"last words/{oldest.name}", "goodbye")
+            oldest.leave()
+            self.expect_publications(oldest)
+            self.wait_until_agreed()
+            self.start(oldest.name, self.other_version[oldest.package])
+
+    def test_publishers_go_on_beyond_their_limit_of_unacknowledged_data(self) -> None:
+        # One member of each version publishes 5 MB. The limit is 4 MiB.
+        for _ in range(25):
+            for publisher in self.members[:2]:
+                publisher.ask("publish", TEXTS)
+            self.expect_publications(*self.members[:2])
+
+    def test_the_survivors_go_on_after_a_crash_of_each_version(self) -> None:
+        for _ in range(2):
+            self.members.pop(0).process.kill()
+            self.wait_until_agreed()
+            self.check_calls()
+            self.check_map()
+        self.check_publications()
+
+    def test_each_version_restores_the_map_file_of_the_other(self) -> None:
+        self.check_map()
+        writers = self.members[:2]
+        for writer in writers:
+            while self.members:
+                self.members.pop().leave()
+            self.start(writer.name, self.other_version[writer.package])
+            self.assertEqual(self.members[0].ask("entries")["last writer"], "ken")
+
+
+if __name__ == "__main__":
+    released_package()
+    unittest.main()

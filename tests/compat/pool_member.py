@@ -1,0 +1,83 @@
+"""A member for mixed_pool.py: pool_member.py NAME MAP_FILE SEED...
+
+Each line of its input is a list in JSON: a method of `Commands`, and its arguments. It prints each result as a line of
+JSON, and leaves at the end of its input. It may use only the interface of the last release.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+
+import gossip
+
+TIMEOUT = 60
+TOPIC = "echo"
+
+
+class Commands:
+    def __init__(self, name: str, node: gossip.Gossip, pool: gossip.Pool) -> None:
+        self._name, self._node, self._pool = name, node, pool
+        pool.serve(TOPIC, self._echo)
+        self._news = pool.subscribe("news:", prefix=True)
+
+    def _echo(self, request: gossip.Message) -> bytes:
+        return f"{self._name} to {request.headers['from']}: ".encode() + request.data
+
+    def library(self) -> str:
+        return gossip.__file__
+
+    def address(self) -> str:
+        return f"127.0.0.1:{self._node.address[1]}"
+
+    def servers(self) -> list[str]:
+        return sorted(member.name for member in self._pool.servers(TOPIC))
+
+    def request(self, member: str, text: str) -> str:
+        return self._pool.request(member, TOPIC, text.encode(), timeout=TIMEOUT, headers={"from": self._name}).decode()
+
+    def call(self, keys: list[str]) -> list[str]:
+        """Returns the server that has replied for each key."""
+        headers = {"from": self._name}
+        return [self._pool.call(TOPIC, b"", key=key, timeout=TIMEOUT, headers=headers).member.name for key in keys]
+
+    def publish(self, texts: list[str]) -> None:
+        self._pool.publish("unwanted", b"", timeout=TIMEOUT)
+        for text in texts:
+            self._pool.publish(f"news:{self._name}", text.encode(), timeout=TIMEOUT, headers={"from": self._name})
+
+    def receive(self, count: int) -> dict[str, list[str]]:
+        """Returns the next publications, by their publisher."""
+        texts: dict[str, list[str]] = {}
+        for _ in range(count):
+            event = self._news.get(TIMEOUT)
+            assert isinstance(event, gossip.Publication), event
+            assert (event.subject, event.headers["from"]) == (f"news:{event.sender}", event.sender), event
+            texts.setdefault(event.sender, []).append(event.data.decode())
+        return texts
+
+    def put(self, key: str, text: str) -> None:
+        self._pool.map[key] = text.encode()
+
+    def delete(self, key: str) -> None:
+        del self._pool.map[key]
+
+    def entries(self) -> dict[str, str]:
+        return {key: value.decode() for key, value in self._pool.map.items()}
+
+
+def main(name: str, map_file: str, *seeds: str) -> None:
+    config = gossip.PoolConfig.lan(1, seeds=seeds, keys=[b"0123456789abcdef"], map_size=16 << 20, map_file=map_file)
+    with gossip.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
+        pool = node.register_pool(config)
+        if seeds:
+            assert pool.wait_ready(TIMEOUT) is gossip.Readiness.JOINED
+        commands = Commands(name, node, pool)
+        for line in sys.stdin:
+            method, *arguments = json.loads(line)
+            print(json.dumps(getattr(commands, method)(*arguments)), flush=True)
+        pool.leave(TIMEOUT)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+"""Builds the Python package of the last release, with as little CPU time as possible."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+from history import RELEASE, ROOT, TARGET, extract, git, require
+
+SOURCES = "bindings/python/src"
+MODULE = f"{SOURCES}/gossip/_core.abi3.so"
+# Only the project's own crates get these settings, so that today's build of the dependencies still fits.
+SETTINGS = [
+    f"--config=profile.dev.package.{crate}.{setting}"
+    for crate in ("gossip-core", "gossip-python")
+    for setting in ("opt-level=0", "debug-assertions=false", "overflow-checks=false")
+]
+
+
+def copy_dependencies(build: Path) -> None:
+    """Leaves out the project's own crates. Cargo judges them by their dates, and would use today's for the release."""
+    for pattern in (".fingerprint/*", "build/*", "deps/lib*-*"):
+        for source in (TARGET / "debug").glob(pattern):
+            if "gossip" in source.name:
+                continue
+            copy = build / source.relative_to(TARGET)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            if source.is_dir():
+                shutil.copytree(source, copy)
+            else:
+                shutil.copy2(source, copy)
+
+
+def released_package() -> Path:
+    """Returns the folder for PYTHONPATH. A release is built only once."""
+    require(RELEASE)
+    name = "package-" + git("rev-parse", f"{RELEASE}^{{commit}}").decode()[:12]
+    tree = TARGET / "former" / name
+    if (tree / MODULE).exists():
+        return tree / SOURCES
+
+    build = extract(RELEASE, name) / "target"
+    copy_dependencies(build)
+    # gossip-testing asks for the features with which the dependencies were built.
+    packages = ["--lib", "--package=gossip-python", "--package=gossip-testing"]
+    command = [os.environ.get("CARGO", "cargo"), "build", "--locked", f"--target-dir={build}", *packages, *SETTINGS]
+    # Cargo reuses the copies only with the wrapper that has built them.
+    variables = {"RUSTC_WRAPPER": str(ROOT / ".cargo/rustc"), **os.environ, "CARGO_INCREMENTAL": "0"}
+    subprocess.run(command, cwd=tree, env=variables, check=True)
+    (build / "debug/lib_core.so").rename(tree / MODULE)
+    shutil.rmtree(build)
+    return tree / SOURCES
+
+
+if __name__ == "__main__":
+    print(released_package())
