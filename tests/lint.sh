@@ -32,8 +32,8 @@ if has gofmt && has go; then
     wrong=$(git ls-files '*.go' | xargs gofmt -l)
     [ -z "$wrong" ] || { echo "gofmt would change: $wrong" >&2; failed=1; }
     export GOWORK=off GOFLAGS="${GOFLAGS:-} -mod=readonly" CGO_ENABLED=0
-    # The program that calls the library is vetted where that is built: by tests/ffi/ffi.py.
-    for folder in $(git ls-files '*.go' | grep -v '^tests/ffi/' | xargs grep -l '^package main' | xargs dirname | sort -u); do
+    # The programs that call the library are vetted by the tests that build them.
+    for folder in $(git ls-files '*.go' | grep -vE '^(tests/ffi|examples/go)/' | xargs grep -l '^package main' | xargs dirname | sort -u); do
         # With our packages that the program uses.
         # shellcheck disable=SC2046
         (cd "$folder" && go vet $(go list -deps . | grep '^gossip\.test/')) || failed=1
@@ -44,7 +44,7 @@ if has npm; then
     modules=$target/eslint/node_modules
     [ -x "$modules/.bin/eslint" ] || npm install --silent --no-save --prefix "$target/eslint" eslint @eslint/js globals
     if has "$modules/.bin/eslint"; then
-        NODE_PATH=$modules try "$modules/.bin/eslint" bindings/python/src/gossip_agent/dashboard/static tests/ffi eslint.config.cjs
+        NODE_PATH=$modules try "$modules/.bin/eslint" bindings/python/src/gossip_agent/dashboard/static tests/ffi examples/node eslint.config.cjs
     fi
 fi
 exit $failed
