@@ -89,6 +89,16 @@ def test_a_missing_agent_is_reported_before_the_first_line(tmp_path: Path) -> No
 
 
 @pytest.mark.slow
+def test_a_wrong_pool_is_reported_before_the_first_line(agent: StartAgent) -> None:
+    a = agent("a", "--pool", "2")
+    client = Recording(a.folder, a.ready["control"])
+    for options, error in [(["--pool", "7"], "pool is 7, must be one of"), ([], "choose a pool with --pool")]:
+        done = client.publish("", *options)
+        assert done.returncode == FAILED and error in done.stderr
+    assert client.publish("", "--pool", "2").returncode == DONE
+
+
+@pytest.mark.slow
 def test_lines_arrive_while_the_input_is_open(agent: StartAgent, node: gossip.Gossip) -> None:
     a, pool = agent("agent", pool=PATIENT), patient_pool(node)
     pool.join([a.address], timeout=DEADLINE)

@@ -5,9 +5,9 @@ import base64
 import time
 from typing import Any
 
-from ..daemon.publications import PUBLISH_LONGEST, PUBLISH_TIMEOUT
-from ..status import FAILED, USAGE, Failure
-from .client import Agent, Busy, Unsupported, find
+from ..daemon.publications import NO_SUBJECT, PUBLISH_LONGEST, PUBLISH_TIMEOUT
+from ..status import USAGE, Failure
+from .client import Agent, Busy, find
 from .commands import done
 from .payload import data_of, headers_of, input_lines
 from .subjects import quoted, subject_of
@@ -34,7 +34,8 @@ def run(arguments: argparse.Namespace) -> int:
     data = data_of(arguments.message, "a publication")
     agent = find(arguments.agent, arguments.token_file)
     if len(data) > SHORT:
-        _check_access(agent)
+        # An agent that refuses a long request only says that it is too long.
+        _check_access(agent, arguments.pool)
     answer = _publish(agent, data, fields)
     return done(arguments, answer, f"published {len(data)} bytes to {quoted(subject)} in pool {answer['pool']}")
 
@@ -45,7 +46,7 @@ def _publish_lines(arguments: argparse.Namespace, fields: dict[str, Any]) -> int
         raise Failure("--lines reads standard input, so leave out DATA", USAGE)
     agent = find(arguments.agent, arguments.token_file)
     # The first line may come hours later.
-    _check_access(agent)
+    _check_access(agent, arguments.pool)
     pool, count, size = arguments.pool, 0, 0
     try:
         for lines in input_lines():
@@ -79,11 +80,11 @@ def _publish(agent: Agent, data: bytes, fields: dict[str, Any]) -> dict[str, Any
     return agent.command("publish", extra_time=fields["timeout"], data=base64.b64encode(data).decode(), **fields)
 
 
-def _check_access(agent: Agent) -> None:
-    """Raises if the agent is too old or denies access. To a long request, it would only say that it is too long."""
+def _check_access(agent: Agent, pool: int | None) -> None:
+    """Raises if the agent is too old, denies access, or lacks the pool."""
     try:
         # Without a subject, nothing is published.
-        agent.command("publish")
+        agent.command("publish", pool=pool)
     except Failure as failure:
-        if isinstance(failure, Unsupported) or failure.status != FAILED:
+        if not (isinstance(failure, Busy) or str(failure).endswith(NO_SUBJECT)):
             raise

@@ -14,7 +14,7 @@ from ..dashboard.http import CHUNK, HttpError
 from ..state import now
 from .fields import data_field, headers_field, timeout_field
 
-__all__ = ["PUBLISH_LONGEST", "PUBLISH_TIMEOUT", "Publications"]
+__all__ = ["NO_SUBJECT", "PUBLISH_LONGEST", "PUBLISH_TIMEOUT", "Publications"]
 
 PUBLISH_TIMEOUT = 10.0
 PUBLISH_LONGEST = 300.0
@@ -22,6 +22,8 @@ RUNNING = 16
 """The limit of concurrent calls of `publish`, and that of subscriptions. Each subscription may queue 4 MiB."""
 HEARTBEAT = 1.0
 """Seconds without an event until an empty line is sent. Only a write shows that the client has disconnected."""
+NO_SUBJECT = "subject must be text"
+"""`gossip publish` recognises this error in agents of any version, so it must not change."""
 
 Received = Publication | PublicationsLost
 
@@ -101,7 +103,7 @@ def _more(body: dict[str, Any]) -> list[bytes]:
 def _subject(body: dict[str, Any]) -> str:
     """The library checks its length and its characters."""
     if not isinstance(subject := body.get("subject"), str):
-        raise ValueError("subject must be text")
+        raise ValueError(NO_SUBJECT)
     return subject
 
 
