@@ -1,8 +1,10 @@
 """A server that stops ends its streams of server-sent events, as it closes its WebSockets."""
 
 import asyncio
+import logging
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
+from queue import SimpleQueue
 from typing import Any
 
 import pytest
@@ -32,10 +34,10 @@ async def emit(send: Any, data: bytes = b"data: tick\n\n") -> None:
 
 
 @asynccontextmanager
-async def stopping(app: Any, method: str = "GET") -> AsyncIterator[asyncio.StreamReader]:
+async def stopping(app: Any, method: str = "GET", **options: Any) -> AsyncIterator[asyncio.StreamReader]:
     """A response whose server has just been told to stop. The client stays until the server has ended."""
     serve, stop = need("gossip.contrib.uvicorn").serve, asyncio.Event()
-    options = {"lifespan": "off", "log_config": None, "shutdown_trigger": stop.wait}
+    options |= {"lifespan": "off", "log_config": None, "shutdown_trigger": stop.wait}
     async with asyncio.timeout(DEADLINE), aio.Gossip(config("web")) as node:
         serving = asyncio.create_task(serve(app, node.listen_tcp(), **options))
         reader, writer = await asyncio.open_connection(*node.address)
@@ -96,7 +98,33 @@ def test_a_client_that_does_not_read_is_disconnected(loop: str) -> None:
         runner.run(main())
 
 
-def test_an_application_that_sees_the_end_may_finish_its_work() -> None:
+def test_a_generator_that_blocks_its_thread_is_left_behind(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(_event_streams, "CLEANUP", 0)
+    events: SimpleQueue[str] = SimpleQueue()
+    app = need("starlette.responses").StreamingResponse(iter(events.get, ""), media_type="text/event-stream")
+    # An earlier server may have stopped uvicorn's records from reaching the root logger.
+    logger = logging.getLogger("uvicorn.error")
+    monkeypatch.setattr(logger, "handlers", [caplog.handler])
+    caplog.set_level(logging.WARNING, logger.name)
+
+    async def main() -> None:
+        try:
+            async with stopping(app) as response:
+                assert await response.read() == LAST_CHUNK
+        finally:
+            events.put("")
+
+    asyncio.run(main())
+    assert "the server stops without it" in caplog.text
+
+
+@pytest.mark.parametrize(("cleanup", "limit"), [(DEADLINE, None), (0, DEADLINE)])
+def test_an_application_that_sees_the_end_may_finish_its_work(
+    monkeypatch: pytest.MonkeyPatch, cleanup: float, limit: float | None
+) -> None:
+    monkeypatch.setattr(_event_streams, "CLEANUP", cleanup)
     finished = asyncio.Event()
 
     async def app(scope: Any, receive: Any, send: Any) -> None:
@@ -107,7 +135,7 @@ def test_an_application_that_sees_the_end_may_finish_its_work() -> None:
         finished.set()
 
     async def main() -> None:
-        async with stopping(app) as response:
+        async with stopping(app, timeout_graceful_shutdown=limit) as response:
             assert await response.read() == LAST_CHUNK
 
     asyncio.run(main())

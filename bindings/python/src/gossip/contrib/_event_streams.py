@@ -10,6 +10,9 @@ __all__ = ["EventStreams"]
 GRACE = 1.0
 """Seconds in which a client must read the end of its stream, and the application must notice it."""
 
+CLEANUP = 10.0
+"""Further seconds in which the application of an ended stream must return."""
+
 POLL = 0.1
 """Seconds between checks for streams that have begun during the shutdown."""
 
@@ -50,14 +53,18 @@ class EventStreams:
             response.knows_end = True
             self._open.discard(response)
 
-    async def keep_ending(self) -> None:
-        """Ends the open streams, and all that begin later, until it is cancelled."""
+    async def keep_ending(self, on_stuck: Callable[[asyncio.Task[Any]], None]) -> None:
+        """Ends the open streams, and all that begin later, until it is cancelled.
+
+        `on_stuck` gets the task of each application that doesn't return after that.
+        """
         async with asyncio.TaskGroup() as tasks:
             while True:
                 while self._open:
                     response = self._open.pop()
                     tasks.create_task(response.end())
                     tasks.create_task(response.enforce_end())
+                    tasks.create_task(response.report_if_stuck(on_stuck))
                 await asyncio.sleep(POLL)
 
 
@@ -67,6 +74,7 @@ class _Response:
     def __init__(self, receive: Any, send: Any) -> None:
         self._receive, self._send = receive, send
         self._was_ended = False
+        self._task = asyncio.current_task()
         self.time_limit = asyncio.timeout(None)
         self.knows_end = False
         """Whether the application has ended the response or seen its end. It may still run background tasks."""
@@ -102,6 +110,12 @@ class _Response:
             await asyncio.sleep(POLL)
         if not self.knows_end:
             self.time_limit.reschedule(0)
+
+    async def report_if_stuck(self, on_stuck: Callable[[asyncio.Task[Any]], None]) -> None:
+        """Starlette runs a plain generator on a thread, and waits for its next event even after a cancellation."""
+        await asyncio.sleep(GRACE + CLEANUP)
+        if self._was_ended and self._task is not None and not self._task.done():
+            on_stuck(self._task)
 
 
 def _lower(text: bytes | str) -> bytes:

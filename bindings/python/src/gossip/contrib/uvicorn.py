@@ -4,6 +4,7 @@ uvloop accepts directly on the file descriptor, which never has a connection. So
 """
 
 import asyncio
+import logging
 import socket
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextlib import contextmanager
@@ -140,11 +141,21 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             await asyncio.sleep(0)
         if self._wind_down is not None and self.config.timeout_graceful_shutdown:
             self.config.timeout_graceful_shutdown = max(1, ceil(self._wind_down.left()))
-        ending = asyncio.create_task(self._event_streams.keep_ending())
+        ending = asyncio.create_task(self._event_streams.keep_ending(self._abandon))
         try:
             await super().shutdown(sockets)
         finally:
             ending.cancel()
+
+    def _abandon(self, task: asyncio.Task[Any]) -> None:
+        """Stops waiting for the handler of a stream, unless the program has set its own time limit."""
+        if self.config.timeout_graceful_shutdown is not None:
+            return
+        self.server_state.tasks.discard(task)
+        logging.getLogger("uvicorn.error").warning(
+            "the handler of an event stream is still running, and the server stops without it; "
+            "use an async generator, or set timeout_graceful_shutdown to wait longer"
+        )
 
     def _counted(self, application: Any) -> Any:
         """Wraps the application to record its requests, WebSockets and event streams."""
@@ -223,8 +234,9 @@ async def serve(
     reconnect.
 
     Streams of server-sent events end at the same time, and browsers then reconnect. The application receives
-    `http.disconnect`, and is cancelled if it doesn't read that within a second. This applies only to GET. A stream in
-    response to a POST is a running request, because its client can't safely repeat it.
+    `http.disconnect`, and is cancelled if it doesn't read that within a second. Without `timeout_graceful_shutdown`,
+    `serve` waits at most another 10 s for it to return. This applies only to GET. A stream in response to a POST is a
+    running request, because its client can't safely repeat it.
 
     Health checks don't count as clients. They are known by `probe_paths`, or by user agents such as the kubelet's.
 
