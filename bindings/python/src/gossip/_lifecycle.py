@@ -1,7 +1,6 @@
 """Nodes at the end of their process, and in forked children.
 
-Nothing here keeps a node alive, and importing it starts no thread and opens no
-descriptor.
+`opened` keeps no node alive. Importing this module starts no thread and opens no file descriptor.
 """
 
 import atexit
@@ -9,13 +8,14 @@ import contextlib
 import os
 import sys
 import threading
+from collections.abc import Callable
 from typing import Any, Protocol
 
 from . import _core
 from ._wait import monotonic
 from ._weakset import SafeWeakSet
 
-__all__ = ["opened"]
+__all__ = ["call_before_leave", "cancel_before_leave", "opened"]
 
 
 class OpenNode(Protocol):
@@ -30,6 +30,8 @@ class OpenNode(Protocol):
 
 _open: SafeWeakSet[OpenNode] = SafeWeakSet()
 
+_before_leave: dict[Callable[[], None], None] = {}
+
 _prepared = False
 """Whether the end of this process will close its nodes."""
 
@@ -38,6 +40,18 @@ def opened(node: OpenNode) -> None:
     """Registers a node, so that it is closed when the process exits."""
     _open.add(node)
     _prepare()
+
+
+def call_before_leave(close: Callable[[], None]) -> None:
+    """Like `atexit.register`, but also for workers that skip `atexit`. Call it after a node has opened."""
+    _before_leave[close] = None
+    atexit.register(close)
+
+
+def cancel_before_leave(close: Callable[[], None]) -> None:
+    """Undoes `call_before_leave`."""
+    _before_leave.pop(close, None)
+    atexit.unregister(close)
 
 
 def _prepare() -> None:
@@ -82,6 +96,9 @@ def _leave_gracefully() -> None:
     """Closes all open nodes. Each gets a second to leave, and all their hooks together get another second."""
     from ._logging import flush
 
+    for close in reversed(_before_leave.copy()):
+        with contextlib.suppress(Exception):
+            close()
     for node in _open:
         if not node.closed:
             with contextlib.suppress(Exception):
@@ -99,6 +116,7 @@ def _in_child() -> None:
     for node in _open:
         node._close_in_child()
     _open.clear()
+    _before_leave.clear()
     _prepared = False
 
 

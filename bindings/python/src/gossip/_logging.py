@@ -7,6 +7,7 @@ with the first node, because `logging` would be a fifth of the package's import 
 
 import logging
 import os
+import sys
 import threading
 from contextvars import Context
 from typing import Any
@@ -18,14 +19,40 @@ from ._signal_mask import with_signals_blocked
 from ._weakset import SafeWeakSet
 from .errors import ClosedError
 
-__all__ = ["TRACE", "delegates", "flush", "follow", "log_safely", "nodes", "warn_of_failed_leave"]
+__all__ = ["TRACE", "delegates", "flush", "follow", "log_safely", "nodes", "print_warnings", "warn_of_failed_leave"]
 
 nodes = get_logger("gossip")
 delegates = get_logger("gossip.delegate")
 get_logger("gossip.relay")
 
-# Print nothing unless the program configures a handler.
-nodes.addHandler(logging.NullHandler())
+_loud_loggers: set[str] = set()
+_loud_nodes: set[str] = set()
+
+
+class _LastResort(logging.NullHandler):
+    """Keeps the package silent until the program configures a handler, except as `print_warnings` has asked."""
+
+    def handle(self, record: logging.LogRecord) -> bool:
+        family = str(getattr(record, "node", "")).rpartition("-")[0]
+        is_loud = record.name in _loud_loggers or family in _loud_nodes
+        if not is_loud or record.levelno < logging.WARNING or self._has_other_handler(record.name):
+            return False
+        # A new handler, because servers replace `sys.stderr`.
+        handler = logging.StreamHandler(sys.stderr)
+        handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s"))
+        handler.emit(record)
+        return True
+
+    def _has_other_handler(self, name: str) -> bool:
+        logger: logging.Logger | None = logging.getLogger(name)
+        while logger is not None:
+            if any(handler is not self for handler in logger.handlers):
+                return True
+            logger = logger.parent if logger.propagate else None
+        return False
+
+
+nodes.addHandler(_LastResort())
 
 TRACE = 5
 """The level of `logging` for each packet, below `DEBUG`."""
@@ -78,6 +105,12 @@ class _Bridge:
             text = f"{lost} log records were dropped because the handlers are too slow; log less"
             log(nodes, logging.WARNING, "records dropped", text, count=lost)
         return bool(rows)
+
+
+def print_warnings(logger: logging.Logger, family: str) -> None:
+    """Prints the warnings of a logger, and of the nodes named `FAMILY-SUFFIX`, while they have no handler."""
+    _loud_loggers.add(logger.name)
+    _loud_nodes.add(family)
 
 
 def warn_of_failed_leave(node: str, failure: Exception) -> None:

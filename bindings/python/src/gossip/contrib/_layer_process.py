@@ -1,11 +1,11 @@
 """A channel layer's part in one process: its publications, and the threads that handle those of other processes."""
 
-import atexit
 import logging
 import os
 from collections import Counter
 from threading import Event, Lock, Thread
 
+from .._lifecycle import call_before_leave, cancel_before_leave
 from .._publications import Publication
 from .._signal_mask import with_signals_blocked
 from .._wait import monotonic
@@ -21,6 +21,8 @@ SWEEP = 1.0
 
 QUIET = 60.0
 """Seconds between warnings about dropped messages. A consumer that has crashed stays in its groups for a day."""
+
+_LOST = "messages from other processes may have been lost; look for one that was killed, frozen or cut off"
 
 
 class LayerProcess:
@@ -74,14 +76,14 @@ class LayerProcess:
                 self._sweeper = Thread(target=self._sweep, name="gossip-expiry", daemon=True)
                 with_signals_blocked(self._sweeper.start)
                 # After the node has opened, so that this runs before the node closes.
-                atexit.register(self.close)
+                call_before_leave(self.close)
 
     def close(self) -> None:
         """Passes on or reports the messages for workers, delivers the publications, and leaves."""
         # A forked child inherits the registration with `atexit`.
         if os.getpid() != self._process:
             return
-        atexit.unregister(self.close)
+        cancel_before_leave(self.close)
         self._closing.set()
         try:
             if self._sweeper is not None:
@@ -98,10 +100,7 @@ class LayerProcess:
     def _read(self, subscription: Publications) -> None:
         for event in subscription:
             if not isinstance(event, Publication):
-                text = (
-                    "messages from other processes may have been lost; look for one that was killed, frozen or cut off"
-                )
-                self._log.warning(text)
+                self._log.warning(_LOST)
                 self.boxes.report_loss()
                 continue
             try:
@@ -133,11 +132,15 @@ class LayerProcess:
         quiet_until = monotonic()
         while not self._closing.wait(SWEEP):
             self._dropped += self.boxes.sweep()
+            if abandoned := self._dropped.pop("abandoned", 0):
+                self._log.debug("dropped %d messages for consumers that had ended", abandoned)
             if self._dropped and monotonic() >= quiet_until:
                 quiet_until = monotonic() + QUIET
                 self._report_drops()
             try:
                 self.named.tend()
+                if self.named.is_holding():
+                    self.node.replace_missing_seed()
             except ClosedError:
                 return
 

@@ -10,13 +10,21 @@ from threading import RLock
 from .._wait import monotonic
 from ..errors import ClosedError
 
-__all__ = ["LOST_GROUP", "Limits", "Mailboxes"]
+__all__ = ["LOST_GROUP", "Limits", "Mailboxes", "is_named"]
 
 LOST_GROUP = "gossip.lost"
 """The channels in this group receive `{"type": "gossip.lost"}` after they may have missed a message."""
 
 BURST = 1.0
 """Seconds for which a channel may exceed its capacity. Senders don't wait for a broker, so they outrun any consumer."""
+
+ABANDONED = 600.0
+"""Seconds after its last message has expired at which a consumer without groups counts as ended, rather than slow."""
+
+
+def is_named(channel: str) -> bool:
+    """Whether any process may receive from the channel. The others belong to the process that has created them."""
+    return "!" not in channel
 
 
 @dataclass(frozen=True)
@@ -42,19 +50,21 @@ class Mailboxes:
     """
 
     def __init__(self, limits: Limits, lost_notice: bytes) -> None:
-        self._limits, self._notice = limits, lost_notice
+        self.limits, self._notice = limits, lost_notice
         # Reentrant, because the garbage collector can end an abandoned `get` in a thread that holds the lock.
         self._lock = RLock()
         self._boxes: dict[str, _Mailbox] = {}
         self._groups: dict[str, dict[str, float]] = {}
         self._dropped: Counter[str] = Counter()
+        # For each channel, the number of expired messages that aren't counted yet, and the time of the last one.
+        self._expired: dict[str, tuple[int, float]] = {}
         self._is_closed = False
 
     def offer(self, channel: str, data: bytes) -> bool:
         """Queues a message, unless the channel is full."""
         with self._lock:
             self._expire(channel)
-            if self.count(channel) >= self._limits.capacity(channel):
+            if self.count(channel) >= self.limits.capacity(channel):
                 return False
             self._append(channel, data)
             return True
@@ -64,7 +74,7 @@ class Mailboxes:
         with self._lock:
             if self.offer(channel, data):
                 return
-            if self.count(channel) and monotonic() < self._boxes[channel].messages[0][0] - self._limits.expiry + BURST:
+            if self.count(channel) and monotonic() < self._boxes[channel].messages[0][0] - self.limits.expiry + BURST:
                 self._append(channel, data)
             else:
                 self._dropped["full"] += 1
@@ -82,7 +92,10 @@ class Mailboxes:
         """Waits for the next message. Cancelling the wait loses none."""
         while True:
             with self._lock:
-                if (message := self.take(channel)) is not None:
+                message = self.take(channel)
+                if channel in self._expired:
+                    self._dropped["expired"] += self._expired.pop(channel)[0]
+                if message is not None:
                     return message[1]
                 if self._is_closed:
                     raise ClosedError("the channel layer is closed")
@@ -120,7 +133,7 @@ class Mailboxes:
     def add(self, group: str, channel: str) -> None:
         """Adds a channel to a group, or renews its membership."""
         with self._lock:
-            self._groups.setdefault(group, {})[channel] = monotonic() + self._limits.group_expiry
+            self._groups.setdefault(group, {})[channel] = monotonic() + self.limits.group_expiry
 
     def discard(self, group: str, channel: str) -> None:
         """Removes a channel from a group, if it is a member."""
@@ -134,7 +147,7 @@ class Mailboxes:
                 self._notify(channel)
 
     def sweep(self) -> Counter[str]:
-        """Frees everything that has expired. Returns the drops since the last sweep: `full` and `expired`."""
+        """Frees everything that has expired. Returns the new drops: `full`, `expired` and `abandoned`."""
         with self._lock:
             for channel in self._boxes:
                 self._expire(channel)
@@ -145,6 +158,7 @@ class Mailboxes:
                     del members[channel]
                 if not members:
                     del self._groups[group]
+            self._count_expired(now)
             dropped, self._dropped = self._dropped, Counter()
             return dropped
 
@@ -165,7 +179,7 @@ class Mailboxes:
     def _append(self, channel: str, data: bytes) -> None:
         if (box := self._boxes.get(channel)) is None:
             box = self._boxes[channel] = _Mailbox()
-        box.messages.append((monotonic() + self._limits.expiry, data))
+        box.messages.append((monotonic() + self.limits.expiry, data))
         _wake(box)
 
     def _expire(self, channel: str) -> None:
@@ -175,9 +189,20 @@ class Mailboxes:
         while box.messages and box.messages[0][0] <= now:
             has_expired = True
             if box.messages.popleft()[1] is not self._notice:
-                self._dropped["expired"] += 1
+                self._expired[channel] = self._expired.get(channel, (0, now))[0] + 1, now
         if has_expired:
             self._notify(channel)
+
+    def _count_expired(self, now: float) -> None:
+        """A client that disconnects from a busy room leaves messages behind, which is no fault."""
+        if not self._expired:
+            return
+        in_groups = set[str]().union(*self._groups.values())
+        for channel, (_, expired_at) in list(self._expired.items()):
+            if is_named(channel) or channel in in_groups:
+                self._dropped["expired"] += self._expired.pop(channel)[0]
+            elif now >= expired_at + ABANDONED:
+                self._dropped["abandoned"] += self._expired.pop(channel)[0]
 
     def _notify(self, channel: str) -> None:
         """Queues the notice even if the channel is full, but never twice in a row."""

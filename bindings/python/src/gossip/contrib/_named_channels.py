@@ -6,31 +6,26 @@ A publication would reach all of them, so a named channel is a topic, and a mess
 import logging
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from threading import RLock
 
 from .._request_server import RequestServer
 from .._types import Message
 from .._wait import monotonic
-from ..errors import Declined, NotTakenError, Refusal, RequestError
-from ._mailboxes import Mailboxes
+from ..errors import Declined, NotTakenError, Refusal, RegistrationError, RequestError
+from ._mailboxes import Mailboxes, is_named
 from ._worker_node import WorkerNode
 
-__all__ = ["NamedChannels", "is_named"]
+__all__ = ["NamedChannels"]
 
 CALL_TIMEOUT = 3.0
 """Seconds that a message waits for a worker, and for its confirmation."""
 
 IDLE = 10.0
-"""Seconds after its last `receive` at which a process stops taking messages for a channel."""
+"""Seconds after its last `receive` at which a process counts as busy, and leaves a channel to its other workers."""
 
 _FULL = (Refusal.DECLINED, Refusal.TOPIC_FULL, Refusal.QUEUE_FULL, Refusal.BACKLOG)
 """The refusals of workers that have no room. The others mean that there is no worker at the moment."""
-
-
-def is_named(channel: str) -> bool:
-    """Whether any process may receive from the channel. The others belong to the process that has created them."""
-    return "!" not in channel
 
 
 class NamedChannels:
@@ -48,15 +43,14 @@ class NamedChannels:
     @contextmanager
     def receiving(self, channel: str) -> Iterator[None]:
         """Makes this process a worker of the channel."""
-
-        def accept(request: Message) -> bytes:
-            if not self._boxes.offer(channel, request.data):
-                raise Declined("the channel is full")
-            return b""
-
         with self._lock:
-            if channel not in self._servers:
-                self._servers[channel] = self._node.pool().serve(self._prefix + channel, accept)
+            try:
+                self._serve(channel)
+            except RegistrationError:
+                # A node serves only 32 topics.
+                for idle in self._idle_for(IDLE):
+                    self._forget(idle)
+                self._serve(channel)
             self._receivers[channel] += 1
         try:
             yield
@@ -79,16 +73,18 @@ class NamedChannels:
                 return True
         return self._boxes.offer(channel, data)
 
+    def is_holding(self) -> bool:
+        """Whether messages are waiting for a worker in another process."""
+        return any(is_named(channel) and channel not in self._servers for channel in self._boxes.channels())
+
     def tend(self) -> None:
         """Stops serving idle channels, and passes held messages to the workers that have appeared."""
-        self._stop_serving(idle_since=monotonic() - IDLE)
-        for channel in filter(is_named, self._boxes.channels()):
-            if channel not in self._servers and self._node.pool().servers(self._prefix + channel):
-                self._forwarding = channel
-                try:
-                    self._forward(channel)
-                finally:
-                    self._forwarding = None
+        with self._lock:
+            for channel in self._idle_for(max(IDLE, self._boxes.limits.expiry)):
+                self._forget(channel)
+            for channel in self._idle_for(IDLE):
+                self._serve_if_last(channel)
+        self._forward_held()
 
     def close(self) -> None:
         """Stops serving, and passes the queued messages to other workers."""
@@ -97,19 +93,49 @@ class NamedChannels:
         for server in servers.values():
             server.close()
         try:
-            self.tend()
+            self._forward_held()
         finally:
             for channel in filter(is_named, self._boxes.channels()):
                 text = "dropped %d messages for the channel %r, because no worker took them; check that one runs"
                 self._log.warning(text, self._boxes.count(channel), channel)
 
-    def _stop_serving(self, idle_since: float) -> None:
-        with self._lock:
-            for channel, received_at in list(self._received_at.items()):
-                if received_at < idle_since and not self._receivers[channel]:
-                    del self._received_at[channel], self._receivers[channel]
-                    if (server := self._servers.pop(channel, None)) is not None:
-                        server.close()
+    def _idle_for(self, seconds: float) -> list[str]:
+        since = monotonic() - seconds
+        return [name for name, at in self._received_at.copy().items() if at < since and not self._receivers[name]]
+
+    def _serve(self, channel: str) -> None:
+        def accept(request: Message) -> bytes:
+            if not self._boxes.offer(channel, request.data):
+                raise Declined("the channel is full")
+            return b""
+
+        if channel not in self._servers:
+            self._servers[channel] = self._node.pool().serve(self._prefix + channel, accept)
+
+    def _serve_if_last(self, channel: str) -> None:
+        """If all workers are busy, one of them must queue the messages, because their senders may exit."""
+        pool = self._node.pool()
+        if any(member.name != pool.local_node.name for member in pool.servers(self._prefix + channel)):
+            return self._stop_serving(channel)
+        with suppress(RegistrationError):
+            self._serve(channel)
+
+    def _stop_serving(self, channel: str) -> None:
+        if (server := self._servers.pop(channel, None)) is not None:
+            server.close()
+
+    def _forget(self, channel: str) -> None:
+        del self._received_at[channel], self._receivers[channel]
+        self._stop_serving(channel)
+
+    def _forward_held(self) -> None:
+        for channel in filter(is_named, self._boxes.channels()):
+            if channel not in self._servers and self._node.pool().servers(self._prefix + channel):
+                self._forwarding = channel
+                try:
+                    self._forward(channel)
+                finally:
+                    self._forwarding = None
 
     def _forward(self, channel: str) -> None:
         while (message := self._boxes.take(channel)) is not None:

@@ -2,17 +2,21 @@
 
 import errno
 import logging
-from contextlib import ExitStack
+from ipaddress import ip_address
 from threading import Event, Thread
 
+from .._config import Config
 from .._node import Gossip
+from .._pool import Pool
 from .._signal_mask import with_signals_blocked
+from ..errors import ClosedError
+from ._seed_addresses import is_loopback, is_this_host, resolve, source_towards
 from ._worker_settings import WorkerSettings
 
 __all__ = ["SeedPort"]
 
 RETRY = 0.25
-"""Seconds between attempts to bind the port."""
+"""Seconds between attempts to bind the port, and between checks of the worker's address."""
 
 
 class SeedPort:
@@ -22,32 +26,78 @@ class SeedPort:
     port, and a node can't change its port later.
     """
 
-    def __init__(self, settings: WorkerSettings, worker: Gossip, log: logging.Logger) -> None:
+    def __init__(self, settings: WorkerSettings, worker: Pool, log: logging.Logger) -> None:
+        self.name: str | None = None
+        """The name of the node, once it has the port."""
+        self.tried = Event()
+        """Set after the first attempt to bind the port."""
         self._settings, self._worker, self._log = settings, worker, log
+        self._aliases: list[str] = []
+        self._is_address_a_guess = False
         self._closing = Event()
-        self._opened = ExitStack()
-        self._thread = Thread(target=self._acquire, name="gossip-seed", daemon=True)
+        self._thread = Thread(target=self._run, name="gossip-seed", daemon=True)
         with_signals_blocked(self._thread.start)
 
     def close(self) -> None:
         """Frees the port for another process."""
         self._closing.set()
         self._thread.join()
-        self._opened.close()
 
-    def _acquire(self) -> None:
-        pool, port = self._settings.pool, self._settings.seed_port
+    def _run(self) -> None:
+        # Meanwhile the worker resolves the same names, and chooses its address by them.
+        self._look_up_seeds()
         has_warned = False
-        while not self._closing.is_set() and not self._worker.closed:
+        while not self._closing.is_set():
             try:
-                with ExitStack() as stack:
-                    node = stack.enter_context(Gossip(self._settings.node(port)))
-                    node.register_pool(pool.replace(seeds=[self._worker.pool(pool.id).local_node.endpoint]))
-                    self._opened = stack.pop_all()
+                self._hold_port()
+                continue
+            except ClosedError:
                 return
             except Exception as error:
                 is_in_use = isinstance(error, OSError) and error.errno == errno.EADDRINUSE
                 if not is_in_use and not has_warned:
                     has_warned = True
-                    self._log.warning("cannot open the seed port %d: %s; check bind_addr and bind_port", port, error)
+                    text = "cannot open the seed port %d: %s; check bind_addr and bind_port"
+                    self._log.warning(text, self._settings.seed_port, error)
+            self.tried.set()
             self._closing.wait(RETRY)
+
+    def _look_up_seeds(self) -> None:
+        """Debian and Ubuntu resolve a host's own name to 127.0.1.1, which says nothing about its networks."""
+        addresses = resolve(host for host in self._settings.seed_hosts() if not is_loopback(host))
+        loopback = sorted(filter(is_loopback, addresses))
+        config = self._settings.node(0)
+        bound = [ip_address(str(address).strip("[] ")) for address in config.bind_addr]
+        if any(address.is_unspecified for address in bound):
+            self._is_address_a_guess = not config.advertise_addr and 0 < len(loopback) == len(addresses)
+        elif not any(address.is_loopback for address in bound):
+            # The other processes of this host look for the seed there.
+            self._aliases = list(filter(is_this_host, loopback))
+
+    def _hold_port(self) -> None:
+        """Runs the node until `close`, or until the worker advertises another address."""
+        worker = self._worker.local_node
+        with Gossip(self._config(worker.host)) as node:
+            self.name = node.node_name
+            pool = node.register_pool(self._settings.pool.replace(seeds=[worker.endpoint]))
+            self.tried.set()
+            while not self._closing.wait(RETRY) and self._worker.local_node.host == worker.host:
+                if self._is_address_a_guess:
+                    self._check_address(pool, worker.host)
+
+    def _config(self, address: str) -> Config:
+        config = self._settings.node(self._settings.seed_port).replace(advertise_addr=address)
+        return config.replace(bind_addr=[*config.bind_addr, *self._aliases]) if self._aliases else config
+
+    def _check_address(self, pool: Pool, address: str) -> None:
+        """The first member on another host shows the right network. By then it is too late to move the workers."""
+        member = next((member for member in pool if member.host != address), None)
+        if member is None:
+            return
+        self._is_address_a_guess = False
+        if (source := source_towards(member.host, member.port)) not in (None, address):
+            text = (
+                "this host advertises %s, but reaches %r from %s, and its seeds resolve only to loopback; "
+                "set advertise_addr, or give the seeds as addresses"
+            )
+            self._log.warning(text, address, member.name, source)

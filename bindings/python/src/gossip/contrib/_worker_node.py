@@ -1,30 +1,52 @@
 """The node through which one process of a web application publishes and subscribes."""
 
 import asyncio
-import atexit
 import logging
 import os
+from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from contextvars import copy_context
-from threading import Lock
+from enum import Enum, auto
+from threading import Lock, Thread
 from typing import Any
 
 from .. import aio
+from .._lifecycle import call_before_leave, cancel_before_leave
+from .._logging import print_warnings
 from .._node import Gossip
 from .._pool import Pool
 from .._publications import Publication, PublicationsLost
+from .._signal_mask import with_signals_blocked
 from .._subscription import Subscription
-from ..errors import ClosedError
+from .._types import Readiness
+from ..errors import ClosedError, GossipError, JoinError
+from ._absent_seeds import tolerate_absent_seeds
+from ._seed_addresses import is_this_host, resolve
 from ._seed_port import SeedPort
+from ._worker_ports import bind_within
 from ._worker_settings import WorkerSettings
 
-__all__ = ["Publications", "WorkerNode", "pool_or_settings"]
+__all__ = ["Publications", "Role", "WorkerNode", "pool_or_settings"]
 
 Publications = Subscription[Publication | PublicationsLost]
 
 JOIN_TIMEOUT = 2.0
 """Seconds that a process waits for a seed before it first sends. The seed port may be moving to another process."""
+
+START_GRACE = 10.0
+"""Seconds after which a server warns that no seed has accepted it. Hosts don't start at the same moment."""
+
+
+class Role(Enum):
+    """What a process is for. That decides whether it is a fault that it finds no other process."""
+
+    COMMAND = auto()
+    """It only sends for the sake of other processes."""
+    SERVER = auto()
+    """It may be the first process of its deployment."""
+    TEST = auto()
+    """It has no deployment, so it prints no warnings."""
 
 
 def pool_or_settings(pool: Pool | aio.Pool | None, settings: dict[str, Any]) -> Pool | WorkerSettings:
@@ -45,14 +67,18 @@ class WorkerNode:
     each call.
     """
 
-    def __init__(self, source: Pool | WorkerSettings, log: logging.Logger) -> None:
-        self._source, self._log = source, log
+    def __init__(self, source: Pool | WorkerSettings, log: logging.Logger, role: Callable[[], Role]) -> None:
+        self._source, self._log, self._role = source, log, role
         self._process = os.getpid()
         self._lock = Lock()
         self._opened = ExitStack()
         self._node: Gossip | None = None
         self._is_closed = False
-        self._has_subscribed = False
+        self._seed: SeedPort | None = None
+        self._has_offered_seed = False
+        self._has_warned = False
+        self._failure: str | None = None
+        self._joining = Lock()
         self._has_awaited_seeds = False
         self._published_to: Pool | None = None
         # One thread, so that publications that must wait keep their order.
@@ -67,25 +93,40 @@ class WorkerNode:
     def joined_pool(self) -> Pool:
         """Returns the pool for sending. The first call waits for a seed, and warns if there is none."""
         pool = self.pool()
-        if not self._has_awaited_seeds and not self._has_subscribed and self._node is not None:
-            if not pool.wait_ready(JOIN_TIMEOUT):
-                text = "no seed has accepted this process, so no member gets its messages; check the servers at %s"
-                self._log.warning(text, ", ".join(map(str, pool.config.seeds)))
+        with self._joining:
+            if not self._has_awaited_seeds and self._node is not None:
+                self._await_seeds(pool)
             self._has_awaited_seeds = True
         return pool
+
+    def offer_seed(self) -> None:
+        """Makes this process the seed of its host whenever no other process is."""
+        with self._lock:
+            pool = self._open()
+            if self._has_offered_seed or not isinstance(self._source, WorkerSettings):
+                return
+            self._has_offered_seed = True
+            if self._source.seed_port:
+                self._seed = SeedPort(self._source, pool, self._log)
+                self._opened.callback(self._seed.close)
+            with_signals_blocked(Thread(target=self._watch_start, args=(pool,), name="gossip-join", daemon=True).start)
+
+    def replace_missing_seed(self) -> None:
+        """Lets the other hosts find a process that only sends. It leaves the port alone while the pool has a seed."""
+        if self._has_offered_seed or not isinstance(settings := self._source, WorkerSettings):
+            return
+        if any(member.port == settings.seed_port for member in self.pool()):
+            return
+        if any(map(is_this_host, resolve(settings.seed_hosts()))):
+            self.offer_seed()
 
     def subscribe(self, subject: str, *, prefix: bool = False) -> Publications:
         """Returns a subscription that ends with `close`.
 
         A process that subscribes is a server and stays for long, so it also offers to be the seed of its host.
         """
-        with self._lock:
-            pool = self._open()
-            if not self._has_subscribed and isinstance(self._source, WorkerSettings) and self._source.seed_port:
-                assert self._node is not None
-                self._opened.callback(SeedPort(self._source, self._node, self._log).close)
-            self._has_subscribed = True
-        subscription = pool.subscribe(subject, prefix=prefix)
+        self.offer_seed()
+        subscription = self.pool().subscribe(subject, prefix=prefix)
         with self._lock:
             if self._is_closed:
                 subscription.close()
@@ -114,7 +155,7 @@ class WorkerNode:
         # A forked child inherits the registration with `atexit`.
         if os.getpid() != self._process:
             return
-        atexit.unregister(self.close)
+        cancel_before_leave(self.close)
         self._publisher.shutdown()
         with self._lock:
             self._is_closed = True
@@ -126,10 +167,71 @@ class WorkerNode:
         if isinstance(self._source, Pool):
             return self._source
         if self._node is None:
-            with ExitStack() as stack:
-                node = stack.enter_context(Gossip(self._source.node(0)))
-                node.register_pool(self._source.pool)
-                self._node, self._opened = node, stack.pop_all()
+            if self._role() is not Role.TEST:
+                print_warnings(self._log, self._source.family())
+            try:
+                self._node = self._start(self._source)
+            except Exception as error:
+                # Callers such as `socketio.ASGIApp` swallow the exception.
+                if self._failure != str(error):
+                    self._failure = str(error)
+                    self._log.error("cannot start the node of this process: %s", self._failure)
+                raise
             # The package's own handler would allow only a second for the last publications, and not report a failure.
-            atexit.register(self.close)
+            call_before_leave(self.close)
         return self._node.pool(self._source.pool.id)
+
+    def _start(self, settings: WorkerSettings) -> Gossip:
+        config = settings.node(0)
+        with ExitStack() as stack:
+            stack.enter_context(tolerate_absent_seeds(config.name, settings.pool.id))
+            node = bind_within(settings.ports, config, settings.seed_port) if settings.ports else Gossip(config)
+            stack.enter_context(node).register_pool(settings.pool)
+            self._opened = stack.pop_all()
+        return node
+
+    def _watch_start(self, pool: Pool) -> None:
+        with suppress(GossipError):  # The node has closed.
+            if not self._meets_other_process(pool, START_GRACE) and not self._is_closed:
+                self._check_seeds(pool)
+
+    def _await_seeds(self, pool: Pool) -> None:
+        only_sends = not self._has_offered_seed
+        if only_sends and pool.wait_ready(JOIN_TIMEOUT) is Readiness.ALONE:
+            self.replace_missing_seed()
+        if not self._check_seeds(pool) or not only_sends or self._role() is not Role.COMMAND:
+            return
+        # If this process is the seed, those on other hosts try it once in each `reconnect_interval`.
+        if not self._meets_other_process(pool, 1.5 * JOIN_TIMEOUT):
+            self._warn_of_isolation(pool, "no other process was found")
+
+    def _check_seeds(self, pool: Pool) -> bool:
+        """Warns and returns false unless a seed accepts this process. That may be its own seed."""
+        if self._lists_other_process(pool):
+            return True
+        if self._seed is not None:
+            self._seed.tried.wait(JOIN_TIMEOUT)
+        try:
+            pool.join(pool.config.seeds, timeout=JOIN_TIMEOUT)
+        except (JoinError, TimeoutError) as error:
+            if not self._lists_other_process(pool):
+                self._warn_of_isolation(pool, str(error))
+                return False
+        return True
+
+    def _warn_of_isolation(self, pool: Pool, reason: str) -> None:
+        if not self._has_warned:
+            self._has_warned = True
+            text = "no seed has accepted this process, so no member gets its messages (%s); check the servers at %s"
+            self._log.warning(text, reason, ", ".join(map(str, pool.config.seeds)))
+
+    def _meets_other_process(self, pool: Pool, timeout: float) -> bool:
+        try:
+            pool.wait_for(self._lists_other_process, timeout=timeout)
+        except TimeoutError:
+            return False
+        return True
+
+    def _lists_other_process(self, pool: Pool) -> bool:
+        own = (pool.local_node.name, self._seed and self._seed.name)
+        return any(member.name not in own for member in pool)

@@ -5,10 +5,11 @@ import re
 import secrets
 import socket
 from dataclasses import fields
-from ipaddress import ip_address
 from typing import Any
 
 from .._config import Config, PoolConfig
+from ._seed_addresses import is_loopback
+from ._worker_ports import port_range
 
 __all__ = ["WorkerSettings"]
 
@@ -18,17 +19,21 @@ POOL_DEFAULTS: dict[str, Any] = {
     # A new process that gets the seed port may know no other member. The others must find it while their logs, which
     # hold 10 s, still have what it has missed.
     "reconnect_interval": 2.0,
-    # A worker never returns to its port, and the seeds heal longer network partitions.
+    # A worker never returns under its name, and the seeds heal longer network partitions.
     "reconnect_timeout": 300.0,
 }
 
 
 class WorkerSettings:
-    """Fields of `Config` and `PoolConfig`, checked at once. `bind_port` is the seed port of each host."""
+    """`worker_ports`, and fields of `Config` and `PoolConfig`, checked at once. `bind_port` is the seed port of each host."""
 
     def __init__(self, settings: dict[str, Any]) -> None:
         if "advertise_port" in settings:
             raise TypeError("advertise_port cannot be set, because each process has a port of its own")
+        for name in settings.keys() & {"hosts", "url"}:
+            raise TypeError(f"{name} is a setting for Redis; remove it, and list the hosts of your servers in seeds")
+        settings = dict(settings)
+        self.ports: range | None = port_range(settings.pop("worker_ports", None))
         node_fields = {field.name for field in fields(Config)}
         of_node = {name: value for name, value in settings.items() if name in node_fields}
         of_pool = {name: value for name, value in settings.items() if name not in node_fields}
@@ -39,17 +44,26 @@ class WorkerSettings:
             of_pool["seeds"] = [{"0.0.0.0": LOOPBACK, "::": "::1"}.get(address, address)]
         self._node = Config(**of_node)
         self.seed_port: int = self._node.bind_port
+        if self.ports == range(self.seed_port, self.seed_port + 1):
+            raise ValueError(f"worker_ports must have other ports than bind_port, which is {self.seed_port}")
         pool = PoolConfig.lan(of_pool.pop("id", 1), **POOL_DEFAULTS | of_pool)
         self.pool: PoolConfig = pool.replace(seeds=[_with_port(str(seed), self.seed_port) for seed in pool.seeds])
         # `localhost` is what people had for Redis. With a key, it may be an agent that connects several hosts.
         hosts = dict.fromkeys(_host(str(seed)) for seed in self.pool.seeds)
-        if "bind_addr" not in of_node and not pool.keys and not pool.key_file and all(map(_is_loopback, hosts)):
+        if "bind_addr" not in of_node and not pool.keys and not pool.key_file and all(map(is_loopback, hosts)):
             self._node = self._node.replace(bind_addr=list(hosts))
+
+    def seed_hosts(self) -> set[str]:
+        """Returns the hosts of the seeds that are at the seed port."""
+        return {_host(seed) for seed in map(str, self.pool.seeds) if seed.endswith(f":{self.seed_port}")}
+
+    def family(self) -> str:
+        """Returns the start of the names of this process's nodes."""
+        return f"{self._node.name or socket.gethostname()}-{os.getpid()}"
 
     def node(self, port: int) -> Config:
         """Returns the settings of a node with a new name. Containers can share both host name and process id."""
-        name = f"{self._node.name or socket.gethostname()}-{os.getpid()}-{secrets.token_hex(3)}"
-        return self._node.replace(name=name, bind_port=port)
+        return self._node.replace(name=f"{self.family()}-{secrets.token_hex(3)}", bind_port=port)
 
 
 def _host(seed: str) -> str:
@@ -58,18 +72,11 @@ def _host(seed: str) -> str:
     return LOOPBACK if host.lower() == "localhost" else host
 
 
-def _is_loopback(host: str) -> bool:
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return False
-
-
 def _with_port(seed: str, port: int) -> str:
     """Completes a seed. The pool would add the port of its own node, which is a random one."""
-    name, slash, host = seed.rpartition("/")
+    name, slash, host = seed.strip().rpartition("/")
     if host.startswith("dnssrv+") or re.fullmatch(r"(\[.*\]|[^:]*):\d+", host):
-        return seed
+        return seed.strip()
     if port == 0:
         raise ValueError(f"with bind_port 0, seeds must be set and have ports, but {seed!r} has none")
     if ":" in host and not host.startswith("["):

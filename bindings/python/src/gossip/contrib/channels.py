@@ -5,35 +5,31 @@
         "CONFIG": {"seeds": ["web.internal"], "key_file": "gossip.key"},
     }}
 
-**Settings.** Further keys of `CONFIG` are fields of `gossip.Config` and `gossip.PoolConfig`. Each process opens a node
-on a free port when it first needs one, also after a fork. One receiving process on each host also listens on
-`bind_port` (7946), and another takes over when it ends. So `seeds` are the hosts of your servers. Without seeds, only
-the processes of this host are connected, over loopback. If your program has a node already, pass `pool` instead.
-With other hosts, set a key: without one, anyone who reaches the ports can read messages and call your consumers.
+The manual's page docs/python-frameworks.md explains how to deploy it, and lists the differences from Redis.
+
+**Settings.** Further keys of `CONFIG` are `worker_ports`, such as `"7947-7999"`, and the fields of `gossip.Config` and
+`gossip.PoolConfig`. Each process opens a node when it first needs one, also after a fork. One process on each host also
+listens on `bind_port` (7946), and another takes over when it ends. A process that only sends does so only if its host
+is a seed, and no seed is running. If your program has a node already, pass `pool` instead of settings. The layer then
+prints nothing until you set up logging.
 
 **Losses.** If a process may have missed messages, it logs a warning to `gossip.channels`. Consumers that have joined
 the group `gossip.lost` also receive `{"type": "gossip.lost"}`, so their method `gossip_lost` can make the client
 reload. They get it too if their own channel was full, or a message in it has expired. Other consumers notice nothing.
 
-**Exit.** A process that exits normally delivers its last messages first. If it is killed, the others report a loss.
-uvicorn ends by SIGTERM, so give your `ProtocolTypeRouter` the entry `"lifespan": lifespan` there. So does
-`runworker`, unless `manage.py` calls `gossip.exit_on_signals()`. Await `close` at the end of each job of RQ, whose
-processes end by `os._exit`.
+**Full channels.** A consumer's messages are only dropped once its oldest one has waited for a second, so a burst may
+exceed the capacity.
 
-**Differences from channels_redis.**
-
-- If a consumer in another process is full, `send` raises no `ChannelFull`. That process drops and logs the message.
-  Messages are only dropped once the channel's oldest one has waited for a second, so a burst may exceed the capacity.
-- While a named channel has no worker, `send` waits 3 s for one. Then the sending process holds the channel's messages,
-  until they expire or it exits. A process can be a worker of 32 named channels.
-- A named channel stays in a group only as long as the process that has added it runs. If several processes add it, the
-  channel gets each message of the group once from each of them.
+**Named channels.** While one has no worker, `send` waits 3 s. Then the sending process holds the channel's messages,
+until they expire or it exits. A busy worker passes its queue to another worker, or else keeps the channel for `expiry`.
+A process can be a worker of 32 named channels.
 """
 
 import asyncio
 import logging
 import os
 import re
+import sys
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
 from typing import Any
@@ -41,17 +37,18 @@ from typing import Any
 import msgpack
 from channels.exceptions import ChannelFull, MessageTooLarge
 from channels.layers import BaseChannelLayer, channel_layers
+from django.conf import settings as django_settings
 
 from .. import aio
 from .._log_records import get_logger
 from .._pool import Pool
 from ._layer_process import LayerProcess
-from ._mailboxes import LOST_GROUP, Limits, Mailboxes
-from ._named_channels import is_named
+from ._mailboxes import LOST_GROUP, Limits, Mailboxes, is_named
 from ._per_process import PerProcess
-from ._worker_node import WorkerNode, pool_or_settings
+from ._versions import unsupported
+from ._worker_node import Role, WorkerNode, pool_or_settings
 
-__all__ = ["LOST_GROUP", "GossipChannelLayer", "lifespan"]
+__all__ = ["LOST_GROUP", "GossipChannelLayer", "lifespan", "open_layers"]
 
 log: logging.Logger = get_logger("gossip.channels")
 
@@ -80,6 +77,9 @@ class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
         **settings: Any,
     ) -> None:
         """The first five arguments are those of channels_redis. The capacity is higher, as bursts arrive faster."""
+        if not hasattr(self, "require_valid_channel_name"):
+            # Channels would replace an `ImportError` with a text of its own.
+            raise RuntimeError(unsupported("channels", "4.3"))
         if not re.fullmatch(r"[A-Za-z0-9_.-]{1,100}", prefix):
             raise ValueError(f"prefix is {prefix!r}, must be 1 to 100 letters, digits, hyphens, underscores or periods")
         # They may be text from the environment, and would otherwise fail later, in the thread that reads.
@@ -90,7 +90,7 @@ class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
         source = pool_or_settings(pool, settings)
         limits, notice = Limits(self.get_capacity, float(expiry), float(group_expiry)), _encode({"type": LOST_GROUP})
         self._processes = PerProcess(
-            lambda: LayerProcess(WorkerNode(source, log), Mailboxes(limits, notice), f"channels:{prefix}", log)
+            lambda: LayerProcess(WorkerNode(source, log, _role), Mailboxes(limits, notice), f"channels:{prefix}", log)
         )
 
     async def start(self) -> None:
@@ -177,12 +177,20 @@ class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
         return process
 
 
+def open_layers() -> None:
+    """Joins the other processes in the background. Call it in `asgi.py` or `wsgi.py` if your server has no lifespan.
+
+    Otherwise nothing listens at this host's seed port until a request uses a layer, and other processes warn of that.
+    """
+    for layer in _configured_layers():
+        layer._processes.get().node.offer_seed()
+
+
 async def lifespan(scope: Any, receive: Callable[[], Awaitable[Any]], send: Callable[[Any], Awaitable[None]]) -> None:
     """An ASGI application for `lifespan`, which starts and closes each configured `GossipChannelLayer`."""
     await receive()
     try:
-        layers = [channel_layers[alias] for alias in channel_layers.configs]
-        layers = [layer for layer in layers if isinstance(layer, GossipChannelLayer)]
+        layers = _configured_layers()
         for layer in layers:
             await layer.start()
     except Exception as error:
@@ -193,6 +201,22 @@ async def lifespan(scope: Any, receive: Callable[[], Awaitable[Any]], send: Call
     for layer in layers:
         await layer.close()
     await send({"type": "lifespan.shutdown.complete"})
+
+
+def _configured_layers() -> list[GossipChannelLayer]:
+    layers = [channel_layers[alias] for alias in channel_layers.configs]
+    return [layer for layer in layers if isinstance(layer, GossipChannelLayer)]
+
+
+def _role() -> Role:
+    # Django creates this attribute only for tests, with any test runner.
+    if hasattr(sys.modules.get("django.core.mail"), "outbox"):
+        return Role.TEST
+    if not django_settings.configured:
+        return Role.COMMAND
+    # Commands and task queues don't import the application.
+    paths = [getattr(django_settings, name, None) or "" for name in ("ASGI_APPLICATION", "WSGI_APPLICATION")]
+    return Role.SERVER if any(path.rpartition(".")[0] in sys.modules for path in paths) else Role.COMMAND
 
 
 def _send_to_worker(process: LayerProcess, channel: str, data: bytes) -> bool:

@@ -2,19 +2,20 @@
 
     sio = socketio.AsyncServer(client_manager=AsyncGossipManager(seeds=["web.internal"], key_file="gossip.key"))
 
-**Settings.** Further keywords are fields of `gossip.Config` and `gossip.PoolConfig`. Each process opens a node on a
-free port when it first needs one, so a manager may be created before a fork. One server process on each host also
-listens on `bind_port` (7946), and another takes over when it ends. So `seeds` are the hosts of your servers. Without
-seeds, only the processes of this host are connected, over loopback. If your program has a node already, pass `pool`
-instead of settings. With other hosts, set a key: without one, anyone who reaches the ports can read and emit events.
+The manual's page docs/python-frameworks.md explains how to deploy them, and lists the differences from Redis.
+
+**Settings.** Further keywords are `worker_ports`, such as `"7947-7999"`, and the fields of `gossip.Config` and
+`gossip.PoolConfig`. Each process opens a node when it first needs one, so a manager may be created before a fork. One
+process on each host also listens on `bind_port` (7946), and another takes over when it ends. If your program has a node
+already, pass `pool` instead of settings. The manager then prints nothing until you set up logging.
 
 **Losses.** If a server may have missed events, it logs a warning to `gossip.socketio`, and emits `publications_lost`
 without data to its own clients, in every namespace. They stay connected, and should load their state again. Requests
 from other processes to disconnect a client or change its rooms may be lost too, and so may acknowledgements.
 
 **Exit.** A process that exits normally delivers its last events first. If it is killed, the servers report a loss.
-uvicorn ends by SIGTERM, so use `socketio.ASGIApp(sio, on_startup=manager.start, on_shutdown=manager.close)` there.
-Call `close` at the end of each job of RQ, whose processes end by `os._exit`.
+uvicorn ends by SIGTERM, so await `start` and `close` in your application's lifespan. Pass them to `socketio.ASGIApp` as
+`on_startup` and `on_shutdown` only if it wraps no other application, whose lifespan these keywords would turn off.
 
 Events travel as JSON, and can have 1 MiB. Bytes are allowed, and count a third more. A character outside ASCII counts
 6 or 12 bytes.
@@ -26,6 +27,7 @@ import logging
 import os
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
+from inspect import signature
 from threading import Lock
 from typing import TYPE_CHECKING, Any
 
@@ -36,7 +38,10 @@ from .._log_records import get_logger
 from .._pool import Pool
 from .._publications import Publication
 from ._per_process import PerProcess
-from ._worker_node import Publications, WorkerNode, pool_or_settings
+from ._versions import unsupported
+from ._worker_node import Publications, Role, WorkerNode, pool_or_settings
+
+_REQUIREMENT = ("python-socketio", "5.20")
 
 if TYPE_CHECKING:
     # python-socketio has no types, and a public class must not have a base of unknown type.
@@ -47,8 +52,11 @@ if TYPE_CHECKING:
 
     AsyncPubSubManager = PubSubManager
 else:
-    from socketio.async_pubsub_manager import AsyncPubSubManager
-    from socketio.pubsub_manager import PubSubManager
+    try:
+        from socketio.async_pubsub_manager import AsyncPubSubManager
+        from socketio.pubsub_manager import PubSubManager
+    except ImportError as error:
+        raise ImportError(unsupported(*_REQUIREMENT)) from error
 
 __all__ = ["AsyncGossipManager", "GossipManager"]
 
@@ -69,6 +77,7 @@ class _Process:
         self.host_id = os.urandom(16).hex()
         self.subscription: Publications | None = None
         self.listener: Any = None
+        self.starting: asyncio.Task[None] | None = None
         self.lock = Lock()
 
     def subscribe(self, subject: str) -> None:
@@ -81,6 +90,8 @@ class _Shared:
 
     name: str = "gossip"
     json: Any
+    server: Any
+    write_only: bool
 
     def __init__(
         self,
@@ -94,11 +105,14 @@ class _Shared:
         **settings: Any,
     ) -> None:
         """The first four arguments are those of `socketio.RedisManager`. `lost_event=None` only logs losses."""
+        manager: Any = super()
+        can_serve = hasattr(manager, "pre_connect") and hasattr(Packet, "deconstruct_binary")
+        if not can_serve and not (write_only and "json" in signature(manager.__init__).parameters):
+            raise RuntimeError(unsupported(*_REQUIREMENT))
         source = pool_or_settings(pool, settings)
         self._subject = f"socket.io:{channel}"
         self._lost_event = lost_event
-        self._processes = PerProcess(lambda: _Process(WorkerNode(source, log)))
-        manager: Any = super()
+        self._processes = PerProcess(lambda: _Process(WorkerNode(source, log, self._role)))
         manager.__init__(channel=channel, write_only=write_only, logger=logger, json=json)
 
     @property
@@ -110,8 +124,8 @@ class _Shared:
     def host_id(self, value: str) -> None:
         self._processes.get().host_id = value
 
-    def initialize(self) -> None:
-        """Does nothing. `start` begins to listen instead, because it can wait for the subscription."""
+    def _role(self) -> Role:
+        return Role.COMMAND if self.write_only or self.server is None else Role.SERVER
 
     def _encode(self, message: dict[str, Any]) -> bytes:
         # python-socketio encodes the bytes in events, but not those in acknowledgements.
@@ -144,6 +158,11 @@ class GossipManager(_Shared, PubSubManager):
             raise ValueError(f"GossipManager would block a server that uses {mode}; pass async_mode='threading'")
         super().set_server(server)
 
+    def initialize(self) -> None:
+        """python-socketio's name for `start`."""
+        if self._role() is Role.SERVER:
+            self.start()
+
     def start(self) -> None:
         """Joins the other servers, and listens to them. The first client of a process does this too."""
         process = self._processes.get()
@@ -163,6 +182,9 @@ class GossipManager(_Shared, PubSubManager):
         return super().pre_connect(eio_sid, namespace)
 
     def _publish(self, data: dict[str, Any]) -> None:
+        # Only a manager that listens gets the acknowledgement.
+        if data.get("callback"):
+            self.start()
         self._processes.get().node.publish(self._subject, self._encode(data))
 
     def _run(self) -> None:
@@ -184,6 +206,18 @@ class GossipManager(_Shared, PubSubManager):
 class AsyncGossipManager(_Shared, AsyncPubSubManager):
     """Replaces `socketio.AsyncRedisManager`. Any event loop may emit, also a new one for each event."""
 
+    def initialize(self) -> None:
+        """Runs `start` in the background. Without a running loop, that waits for the first client or `call`."""
+        try:
+            loop = asyncio.get_running_loop()
+        except RuntimeError:
+            return
+        process = self._processes.get()
+        if self._role() is Role.SERVER and (process.starting is None or process.starting.done()):
+            process.starting = loop.create_task(self.start())
+            # The node logs a failure, and the next use raises it again.
+            process.starting.add_done_callback(lambda task: task.cancelled() or task.exception())
+
     async def start(self) -> None:
         """Joins the other servers, and listens to them. The first client of a process does this too."""
         process = self._processes.get()
@@ -196,8 +230,9 @@ class AsyncGossipManager(_Shared, AsyncPubSubManager):
         """Delivers the last events, and leaves. A later use opens a new node."""
         if (process := self._processes.take()) is not None:
             # The loop must stop watching the subscription before that is closed.
-            if process.listener is not None and process.listener.cancel():
-                await asyncio.wait([process.listener])
+            for task in (process.starting, process.listener):
+                if task is not None and task.cancel():
+                    await asyncio.wait([task])
             await asyncio.to_thread(process.node.close)
 
     async def pre_connect(self, eio_sid: str, namespace: str) -> Any:
@@ -206,6 +241,9 @@ class AsyncGossipManager(_Shared, AsyncPubSubManager):
         return await super().pre_connect(eio_sid, namespace)
 
     async def _publish(self, data: dict[str, Any]) -> None:
+        # Only a manager that listens gets the acknowledgement.
+        if data.get("callback"):
+            await self.start()
         await self._processes.get().node.publish_async(self._subject, self._encode(data))
 
     async def _run(self) -> None:

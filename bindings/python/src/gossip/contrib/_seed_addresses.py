@@ -1,0 +1,60 @@
+"""Finds out which seeds are this host."""
+
+import socket
+from collections.abc import Iterable
+from contextlib import suppress
+from ipaddress import ip_address
+from threading import Thread
+
+from .._signal_mask import with_signals_blocked
+from .._wait import monotonic
+
+__all__ = ["is_loopback", "is_this_host", "resolve", "source_towards"]
+
+LOOKUP_TIMEOUT = 1.5
+"""Seconds to wait for the name servers. One that is down must not keep a host without its seed."""
+
+
+def resolve(hosts: Iterable[str]) -> set[str]:
+    """Returns the addresses of those hosts that resolve in time."""
+    found: list[str] = []
+
+    def look_up(host: str) -> None:
+        with suppress(OSError, UnicodeError):
+            found.extend([str(each[4][0]) for each in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)])
+
+    deadline = monotonic() + LOOKUP_TIMEOUT
+    threads = [Thread(target=look_up, args=(host,), name="gossip-lookup", daemon=True) for host in hosts]
+    for thread in threads:
+        with_signals_blocked(thread.start)
+    for thread in threads:
+        thread.join(max(0.0, deadline - monotonic()))
+    return set(found.copy())
+
+
+def is_loopback(host: str) -> bool:
+    """Whether the host is a loopback address. A name is not."""
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
+def is_this_host(address: str) -> bool:
+    """Whether this host has the address."""
+    with suppress(OSError), _socket_for(address) as probe:
+        probe.bind((address, 0))
+        return True
+    return False
+
+
+def source_towards(address: str, port: int) -> str | None:
+    """Returns the address from which this host reaches another, if it has a route. Nothing is sent."""
+    with suppress(OSError), _socket_for(address) as probe:
+        probe.connect((address, port))
+        return str(probe.getsockname()[0])
+    return None
+
+
+def _socket_for(address: str) -> socket.socket:
+    return socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)

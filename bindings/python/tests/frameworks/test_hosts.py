@@ -1,0 +1,104 @@
+"""The ports and addresses of the backends, on hosts with a firewall or two networks."""
+
+from typing import Any
+
+import pytest
+from gossip.contrib._worker_settings import WorkerSettings
+from process.crash_lab import Lab
+from process.test_crashes import MakeLab
+from process.test_crashes import make_lab as make_lab
+
+from frameworks.sites import Site, recipe
+from frameworks.sites import site as site
+
+# It prints the addresses of all nodes, once there are as many as its argument says.
+SERVER = """
+import logging, signal, sys
+from settings import layer
+from gossip.contrib._worker_node import Role, WorkerNode, pool_or_settings
+node = WorkerNode(pool_or_settings(None, layer["CONFIG"]), logging.getLogger("gossip.channels"), lambda: Role.SERVER)
+node.subscribe("news")
+node.pool().wait_for(int(sys.argv[1]))
+print(f"members {sorted(member.host for member in node.pool())}")
+signal.pause()
+"""
+
+
+def two_hosts(site: Site, lab: Lab) -> list[list[str]]:
+    """Returns the commands that enter web1 and web2. Each has another network, and knows itself as 127.0.1.1."""
+    names: dict[str, Any] = {}
+    exec(recipe("hosts"), names)
+    site.settings = names["settings"]
+    site.key_file.rename(site.folder / site.settings["key_file"])
+    lab.rules(forward="ct state established accept; meta l4proto { tcp, udp } th dport 7946-7999 accept; drop")
+    commands = []
+    for number, host in enumerate(lab.hosts):
+        host.ip(
+            "link add uplink type veth peer name router",
+            f"address add 172.30.{number}.2/24 dev uplink",
+            "link set uplink up",
+            "link set router up",
+            f"route add 10.78.0.0/16 via 10.78.{number}.1",
+            f"route replace default via 172.30.{number}.1",
+        )
+        file = site.folder / f"hosts{number}"
+        file.write_text(f"127.0.0.1 localhost\n127.0.1.1 web{number + 1}\n10.78.{1 - number}.2 web{2 - number}\n")
+        commands.append(host.inside("unshare", "-m", "sh", "-ec", 'mount --bind "$0" /etc/hosts; exec "$@"', str(file)))
+    return commands
+
+
+def test_the_manuals_settings_work_behind_a_firewall(site: Site, make_lab: MakeLab) -> None:
+    web1, web2 = two_hosts(site, make_lab(2))
+    server = site.python("-c", SERVER, "4", inside=web1)
+    worker = site.python("manage.py", "runworker", "jobs", inside=web2)
+
+    assert server.says("members .*") == f"members {['10.78.0.2'] * 2 + ['10.78.1.2'] * 2}"
+    assert site.command("job", inside=web1).end() == (0, "")
+    assert worker.says("job done") and worker.warnings() == server.warnings() == []
+
+
+@pytest.mark.parametrize("setting", ["bind_addr", "advertise_addr"])
+def test_the_only_seed_may_resolve_to_loopback(site: Site, make_lab: MakeLab, setting: str) -> None:
+    web1, web2 = two_hosts(site, make_lab(2))
+    address: dict[str, Any] = {setting: "10.78.0.2"}
+    for _ in range(2):
+        site.python("-c", SERVER, "5", inside=web1, seeds="web1", **address)
+    site.python("-c", SERVER, "5", inside=web2, seeds="web1")
+
+    for server in site.programs:
+        assert server.says("members .*") == f"members {['10.78.0.2'] * 3 + ['10.78.1.2'] * 2}"
+
+
+def test_a_seed_that_has_guessed_the_wrong_network_says_so(site: Site, make_lab: MakeLab) -> None:
+    web1, web2 = two_hosts(site, make_lab(2))
+    server = site.python("-c", SERVER, "2", inside=web1, seeds="web1")
+    server.says("members")
+    site.python("-c", SERVER, "2", inside=web2, seeds="web1")
+
+    assert server.says("advertises 172.30.0.2, but reaches .* from 10.78.0.2.*set advertise_addr")
+
+
+def test_an_exhausted_range_is_named(site: Site, make_lab: MakeLab) -> None:
+    host = make_lab(1).hosts[0].inside()
+    site.settings = {"worker_ports": "7946-7948"}
+    for count in ("2", "3"):
+        site.python("-c", SERVER, count, inside=host).says("members")
+    status, output = site.python("-c", SERVER, "1", inside=host).end()
+
+    assert status == 1 and "all worker_ports (7946-7948) are in use; widen the range" in output
+
+
+@pytest.mark.parametrize("ports", ["70-79", " 70 - 79\r\n", "70:79", (70, 79), ["70", "79"], range(70, 80)])
+def test_the_spellings_of_a_range(ports: Any) -> None:
+    assert WorkerSettings({"worker_ports": ports}).ports == range(70, 80)
+
+
+@pytest.mark.parametrize("ports", [None, "", " "])
+def test_an_empty_value_allows_all_ports(ports: Any) -> None:
+    assert WorkerSettings({"worker_ports": ports}).ports is None
+
+
+@pytest.mark.parametrize("ports", ["79-70", "0-9", "1-65536", "70,79", [1, 2, 3], range(9, 9), True, 7946])
+def test_a_wrong_range_is_refused(ports: Any) -> None:
+    with pytest.raises(ValueError, match="worker_ports"):
+        WorkerSettings({"worker_ports": ports})

@@ -1,0 +1,117 @@
+"""A backend prints what is wrong, and nothing else."""
+
+import logging
+
+import gossip
+import pytest
+from gossip.contrib import _absent_seeds, _mailboxes
+from support import eventually, need
+
+from frameworks.deployment import Deployment
+from frameworks.deployment import deployment as deployment
+from frameworks.sites import Site
+from frameworks.sites import site as site
+from frameworks.test_channels import MakeLayer, run
+from frameworks.test_channels import make_layer as make_layer
+
+HANDLERS = """
+import gossip, logging, sys
+from gossip.contrib._worker_node import Role, WorkerNode, pool_or_settings
+if sys.argv[1] == "handler":
+    logging.basicConfig(format="handled %(message)s")
+settings = pool_or_settings(None, {"name": "backend", "key_file": "key", "bind_port": int(sys.argv[2])})
+WorkerNode(settings, logging.getLogger("gossip.channels"), lambda: Role.SERVER).pool()
+with gossip.Gossip(gossip.Config(name="own", bind_addr="127.0.0.1", bind_port=0)) as node:
+    node.register_pool(gossip.PoolConfig.lan(1, key_file="key"))
+"""
+
+CHILD = """
+import django, multiprocessing
+django.setup()
+from chat.urls import job
+multiprocessing.get_context("fork").Process(target=job).start()
+"""
+
+
+def test_only_the_node_of_a_backend_prints_and_only_without_a_handler(site: Site) -> None:
+    site.key_file.chmod(0o644)
+    plain, handled = (site.python("-c", HANDLERS, mode, str(site.port)).end()[1] for mode in ("plain", "handler"))
+
+    assert plain.count("other users have access") == 1 and " backend-" in plain
+    assert [line.split()[0] for line in handled.splitlines()] == ["handled"] * 2
+
+
+def test_a_command_names_a_wrong_seed(site: Site) -> None:
+    (line,) = site.command("say", seeds=[f"127.0.0.1:{site.port}"], bind_port=0).end()[1].splitlines()
+
+    assert "no seed has accepted" in line and "refused" in line and str(site.port) in line
+
+
+def test_a_command_with_a_wrong_key_fails(site: Site) -> None:
+    seed = site.stack.enter_context(gossip.Gossip(gossip.Config(bind_addr="127.0.0.1", bind_port=site.port)))
+    seed.register_pool(gossip.PoolConfig.lan(1, keys=[bytes(32)]))
+    command = site.command("say")
+
+    assert command.end()[0] == 1 and command.says("no seed has accepted.*key")
+
+
+def test_a_child_that_skips_atexit_reports_its_dropped_jobs(site: Site) -> None:
+    assert "dropped 1 messages for the channel 'jobs'" in site.python("-c", CHILD).end()[1]
+
+
+def test_the_tests_of_a_site_are_quiet(site: Site) -> None:
+    status, output = site.python("manage.py", "test", "chat").end()
+
+    assert status == 0 and "Ran 1 test" in output and "gossip" not in output
+
+
+def test_a_failed_start_has_a_reason(site: Site) -> None:
+    server = site.python("-m", "uvicorn", "--port", "0", "alone:app", key_file="missing.key")
+
+    assert server.says("cannot start the node.*missing.key")
+
+
+def test_a_server_warns_of_its_isolation_but_not_of_a_brief_absence(
+    make_layer: MakeLayer, deployment: Deployment, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr("gossip.contrib._worker_node.START_GRACE", 0)
+    caplog.set_level(logging.INFO, "gossip")
+    # Without reconnections, the core warns at once.
+    seeds = [f"127.0.0.1:{deployment.port}"]
+    run(make_layer(seeds=seeds, bind_addr="127.0.0.1", bind_port=0, reconnect_interval=0).start())
+    eventually(lambda: "no seed has accepted" in caplog.text and "cannot join a seed" in caplog.text)
+    (first,) = [record for record in caplog.records if "cannot join a seed" in record.getMessage()]
+
+    def level_of_repetition() -> int:
+        record = logging.makeLogRecord(vars(first) | {"levelno": logging.WARNING})
+        logging.getLogger(record.name).handle(record)
+        return record.levelno
+
+    assert first.levelno == logging.INFO and level_of_repetition() == logging.WARNING
+    monkeypatch.setattr(_absent_seeds, "REPEATED_WITHIN", 0)
+    assert level_of_repetition() == logging.INFO
+
+
+def test_messages_for_a_consumer_that_has_ended_are_no_loss(monkeypatch: pytest.MonkeyPatch) -> None:
+    now = 0.0
+    monkeypatch.setattr(_mailboxes, "monotonic", lambda: now)
+    boxes = _mailboxes.Mailboxes(_mailboxes.Limits(lambda _: 10, expiry=60, group_expiry=100), b"lost")
+    for channel in ("a!ended", "a!ended", "a!slow"):
+        boxes.put(channel, b"old")
+    now = 60
+    assert not boxes.sweep()
+
+    boxes.put("a!slow", b"new")
+    assert run(boxes.get("a!slow")) == b"new" and boxes.sweep() == {"expired": 1}
+    now += _mailboxes.ABANDONED
+    assert boxes.sweep() == {"abandoned": 2} and not boxes.sweep()
+
+
+def test_old_frameworks_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    channels, socketio = need("gossip.contrib.channels"), need("gossip.contrib.socketio")
+    monkeypatch.delattr("channels.layers.BaseChannelLayer.require_valid_channel_name")
+    monkeypatch.delattr("socketio.packet.Packet.deconstruct_binary")
+
+    for backend in (channels.GossipChannelLayer, socketio.GossipManager, socketio.AsyncGossipManager):
+        with pytest.raises(RuntimeError, match=r"does not support (channels|python-socketio) \d.*pip install"):
+            backend()
