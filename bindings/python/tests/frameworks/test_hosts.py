@@ -78,6 +78,16 @@ def test_a_seed_that_has_guessed_the_wrong_network_says_so(site: Site, make_lab:
     assert server.says("advertises 172.30.0.2, but reaches .* from 10.78.0.2.*set advertise_addr")
 
 
+def test_a_firewall_that_admits_only_the_seed_port_is_named(site: Site, make_lab: MakeLab) -> None:
+    web1, web2 = two_hosts(site, make_lab(2))
+    hurried = "from gossip.contrib import _firewall; _firewall.INTERVAL = 0.1" + SERVER
+    admitted = site.python("-c", hurried, "4", inside=web1)
+    blocked = site.python("-c", hurried, "4", inside=web2, worker_ports=9000)
+
+    assert admitted.says("cannot connect to .* at 10.78.1.2:9000.*set worker_ports")
+    assert "cannot connect to" not in blocked.output()
+
+
 def test_an_exhausted_range_is_named(site: Site, make_lab: MakeLab) -> None:
     host = make_lab(1).hosts[0].inside()
     site.settings = {"worker_ports": "7946-7948"}

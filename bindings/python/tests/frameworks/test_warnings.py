@@ -75,7 +75,7 @@ def test_a_server_warns_of_its_isolation_but_not_of_a_brief_absence(
     make_layer: MakeLayer, deployment: Deployment, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr("gossip.contrib._worker_node.START_GRACE", 0)
-    caplog.set_level(logging.INFO, "gossip")
+    caplog.set_level(logging.DEBUG, "gossip")
     # Without reconnections, the core warns at once.
     seeds = [f"127.0.0.1:{deployment.port}"]
     run(make_layer(seeds=seeds, bind_addr="127.0.0.1", bind_port=0, reconnect_interval=0).start())
@@ -87,9 +87,9 @@ def test_a_server_warns_of_its_isolation_but_not_of_a_brief_absence(
         logging.getLogger(record.name).handle(record)
         return record.levelno
 
-    assert first.levelno == logging.INFO and level_of_repetition() == logging.WARNING
+    assert first.levelno == logging.DEBUG and level_of_repetition() == logging.WARNING
     monkeypatch.setattr(_absent_seeds, "REPEATED_WITHIN", 0)
-    assert level_of_repetition() == logging.INFO
+    assert level_of_repetition() == logging.DEBUG
 
 
 def test_messages_for_a_consumer_that_has_ended_are_no_loss(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,7 +16,7 @@ REPEATED_WITHIN = 150.0
 
 @contextmanager
 def tolerate_absent_seeds(node: str, pool_id: int) -> Iterator[None]:
-    """Lowers the first warning of each absence to `INFO`. The core allows 5 s, but a web server often needs more."""
+    """Lowers the first warning of each absence to `DEBUG`. The core allows 5 s, but a web server often needs more."""
     logger = get_logger(f"gossip.pool.{pool_id}")
     missed_at: dict[str, float] = {}
 
@@ -28,7 +28,7 @@ def tolerate_absent_seeds(node: str, pool_id: int) -> Iterator[None]:
         recent = {each: at for each, at in missed_at.items() if now < at + REPEATED_WITHIN}
         missed_at = recent | {seed: now}
         if seed not in recent:
-            record.levelno, record.levelname = logging.INFO, "INFO"
+            record.levelno, record.levelname = logging.DEBUG, "DEBUG"
         return logger.isEnabledFor(record.levelno)
 
     logger.addFilter(lower)

@@ -10,6 +10,7 @@ from .._node import Gossip
 from .._pool import Pool
 from .._signal_mask import with_signals_blocked
 from ..errors import ClosedError
+from ._firewall import watch_firewalls
 from ._seed_addresses import is_loopback, is_this_host, resolve, source_towards
 from ._worker_settings import WorkerSettings
 
@@ -80,6 +81,8 @@ class SeedPort:
         with Gossip(self._config(worker.host)) as node:
             self.name = node.node_name
             pool = node.register_pool(self._settings.pool.replace(seeds=[worker.endpoint]))
+            watch = (pool, self._settings.seed_port, self._closing, self._log)
+            Thread(target=watch_firewalls, args=watch, name="gossip-firewall", daemon=True).start()
             self.tried.set()
             while not self._closing.wait(RETRY) and self._worker.local_node.host == worker.host:
                 if self._is_address_a_guess:

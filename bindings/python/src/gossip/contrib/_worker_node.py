@@ -111,6 +111,11 @@ class WorkerNode:
                 self._opened.callback(self._seed.close)
             with_signals_blocked(Thread(target=self._watch_start, args=(pool,), name="gossip-join", daemon=True).start)
 
+    def wait_for_seed_port(self) -> None:
+        """Waits until `offer_seed` has made its first attempt."""
+        if self._seed is not None:
+            self._seed.tried.wait(JOIN_TIMEOUT)
+
     def replace_missing_seed(self) -> None:
         """Lets the other hosts find a process that only sends. It leaves the port alone while the pool has a seed."""
         if self._has_offered_seed or not isinstance(settings := self._source, WorkerSettings):
@@ -209,8 +214,7 @@ class WorkerNode:
         """Warns and returns false unless a seed accepts this process. That may be its own seed."""
         if self._lists_other_process(pool):
             return True
-        if self._seed is not None:
-            self._seed.tried.wait(JOIN_TIMEOUT)
+        self.wait_for_seed_port()
         try:
             pool.join(pool.config.seeds, timeout=JOIN_TIMEOUT)
         except (JoinError, TimeoutError) as error:

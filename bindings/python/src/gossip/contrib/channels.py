@@ -178,12 +178,15 @@ class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
 
 
 def open_layers() -> None:
-    """Joins the other processes in the background. Call it in `asgi.py` or `wsgi.py` if your server has no lifespan.
+    """Joins the other processes in the background. Call it in `asgi.py` if your server has no lifespan.
 
     Otherwise nothing listens at this host's seed port until a request uses a layer, and other processes warn of that.
     """
     for layer in _configured_layers():
-        layer._processes.get().node.offer_seed()
+        node = layer._processes.get().node
+        node.offer_seed()
+        # The server may fork next, which must not happen in the middle of another thread's import or lookup.
+        node.wait_for_seed_port()
 
 
 async def lifespan(scope: Any, receive: Callable[[], Awaitable[Any]], send: Callable[[Any], Awaitable[None]]) -> None:
