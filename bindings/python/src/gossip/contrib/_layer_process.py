@@ -22,7 +22,10 @@ SWEEP = 1.0
 QUIET = 60.0
 """Seconds between warnings about dropped messages. A consumer that has crashed stays in its groups for a day."""
 
-_LOST = "messages from other processes may have been lost; look for one that was killed, frozen or cut off"
+_LOST = (
+    "messages from other processes may have been lost; "
+    "look for one that was killed, frozen or cut off, or has another key"
+)
 
 
 class LayerProcess:

@@ -21,6 +21,8 @@ POOL_DEFAULTS: dict[str, Any] = {
     "reconnect_interval": 2.0,
     # A worker never returns under its name, and the seeds heal longer network partitions.
     "reconnect_timeout": 300.0,
+    # Redis queues 32 MiB for a subscriber (`client-output-buffer-limit`), and the sockets hold some more.
+    "subscription_queue_size": 64 << 20,
 }
 
 

@@ -62,7 +62,10 @@ __all__ = ["AsyncGossipManager", "GossipManager"]
 
 log: logging.Logger = get_logger("gossip.socketio")
 
-_LOST = "events from other processes may have been lost; look for a process that was killed, frozen or cut off"
+_LOST = (
+    "events from other processes may have been lost; "
+    "look for a process that was killed, frozen or cut off, or has another key"
+)
 
 
 class _Ended(BaseException):
