@@ -24,7 +24,7 @@ from harness.builds import OPTIMISED, PLAIN
 from harness.case import Options
 from harness.machine import Machine
 from harness.peers import FORMER_COMMIT
-from harness.programs import PROFILE, Broken, former, gossip_bench, peers
+from harness.programs import PROFILE, Broken, former_library, gossip_bench, peers
 from harness.runs import Overdue
 from harness.tables import Row, Table
 from harness.units import cost
@@ -101,10 +101,10 @@ def build(cases: list[str], with_peers: bool) -> None:
     if OPTIMISED:
         OPTIMISED.check()
     print("building; the first time takes several minutes", flush=True)
+    if FORMER_COMMIT:
+        former_library(FORMER_COMMIT)
     if any(name not in OWN_BUILDS for name in cases):
         gossip_bench()
-        if FORMER_COMMIT:
-            former(FORMER_COMMIT)
         if with_peers:
             peers()
     for name in cases:

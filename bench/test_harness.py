@@ -18,17 +18,17 @@ from unittest.mock import Mock, patch
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
-from cases import CASES, HEADLINES
+from cases import CASES, HEADLINES, chats
 from cases.broadcast import delays
 from cases.join import storm
-from cases.publishers import BOARD_BYTES, Group, Load
+from cases.publishers import BOARD_BYTES, Group, Load, check_unsaturated
 from cases.sustained import limit
 from faults import table as fault_table
 from harness import builds, document, pages, plot, store
 from harness.machine import Machine
 from harness.members import Cluster, wait
 from harness.peers import FORMER, GO
-from harness.programs import BENCH, Broken, Missing, compile_c
+from harness.programs import BENCH, Broken, Missing, compile_c, former_library
 from harness.runs import Command, Figures, interleaved, serving, with_best
 from harness.tables import Goal, Row, Table, ratio, value
 from harness.units import cost, duration, number, rate
@@ -101,8 +101,8 @@ class Rounds(unittest.TestCase):
         nodes = [Mock(**{"ask.return_value": times}) for times in heard]
         self.assertEqual(delays(nodes, [(nodes[0], 10), (nodes[1], 20)]), [3, inf])
 
-    def test_the_cases_of_the_manual_are_planned_for_13_minutes(self) -> None:
-        self.assertLessEqual(sum(CASES[name][1] for name in HEADLINES), 13 * 60)
+    def test_the_cases_of_the_manual_are_planned_for_16_minutes(self) -> None:
+        self.assertLessEqual(sum(CASES[name][1] for name in HEADLINES), 16 * 60)
 
 
 class Servers(unittest.TestCase):
@@ -172,6 +172,33 @@ for number in [0, 1, *[2] * int(sys.argv[1]), 3]:
                 command = [sys.executable, "-c", self.IN_PYTHON, copies, board.name]
                 ended = subprocess.run(command, cwd=BENCH, capture_output=True, text=True, timeout=60)
                 self.assertEqual((ended.returncode != 0, self.FAULT in ended.stderr), (copies != "1",) * 2)
+
+
+class Rooms(unittest.TestCase):
+    def test_each_room_has_two_members_and_each_member_twenty_rooms(self) -> None:
+        for members in (3, 8, 24, 48):
+            rooms = chats.Chat(members, 1).rooms()
+            self.assertEqual({len(room) for room in rooms}, {2})
+            self.assertEqual({sum(member in room for room in rooms) for member in range(members)}, {20})
+
+    def test_a_delivery_to_the_publisher_counts_but_has_no_latency(self) -> None:
+        deliveries = [chats.Delivery(10, 10, is_remote=False), chats.Delivery(10, 11, is_remote=True)]
+        figures = chats.figures_of(chats.Chat(2, 1), chats.Reading(10, 5, 100), chats.Reading(14, 6, 106), deliveries)
+        self.assertEqual(figures, {"cpu": 0.5, "packets": 3, "latency": 1, "cores": 0.25, "share": 0.125})
+
+    def test_a_missing_or_surplus_delivery_fails(self) -> None:
+        reports = [{"deliveries": [[1, 2, True]]}] * 2
+        with patch("cases.chats.ask_all", return_value=reports), patch("cases.chats.PATIENCE", 0):
+            self.assertEqual(len(chats.collect([], 2)), 2)
+            for due in (1, 3):
+                with self.assertRaisesRegex(Missing, f"2 deliveries were made instead of {due}"):
+                    chats.collect([], due)
+
+    def test_a_steady_load_that_fills_the_cpus_is_refused(self) -> None:
+        with patch("cases.publishers.CPUS", [0, 1]):
+            check_unsaturated({"cores": 1.2})
+            with self.assertRaisesRegex(Missing, "needs 1.9 of 2 CPUs"):
+                check_unsaturated({"cores": 1.9})
 
 
 class Members(unittest.TestCase):
@@ -350,6 +377,13 @@ class Builds(unittest.TestCase):
     def test_a_given_plain_build_is_never_built(self) -> None:
         with self.assertRaisesRegex(Missing, "BENCH_PLAIN has no libgossip.so"):
             builds.Build("plain", BENCH).file(builds.LIBRARY)
+
+    def test_a_given_former_library_is_never_built(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            with self.assertRaisesRegex(Broken, "which has no libgossip.so"):
+                former_library(folder)
+            (library := Path(folder, builds.LIBRARY).resolve()).touch()
+            self.assertEqual(former_library(folder), library)
 
     def test_a_folder_without_the_library_is_named(self) -> None:
         with self.assertRaisesRegex(Broken, "bench, which has neither libgossip.so"):

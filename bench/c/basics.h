@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-static void die(const char *what)
+static inline void die(const char *what)
 {
     perror(what);
     exit(1);

@@ -2,71 +2,7 @@
  * member 0 sends reliable messages to member 1 instead.
  */
 #include "publish.h"
-#include "ok.h"
-
-enum { BATCH = 256 };
-
-static bool is_reliable;
-static gossip_pool_t *pool;
-static gossip_queue_t *queue;
-
-static void *read_events(void *unused)
-{
-    gossip_event_t *events[BATCH];
-    size_t count, len;
-
-    for (;;) {
-        OK(gossip_queue_poll_batch(queue, -1, events, BATCH, &count));
-        for (size_t i = 0; i < count; i++) {
-            const gossip_event_type_t type = gossip_event_type(events[i]);
-            if (type == GOSSIP_EVENT_PUBLICATION || type == GOSSIP_EVENT_MESSAGE) {
-                const uint8_t *data = gossip_event_data(events[i], &len);
-                deliver(data, len);
-            } else if (type == GOSSIP_EVENT_PUBLICATIONS_LOST) {
-                fail("the library has reported lost publications");
-            }
-            gossip_event_free(events[i]);
-        }
-    }
-    return unused;
-}
-
-static const char *open_node(void)
-{
-    static char text[GOSSIP_ADDR_TEXT_SIZE];
-    char name[32], all[32];
-    /* Warnings would hide the cause of a failure in the row. Member 0 has no seed, so its list ends earlier. */
-    const char *settings[] = {"name", name, "bind_addr", "127.0.0.1", "bind_port", "0", "min_members", all,
-                              "log_level", "error", address ? "seeds" : NULL, address, NULL};
-    gossip_t *node;
-    gossip_addr_t addr;
-
-    snprintf(name, sizeof name, "member-%ld", number);
-    snprintf(all, sizeof all, "%ld", members);
-    OK(gossip_queue_new(10000, 64 << 20, &queue));
-    OK(gossip_open(settings, is_reliable && wanted ? queue : NULL, &node, &pool, &err));
-    OK(gossip_local_addr(node, &addr));
-    OK(gossip_addr_format(&addr, text, sizeof text, NULL));
-    return text;
-}
-
-static void prepare(void)
-{
-    int32_t readiness;
-
-    OK(gossip_pool_wait_ready(pool, TIMEOUT_MS, &readiness, &err));
-    if (readiness != GOSSIP_READINESS_JOINED)
-        fail("it does not list all members");
-    if (wanted && !is_reliable)
-        OK(gossip_pool_subscribe(pool, wanted, false, queue, 0, &err));
-    if (wanted)
-        start_thread(read_events, NULL);
-}
-
-static void publish(const char *data)
-{
-    OK(gossip_pool_publish(pool, SUBJECT, data, size, TIMEOUT_MS, &err));
-}
+#include "with_gossip.h"
 
 static void send_reliable(const char *data)
 {

@@ -1,10 +1,10 @@
 /* A process that publishes, subscribes or does both, for this library and its peers.
  *
- *   PROGRAM BOARD NUMBER MEMBERS PUBLISHERS WANTING SIZE GAP WINDOW [ADDRESS]
+ *   PROGRAM [alternating] BOARD NUMBER MEMBERS PUBLISHERS WANTING SIZE GAP WINDOW [ADDRESS]
  *
  * The members are numbered from 0. The first PUBLISHERS publish SIZE bytes, each once in GAP seconds, or without a pause if
  * GAP is 0. The last WANTING subscribe to their subject, and any others to another subject. ADDRESS is that of the broker,
- * or of member 0.
+ * or of member 0. With `alternating`, two subjects take turns, and a subscriber has a subscription for each.
  *
  * BOARD is a file that all members map. For each member and publisher it has the number of publications that have
  * arrived. Unless WINDOW is 0, a publisher stays within that many publications of the slowest subscriber.
@@ -18,36 +18,21 @@
  *
  * It fails if a publication is missing, repeated or out of order.
  */
-#include "basics.h"
+#include "member.h"
 
 #include <fcntl.h>
-#include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <stdbool.h>
-#include <stdint.h>
-#include <string.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #define SUBJECT "room:42"
+#define SECOND_SUBJECT "room:44"
 #define OTHER_SUBJECT "room:43"
 
-enum { SUBJECT_LEN = sizeof SUBJECT - 1, TIMEOUT_MS = 30000, MEMBERS_MAX = 64, LATENCIES_MAX = 1 << 16 };
+enum { SUBJECT_LEN = sizeof SUBJECT - 1, LATENCIES_MAX = 1 << 16 };
 
 /* The publications take turns among this many random bytes, so that a batch of them can't be compressed. */
 enum { NOISE = 256 << 10 };
-
-struct system {
-    /* Connects or listens. Returns the address that other members need, if there is one. */
-    const char *(*open)(void);
-    /* Subscribes if `wanted` is set, and returns when the publishers may begin. */
-    void (*prepare)(void);
-    /* Publishes `size` bytes. The subject is in the bytes before them. */
-    void (*publish)(const char *data);
-    /* Writes what the program has buffered. May be NULL. */
-    void (*flush)(void);
-};
 
 /* The first bytes of a publication. */
 struct head {
@@ -56,11 +41,8 @@ struct head {
     double sent;
 };
 
-static long number, members, publishers, wanting, window;
-static size_t size;
-static double gap;
-static const char *address, *wanted;
-static bool publishes, wants;
+static long publishers, wanting, window;
+static bool wants, alternates;
 static _Atomic int64_t (*board)[MEMBERS_MAX];
 
 /* The reading thread owns `turn` until it posts `complete`. */
@@ -71,21 +53,6 @@ static struct {
 static double latencies[LATENCIES_MAX];
 static sem_t complete;
 
-static void fail(const char *why)
-{
-    fprintf(stderr, "member %ld: %s\n", number, why);
-    _exit(1);
-}
-
-static inline void start_thread(void *(*run)(void *), void *argument)
-{
-    pthread_t thread;
-
-    if (pthread_create(&thread, NULL, run, argument) != 0)
-        fail("no thread could be started");
-}
-
-/* Each system calls this with every publication that it hands to the program, from one thread. */
 static void deliver(const void *data, size_t len)
 {
     struct head head;
@@ -103,18 +70,6 @@ static void deliver(const void *data, size_t len)
         turn.ended = seconds_on(CLOCK_MONOTONIC);
         sem_post(&complete);
     }
-}
-
-static struct timespec timespec_of(double seconds)
-{
-    return (struct timespec){(time_t)seconds, (long)((seconds - (double)(time_t)seconds) * 1e9)};
-}
-
-static void sleep_until(double when)
-{
-    const struct timespec until = timespec_of(when);
-
-    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL);
 }
 
 /* Waits until the window has room for publication `next`, and returns the first number beyond the window. */
@@ -139,6 +94,7 @@ static int64_t await_room(const struct system *system, int64_t next)
     return 0;
 }
 
+/* The bytes before the data are for its subject, so that ZeroMQ needs no copy. */
 static char *next_data(void)
 {
     static char noise[NOISE];
@@ -148,7 +104,7 @@ static char *next_data(void)
     if (at == NOISE) {
         srand((unsigned)number);
         for (size_t i = 0; i < NOISE; i++)
-            noise[i] = i % step < SUBJECT_LEN ? SUBJECT[i % step] : (char)rand();
+            noise[i] = (char)rand();
     }
     at = at + 2 * step <= NOISE ? at + step : 0;
     return noise + at + SUBJECT_LEN;
@@ -175,6 +131,8 @@ static long publish_for(const struct system *system, double start, double second
             /* Reading the clock for every publication would be a noticeable part of the work. */
             head.is_last = seconds_on(CLOCK_MONOTONIC) >= start + seconds;
         }
+        subject = alternates && next % 2 ? SECOND_SUBJECT : SUBJECT;
+        memcpy(data - SUBJECT_LEN, subject, SUBJECT_LEN);
         head.number = next++;
         memcpy(data, &head, sizeof head);
         system->publish(data);
@@ -201,7 +159,7 @@ static void take_turn(const struct system *system, double start, double seconds)
 static void read_arguments(int argc, char **argv)
 {
     if (argc != 9 && argc != 10)
-        fail("usage: PROGRAM BOARD NUMBER MEMBERS PUBLISHERS WANTING SIZE GAP WINDOW [ADDRESS]");
+        fail("usage: PROGRAM [alternating] BOARD NUMBER MEMBERS PUBLISHERS WANTING SIZE GAP WINDOW [ADDRESS]");
     number = atol(argv[2]);
     members = atol(argv[3]);
     publishers = atol(argv[4]);
@@ -214,7 +172,10 @@ static void read_arguments(int argc, char **argv)
         fail("MEMBERS or SIZE is out of range");
     publishes = number < publishers;
     wants = number >= members - wanting;
-    wanted = wants ? SUBJECT : publishes ? NULL : OTHER_SUBJECT;
+    if (wants || !publishes)
+        wanted[wanted_count++] = wants ? SUBJECT : OTHER_SUBJECT;
+    if (wants && alternates)
+        wanted[wanted_count++] = SECOND_SUBJECT;
     board = mmap(NULL, MEMBERS_MAX * sizeof *board, PROT_READ | PROT_WRITE, MAP_SHARED, open(argv[1], O_RDWR), 0);
     if (board == MAP_FAILED)
         die(argv[1]);
@@ -226,7 +187,8 @@ static int run_member(int argc, char **argv, const struct system *system)
     char line[128];
     double start, seconds;
 
-    read_arguments(argc, argv);
+    alternates = argc > 1 && strcmp(argv[1], "alternating") == 0;
+    read_arguments(argc - alternates, argv + alternates);
     sem_init(&complete, 0, 0);
     setlinebuf(stdout);
     printf("{\"addr\": \"%s\"}\n", system->open());

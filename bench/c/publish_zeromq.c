@@ -42,7 +42,8 @@ static const char *open_socket(void)
     end = zmq_socket(zmq_ctx_new(), publishes ? ZMQ_XPUB : ZMQ_SUB);
     set(publishes ? ZMQ_SNDHWM : ZMQ_RCVHWM, (int)(ROOM / size));
     if (!publishes) {
-        check(zmq_setsockopt(end, ZMQ_SUBSCRIBE, wanted, SUBJECT_LEN));
+        for (int i = 0; i < wanted_count; i++)
+            check(zmq_setsockopt(end, ZMQ_SUBSCRIBE, wanted[i], SUBJECT_LEN));
         check(zmq_connect(end, address));
         start_thread(read_messages, NULL);
         return "";
@@ -60,7 +61,7 @@ static void await_subscriptions(void)
 {
     char subscription[1 + SUBJECT_LEN];
 
-    for (long member = 1; publishes && member < members; member++)
+    for (long left = members - 1 + (alternates ? wanting : 0); publishes && left > 0; left--)
         check(zmq_recv(end, subscription, sizeof subscription, 0));
 }
 

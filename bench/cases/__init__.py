@@ -2,12 +2,14 @@
 
 from collections.abc import Callable
 
+from harness.builds import build_plain
 from harness.case import Options
 from harness.tables import Table
 
 from .accept import accept
 from .broadcast import broadcast
 from .call import call
+from .channel_layers import build_channels, channels
 from .codec import codec
 from .crash import crash, outage
 from .datagrams import datagrams
@@ -28,8 +30,10 @@ from .publish import build_publish, publish
 from .push_pull import push_pull
 from .python import python
 from .python_requests import python_requests
-from .requests import requests
+from .requests import build_requests, requests
+from .rooms import build_rooms, rooms
 from .shared_map import shared_map
+from .subscriptions import subscriptions
 from .sustained import sustained
 
 CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
@@ -57,9 +61,12 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "call": (call, 15),
     "headers": (headers, 20),
     "distance": (distance, 15),
-    # Late, because these two leave thousands of sockets in TIME_WAIT.
+    "subscriptions": (subscriptions, 120),
+    # Late, because these leave thousands of sockets in TIME_WAIT.
     "messages": (messages, 30),
-    "publish": (publish, 270),
+    "publish": (publish, 280),
+    "rooms": (rooms, 200),
+    "channels": (channels, 60),
     # The longest comes last, so that a run that is stopped early has all others.
     "outage": (outage, 190),
 }
@@ -77,8 +84,16 @@ HEADLINES = (
     "requests",
     "messages",
     "publish",
+    "rooms",
 )
 """The cases that have a row in the manual."""
 
-OWN_BUILDS: dict[str, Callable[[], None]] = {"publish": build_publish}
+OWN_BUILDS: dict[str, Callable[[], None]] = {
+    "requests": build_requests,
+    "headers": build_plain,
+    "subscriptions": build_plain,
+    "publish": build_publish,
+    "rooms": build_rooms,
+    "channels": build_channels,
+}
 """The cases that need neither bench/rust nor the other cases' peers, and the function that builds their programs."""

@@ -6,25 +6,25 @@ from dataclasses import dataclass
 from functools import partial
 
 from harness.brokers import with_version
-from harness.builds import LIBRARY, MODULE, PLAIN, Build, c_with_library, each_build, python_with_library
+from harness.builds import LIBRARY, MODULE, Build, build_plain, c_with_library, each_build, python_with_library
 from harness.case import Options
-from harness.peers import installed
-from harness.programs import BENCH, PYTHON_PEERS, build_available, c_peer, gossip_bench, python_peer
+from harness.peers import FORMER, FORMER_COMMIT, installed
+from harness.programs import BENCH, PYTHON_PEERS, build_available, c_peer, c_with_former_library, python_peer
 from harness.runs import Command, Figures, Samples, interleaved
 from harness.tables import HEADLINE_SAMPLES, PAIRED_ROUNDS, Table, ratio
 from harness.units import cost, duration, rate
 
-from .publishers import SHARED_WINDOW_BYTES, WINDOW_BYTES, Group, Load
+from .publishers import SHARED_WINDOW_BYTES, WINDOW_BYTES, Group, Load, check_unsaturated
 
 BROKERS = ("nats", "redis")
 RELIABLE = "a reliable message"
 LARGE = 16 << 10
-POOL_SIZES = (5, 20, 50)
-POOL_RATE = 200
-"""The publications per second of a whole pool under a steady load."""
+POOL_RATES = {5: 200, 20: 200, 50: 50}
+"""For each number of members, the publications per second of the whole pool under a steady load."""
 RATES = (
     ("publications to 1 subscriber", Load(2, 1, 1), (1.5, 2.5, 1)),
     ("publications to 4 subscribers", Load(5, 1, 4), (1.2, 1.2, 1)),
+    ("publications with 2 alternating subjects", Load(2, 1, 1, alternates=True), (None, None, None)),
     ("publications of 16 KiB to 1 subscriber", Load(2, 1, 1, LARGE), (1.2, 1.2, 0.8)),
     ("publications of 16 KiB to 1 of 4 subscribers", Load(5, 1, 1, LARGE), (None, None, None)),
 )
@@ -62,8 +62,7 @@ def python_peers() -> list[Peer]:
 
 def build_publish() -> None:
     """Builds the plain library unless it is given, and only this case's peers."""
-    if not PLAIN.folder:
-        gossip_bench()
+    build_plain()
     build_available({peer.title: peer.program for peer in [*c_peers(), *python_peers()]})
 
 
@@ -75,6 +74,7 @@ def compare(
     *,
     is_python: bool = False,
     with_reliable: bool = False,
+    may_saturate: bool = True,
 ) -> Samples:
     """Runs this library in turns with the peers."""
     groups: dict[object, Group] = {}
@@ -82,7 +82,10 @@ def compare(
     def sample(program: Command, broker: str = "") -> Figures:
         if (key := tuple(program)) not in groups:
             groups[key] = stack.enter_context(closing(Group(load, seconds, broker)))
-        return groups[key].measure(program)
+        figures = groups[key].measure(program)
+        if not may_saturate:
+            check_unsaturated(figures)
+        return figures
 
     def own(build: Build, *mode: str) -> Figures:
         if is_python:
@@ -96,6 +99,9 @@ def compare(
     if with_reliable:
         contenders[RELIABLE] = each_build(RELIABLE, lambda build: own(build, "reliable"))[RELIABLE]
     contenders |= each_build("gossip", own, MODULE if is_python else LIBRARY)
+    # With alternating subjects, 0.1.4 would fail the check of the order. Large pools would take too long.
+    if FORMER_COMMIT and not is_python and not load.alternates and load.members <= min(POOL_RATES):
+        contenders[FORMER] = lambda: sample([c_with_former_library("publish", FORMER_COMMIT)])
     contenders |= {peer.title: partial(other, peer) for peer in peers}
     with ExitStack() as stack:
         return interleaved(contenders, rounds)
@@ -107,8 +113,8 @@ def publish(table: Table, options: Options) -> None:
     rates(table, options, peers)
     latencies(table, options, peers)
     from_asyncio(table, options)
-    for members in (3,) if options.short else POOL_SIZES:
-        pool(table, options, [peer for peer in peers if peer.name in BROKERS], members)
+    for members, pace in ({3: 200} if options.short else POOL_RATES).items():
+        pool(table, options, [peer for peer in peers if peer.name in BROKERS], members, pace)
     add_notes(table)
 
 
@@ -118,9 +124,9 @@ def rates(table: Table, options: Options, peers: list[Peer]) -> None:
         samples = compare(load, peers, options.of(0.3, 0.02), options.rounds(PAIRED_ROUNDS))
         for peer, goal in zip(peers, goals, strict=True):
             table.add(figure, rate("k/s", 1e-3), samples, "rate", peer.title, ratio(goal) if goal else None)
-            if load == Load(2, 1, 1) and peer.name != "redis":
+            if load == Load(2, 1, 1):
                 table.headline(readme="C" if peer.name == "nats" else "")
-            elif load.wanting < load.members - 1 and peer.name == "nats":
+            elif load.wanting < load.members - 1 and peer.name in BROKERS:
                 table.headline()
         for peer in peers:
             table.add(f"{figure}: CPU time", cost("µs", 1e6), samples, "cpu", peer.title)
@@ -133,7 +139,7 @@ def latencies(table: Table, options: Options, peers: list[Peer]) -> None:
         samples = compare(load, peers, options.of(0.25, 0.02), options.rounds(PAIRED_ROUNDS), with_reliable=count == 1)
         for peer in peers:
             table.add(figure, duration(), samples, "latency", peer.title)
-            if count == 1 and peer.name == "nats":
+            if count == 1 and peer.name in BROKERS:
                 table.headline()
         if count == 1:
             table.add(figure, duration(), samples, "latency", RELIABLE, ratio(1.1))
@@ -153,10 +159,11 @@ def from_asyncio(table: Table, options: Options) -> None:
             table.add(f"Python, asyncio: {figure}", unit, samples, key, peer.title, goal)
 
 
-def pool(table: Table, options: Options, peers: list[Peer], members: int) -> None:
-    """Members that all publish and subscribe, at a steady rate and then in a tight loop."""
+def pool(table: Table, options: Options, peers: list[Peer], members: int, pace: int) -> None:
+    """Members that all publish and subscribe, `pace` times a second in all, and then in a tight loop."""
     rounds = options.rounds(HEADLINE_SAMPLES)
-    steady = compare(Load(members, members, members, gap=members / POOL_RATE), peers, options.of(1, 0.05), rounds)
+    paced = Load(members, members, members, gap=members / pace)
+    steady = compare(paced, peers, options.of(1, 0.05), rounds, may_saturate=options.short)
     flood = compare(Load(members, members, members), peers, options.of(0.2, 0.02), rounds)
     for figure, unit, samples, key in (
         ("steadily: CPU time per delivery", cost("µs", 1e6), steady, "cpu"),
@@ -168,7 +175,7 @@ def pool(table: Table, options: Options, peers: list[Peer], members: int) -> Non
     ):
         for peer in peers:
             table.add(f"{members} members publish {figure}", unit, samples, key, peer.title)
-            if (members, key, peer.name) == (POOL_SIZES[-1], "cpu", "nats"):
+            if (members, key) == (max(POOL_RATES), "cpu"):
                 table.headline()
 
 
@@ -197,10 +204,12 @@ def add_notes(table: Table) -> None:
     )
     table.note(
         "With 1 of 4 subscribers, the other three subscribe to another subject. This library sends every publication to "
-        "them too, whereas the others filter before they send."
+        "them too, whereas the others filter before they send. With alternating subjects, the subscriber has two "
+        "subscriptions, and one thread gets the publications of both in order."
     )
     table.note(
         "Where several members publish, each also subscribes, and gets its own publications too; one way leaves those out. "
-        f"Steadily means {POOL_RATE} publications a second in the whole pool, evenly spaced, which leaves little to batch. "
+        f"Steadily means {POOL_RATES[5]} publications a second in the whole pool, or {POOL_RATES[50]} with 50 members. "
+        "They are evenly spaced, which leaves little to batch. "
         f"At full speed, all publishers together stay within {SHARED_WINDOW_BYTES >> 20} MiB of the slowest subscriber, also with this library."
     )

@@ -12,7 +12,7 @@ from typing import Any
 
 from harness import brokers
 from harness.programs import Missing
-from harness.runs import TIMEOUT, Command, Figures, Server, answer, serving
+from harness.runs import CPUS, TIMEOUT, Command, Figures, Server, answer, serving
 
 BOARD_BYTES = 64 * 64 * 8
 """A counter for each pair of `MEMBERS_MAX` members."""
@@ -22,6 +22,8 @@ SHARED_WINDOW_BYTES = 1 << 20
 """The same for several publishers together. With 50 subscribers, it takes about a second to deliver this much."""
 LEAD = 0.02
 """The seconds from the harness's line to the start, in which all members can read it."""
+SATURATED = 0.75
+"""The share of the machine's CPU time above which a steady load is refused."""
 
 
 @dataclass(frozen=True)
@@ -34,6 +36,8 @@ class Load:
     size: int = 100
     gap: float = 0
     """The seconds between two publications of a publisher, or 0 for as many as possible."""
+    alternates: bool = False
+    """Whether two subjects take turns."""
 
     def window(self, has_broker: bool) -> int:
         """The publications by which a publisher may be ahead, or 0 for no limit.
@@ -80,9 +84,10 @@ class Group:
         if self._broker:
             self._brokers.append(self._stack.enter_context(brokers.running(self._broker)))
         plan = (load.members, load.publishers, load.wanting, load.size, load.gap, load.window(bool(self._broker)))
+        mode = ["alternating"] if load.alternates else []
         for number in range(load.members):
             address = [first.address for first in [*self._brokers, *self._members][:1]]
-            command = [*program, board.name, str(number), *map(str, plan), *address]
+            command = [*program, *mode, board.name, str(number), *map(str, plan), *address]
             self._members.append(self._stack.enter_context(serving(command)))
         ask_all(self._members, "")
 
@@ -99,11 +104,18 @@ class Group:
         figures = {
             "rate": deliveries / (max(report["ended"] for report in reports) - start),
             "cpu": cpu / deliveries,
+            "cores": cpu / (time.monotonic() - start),
             "memory": sum(process.proportional() for process in processes) / len(self._members),
         }
         if len(latencies := [each for report in reports for each in report["latencies"]]) > 1:
             figures |= {"latency": median(latencies), "tail": quantiles(latencies, n=100, method="inclusive")[-1]}
         return figures
+
+
+def check_unsaturated(figures: Figures) -> None:
+    """Refuses a sample of a steady load that has filled the CPUs. Its batches grew, so its CPU time is too low."""
+    if figures["cores"] > SATURATED * len(CPUS):
+        raise Missing(f"the load saturates the machine: it needs {figures['cores']:.1f} of {len(CPUS)} CPUs")
 
 
 def ask_all(members: Sequence[Server], line: str) -> list[dict[str, Any]]:

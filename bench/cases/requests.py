@@ -4,15 +4,21 @@ from collections.abc import Callable
 from functools import partial
 from random import Random
 
-from harness.builds import PLAIN, Build, c_with_library, each_build
+from harness.builds import PLAIN, Build, build_plain, c_with_library, each_build
 from harness.case import Options
 from harness.peers import FORMER_COMMIT, former_of, installed
-from harness.programs import c_peer, c_with_former_library
+from harness.programs import build_available, c_peer, c_with_former_library
 from harness.runs import Command, Figures, Samples, interleaved
 from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import cost, duration, rate
 
 from .messages import KEYED, MODES, TCP, as_argument, calls
+
+
+def build_requests() -> None:
+    """Builds the plain library unless it is given, and only this case's peers."""
+    build_plain()
+    build_available({name: partial(c_peer, name) for name in ("zeromq", "grpc")})
 
 
 def requests(table: Table, options: Options) -> None:

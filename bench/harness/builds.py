@@ -51,6 +51,12 @@ PLAIN = given("plain", os.environ.get("BENCH_PLAIN", "")) or Build("plain")
 OPTIMISED = given("optimised", os.environ.get("BENCH_OPTIMISED", ""))
 
 
+def build_plain() -> None:
+    """Builds the plain library and module, unless they are given."""
+    if not PLAIN.folder:
+        gossip_bench()
+
+
 def plain_of(own: str) -> str:
     """The name of a contender of this library when its plain build runs beside the optimised one."""
     return f"{own}, plain build"
@@ -68,9 +74,9 @@ def c_with_library(name: str, build: Build) -> Path:
     return link_c(name, build.file(LIBRARY), OUT / build.name)
 
 
-def python_with_library(script: str, build: Build) -> Command:
+def python_with_library(script: str, build: Build, python: str | Path = sys.executable) -> Command:
     """The command that runs a script of bench with the Python package."""
-    return ["env", f"BENCH_PACKAGE={package(build)}", sys.executable, BENCH / script]
+    return ["env", f"BENCH_PACKAGE={package(build)}", python, BENCH / script]
 
 
 @cache

@@ -28,6 +28,7 @@ PYTHON_PEERS = {
     "grpc": ("grpcio", "1.86.1"),
     "nats": ("nats-py", "2.17.0"),
     "redis": ("redis[hiredis]", "8.2.1"),
+    "channels": ("channels-redis", "4.3.0"),
 }
 """For each peer in Python, its package and version."""
 
@@ -95,6 +96,16 @@ def former(commit: str) -> Path:
     return PROFILE.folder(copy / "target") / "gossip-bench"
 
 
+def former_library(commit: str) -> Path:
+    """The C library of another commit. If `commit` is a folder that has one, nothing is built."""
+    prebuilt = Path(commit).expanduser().resolve() / "libgossip.so"
+    if prebuilt.is_file():
+        return prebuilt
+    if prebuilt.parent.is_dir():
+        raise Broken(f"BENCH_FORMER names the folder {prebuilt.parent}, which has no {prebuilt.name}")
+    return former(commit).with_name(prebuilt.name)
+
+
 @cache
 def c(name: str) -> Path:
     """A program of bench/c without the library."""
@@ -104,8 +115,7 @@ def c(name: str) -> Path:
 @cache
 def c_with_former_library(name: str, commit: str) -> Path:
     """A program of bench/c against the library of another commit. It must use only functions that this library has."""
-    library = former(commit).with_name("libgossip.so")
-    return link_c(name, library, library.parent.parent / "bench")
+    return link_c(name, former_library(commit), OUT / "former")
 
 
 @cache
@@ -160,7 +170,7 @@ def compile_c(name: str, more: list[str | Path], folder: Path = OUT) -> Path:
         source, compiler, standard = source.with_suffix(".cpp"), os.environ.get("CXX", "c++"), "-std=c++17"
         check_wanted(name, compiler)
     flags = [standard, "-D_GNU_SOURCE", "-O2", "-Wall", "-Wextra", "-Werror"]
-    built = run([compiler, *flags, source, "-o", out, "-pthread", *more], ROOT)
+    built = run([compiler, *flags, source, "-o", out, "-pthread", *more, "-lm"], ROOT)
     if built.returncode != 0:
         raise Broken(built.stderr)
     return out
