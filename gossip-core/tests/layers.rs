@@ -131,6 +131,7 @@ const LOG_TARGETS: &str = "
     pool::parts::crashes::lack pool::parts::crashes::opened pool::parts::map pool::parts::map::spreading
     pool::parts::map::streams pool::parts::messages::receiving pool::parts::messages::sending
     pool::parts::migration::coordinator pool::parts::migration::participant pool::parts::migration::stage
+    pool::parts::publications::cursors pool::parts::publications::subscriber pool::parts::publications::subscriptions
     pool::parts::push_pull pool::parts::push_pull::joins pool::parts::rejoin::isolation
     pool::parts::rejoin::lost pool::parts::rejoin::seeds runtime::address runtime::callbacks runtime::driver
     runtime::driver::inbound runtime::driver::seeds runtime::launch runtime::node runtime::stream

@@ -76,6 +76,40 @@ fn a_node_whose_name_is_in_use_reports_a_loss_and_recovers_when_the_name_is_free
 }
 
 #[test]
+fn a_name_conflict_ends_with_the_last_member() {
+    for_each_seed(3, |world| {
+        let [seed, holder] = pool(world);
+        subscribe(world, holder, ALL);
+        let twin = world.spawn_as(holder, &seeded(world, &[seed]));
+        world.run_for(3 * SECOND);
+
+        world.kill(holder);
+        world.kill(seed);
+        world.run_for(60 * SECOND);
+        let id = subscribe(world, twin, ALL);
+        publish(world, twin, "s", b"");
+
+        assert_eq!(read(world, twin, id), ["s"]);
+    });
+}
+
+#[test]
+fn a_leave_does_not_let_a_first_publish_skip_the_check_of_the_name() {
+    for_each_seed(3, |world| {
+        let [seed, holder] = pool(world);
+        subscribe(world, holder, ALL);
+        world.pause(holder);
+        let script = world.spawn_as(holder, &seeded(world, &[seed]));
+        let task = world.publish(script, "s", b"", 10 * SECOND).unwrap();
+        world.run_for(SECOND / 10);
+
+        world.leave(script);
+
+        assert!(matches!(world.outcome(script, task), Some(Outcome::Cancelled)));
+    });
+}
+
+#[test]
 fn each_subscription_of_a_node_with_the_wrong_key_reports_one_loss() {
     for_each_seed(3, |world| {
         let [seed] = pool(world);

@@ -291,3 +291,39 @@ fn a_reader_that_takes_5_mib_a_second_loses_nothing_of_several_bursts_beside_a_f
         flood(world, &[a, b, c, d], &[steady, fast], Duration::from_millis(25));
     });
 }
+
+#[test]
+fn the_only_subscriber_loses_nothing_on_a_link_of_300_kib_a_second() {
+    for_each_seed(1, |world| {
+        world.set_send_buffer(6 << 10);
+        world.set_quality(Quality::lan().with_latency(Latency::Fixed(Duration::from_millis(10))));
+        let [a, b] = uncompressed(world);
+
+        flood(world, &[a], &[b], Duration::from_millis(5));
+    });
+}
+
+#[test]
+fn a_distant_subscriber_delays_the_others_only_once_if_it_is_slow_or_frozen() {
+    for (is_frozen, most) in [(false, SECOND * 15 / 2), (true, SECOND * 5 / 2)] {
+        for_each_seed(1, |world| {
+            // At most 850 KiB a second reach the distant one.
+            world.set_send_buffer(256 << 10);
+            let [a, near, far] = uncompressed(world);
+            let distant = Quality::lan().with_latency(Latency::Fixed(Duration::from_millis(150)));
+            world.set_quality_between(a, far, distant.clone());
+            world.set_quality_between(far, a, distant);
+            for host in [near, far] {
+                subscribe(world, host, Subjects::Exact("other"));
+            }
+            publish(world, a, "first", b"");
+            if is_frozen {
+                world.pause(far);
+            }
+
+            let took: Duration = (0..120).map(|_| publish(world, a, "s", &vec![0; 250 << 10])).sum();
+
+            assert!(took < most, "{took:?}");
+        });
+    }
+}

@@ -176,3 +176,53 @@ fn errors_name_the_refusing_seed_and_the_state_of_the_node() {
     seed.shutdown(PATIENCE).unwrap();
     assert!(matches!(at_seed.publish("s", b"", PATIENCE), Err(Error::Closed)));
 }
+
+#[test]
+fn a_shared_queue_keeps_the_order_while_it_is_read() {
+    let (_nodes, ada, bob) = pair();
+    let (events, subjects) = (Events::new(1), ["user:online", "user:offline", "user:away"]);
+    let _kept = subjects.map(|subject| bob.subscribe_to(subject, &events, 0).unwrap());
+
+    thread::scope(|scope| {
+        scope.spawn(|| (0..10_000).for_each(|expected| assert_eq!(number(&next(&events)), expected)));
+        for number in 0..10_000_u32 {
+            ada.publish(subjects[number as usize % 3], &number.to_be_bytes(), PATIENCE).unwrap();
+        }
+    });
+}
+
+#[test]
+fn nodes_that_share_a_queue_fill_it_in_the_order_of_arrival() {
+    let (events, nodes) = (Events::new(1), ["ada", "bob"].map(|name| started_with(name, PoolConfig::wan(1))));
+    let _kept = nodes.each_ref().map(|(_, pool, _)| pool.subscribe_to("s", &events, 0).unwrap());
+
+    for number in 0..10_u32 {
+        nodes[number as usize % 2].1.publish("s", &number.to_be_bytes(), PATIENCE).unwrap();
+        eventually("it is queued", || events.stats().pending == number as usize + 1);
+    }
+
+    assert!((0..10).all(|expected| number(&next(&events)) == expected));
+}
+
+#[test]
+fn more_subscriptions_than_one_step_serves_fill_overflow_and_end() {
+    const COUNT: usize = 2200;
+    let (_node, pool, _) =
+        started_with("ada", PoolConfig { subscription_queue_size: 1 << 20, ..PoolConfig::wan(1) });
+    let (shared, own) = (Events::new(1), [(); COUNT].map(|()| Events::new(1)));
+    let queues = || own.iter().chain([&shared; COUNT]);
+    for events in queues() {
+        pool.subscribe_to("s", events, 0).unwrap().detach();
+    }
+
+    for number in 0..2_u32 {
+        pool.publish("s", &number.to_be_bytes().repeat(200_000), PATIENCE).unwrap();
+    }
+
+    eventually("the first is dropped", || shared.stats().dropped == COUNT as u64);
+    assert!(queues().all(|it| matches!(it.take_one(Some(PATIENCE)), Ok(Event::PublicationsLost { .. }))));
+    assert!(own.iter().all(|events| number(&next(events)) == 1));
+    assert_eq!((pool.unsubscribe(&shared, 0).unwrap(), shared.stats().pending), (COUNT, 0));
+    drop(own);
+    eventually("all have ended", || pool.stats().unwrap().machine.subscriptions == 0);
+}

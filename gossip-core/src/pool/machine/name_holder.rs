@@ -43,8 +43,9 @@ impl Machine {
     pub(super) fn follow_name_holder(&mut self) {
         let Some(holder) = &mut self.name_holder else { return };
         holder.has_responded |= self.context.swim.has_namesake_at(holder.addr) == Some(true);
-        // A response makes the node join again, so a join that still counts has met no live holder.
-        if self.namesake.is_none() && self.rejoin.joined().is_some() {
+        // A response makes the node join again, so a join that still counts has met no live holder. Without
+        // members, nothing lists the holder any more.
+        if self.namesake.is_none() && (self.rejoin.joined().is_some() || !self.context.swim.has_peers()) {
             self.name_holder = None;
         }
     }

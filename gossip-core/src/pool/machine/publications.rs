@@ -105,6 +105,7 @@ impl Machine {
             return false;
         }
         self.at(now);
+        self.follow_links();
         self.read_hidden_news();
         let join = self.join_state();
         if let Some(part) = &mut self.publications {
@@ -119,7 +120,14 @@ impl Machine {
         self.publications.iter_mut().flat_map(|part| part.subscriber.subscriptions.actions.drain(..))
     }
 
+    fn follow_links(&mut self) {
+        if let (Some(part), Some(links)) = (&mut self.publications, &self.links) {
+            part.publisher.follow_links(|member| links.path(&self.context, member));
+        }
+    }
+
     fn advance_publisher(&mut self) {
+        self.follow_links();
         let join = self.join_state();
         self.with_publications(|part, context| part.advance_publisher(context, &join));
     }
@@ -134,9 +142,7 @@ impl Machine {
                     }
                 }
                 (HiddenNews::Result(task, result), Some(part)) => {
-                    part.on_result(&mut self.context, task, result, |context, member| {
-                        links.round_trip(context, member)
-                    });
+                    part.on_result(&mut self.context, task, result);
                 }
                 (HiddenNews::Result(..), None) => {}
             }
@@ -230,6 +236,7 @@ impl Machine {
                 awaited_until = awaited_until.max(holder.response_due);
             }
         }
-        JoinState { awaited_until, is_refused, refusals, is_leaving }
+        let has_subscribing_namesake = self.name_holder.is_some_and(|holder| holder.subscribes);
+        JoinState { awaited_until, has_subscribing_namesake, is_refused, refusals, is_leaving }
     }
 }

@@ -33,8 +33,9 @@ interruptible!(
     /// It waits only in two cases, and publishes nothing if `timeout` expires then:
     ///
     /// - The first call waits up to 2 s for the node's join, and up to 2 s for the subscribers. It fails with
-    ///   [`Error::Join`] if a seed refuses the node.
-    /// - If 4 MiB are unacknowledged, it waits up to 2 s for the slowest subscriber.
+    ///   [`Error::Join`] if a seed refuses the node, or if a subscribing member has the node's name.
+    /// - If 4 MiB are unacknowledged, it waits for the slowest subscriber. One that reads 4 MiB a second sets the pace
+    ///   for as long as the stream lasts. A frozen one delays the publisher once, by 2 s.
     pub async fn publish(&self, subject: &str, data: &[u8], timeout: Duration) -> Result<(), Error> {
         if self.0.publish_at_once(checked_record(subject, data, &self.1)?) {
             return Ok(());
@@ -47,8 +48,9 @@ interruptible!(
     /// this call becomes an [`Event::Published`](crate::Event::Published) with this `tag` in `events`, or else an
     /// [`Event::PublicationsLost`](crate::Event::PublicationsLost) follows.
     ///
-    /// The queue's capacity doesn't apply. Instead, the subscription may have 4 MiB in it. Publishers then wait until the
-    /// oldest publication has been queued for a second, after which `PublicationsLost` replaces them all.
+    /// The queue's capacity doesn't apply. Instead, the subscription may have `subscription_queue_size` bytes in it.
+    /// Publishers then wait up to a second for the reader, after which `PublicationsLost` replaces the queued publications.
+    /// Subscriptions that share a queue get each publisher's publications in order.
     ///
     /// The node's first call waits up to 2 s for its join, and up to 2 s for the members. The subscription ends when you
     /// drop the result, or close or drop the queue.

@@ -25,7 +25,7 @@ const GONE_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub(super) struct Contact {
-    heard: Option<Time>,
+    pub(super) heard: Option<Time>,
     /// The check that awaits a response.
     check: Option<Check>,
     /// When the member left.

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
+use crate::base::time::Time;
 use crate::pool::api::request::{Callee, RequestError, RequestId};
 use crate::pool::context::{Context, target};
 use crate::pool::exchange::Refusal;
@@ -53,10 +54,9 @@ impl Links {
         self.is_dirty = true;
     }
 
-    /// The round trip that the link to a member has measured, or zero.
-    pub(crate) fn round_trip(&self, context: &Context, member: &NodeName) -> Duration {
-        let record = context.swim.roster().get(member.as_bytes());
-        record.and_then(|record| self.outbound.round_trip(record.node.addr.socket_addr())).unwrap_or_default()
+    /// The round trip of the link to a member, and the time of its last response.
+    pub(crate) fn path(&self, context: &Context, member: &NodeName) -> Option<(Duration, Time)> {
+        self.outbound.path(context.swim.roster().get(member.as_bytes())?.node.addr.socket_addr())
     }
 
     pub(crate) fn has_hidden_news(&self) -> bool {

@@ -12,6 +12,7 @@ use crate::pool::api::publication::{PublicationLimits, SUBSCRIBERS};
 use crate::pool::context::{Context, boot_id_of};
 use crate::pool::parts::publications::calls::{Attempts, Calls, Purpose};
 use crate::pool::parts::publications::deferral::Deferral;
+use crate::pool::parts::publications::distance::Distance;
 use crate::pool::parts::publications::log::{Entry, KEPT_FOR, Log, Receiver, SentBatch};
 use crate::pool::parts::publications::questions::ask_if_listed;
 use crate::swim::node::State;
@@ -25,14 +26,6 @@ pub(super) const NOT_AWAITED_FOR: Duration = Duration::from_secs(10);
 
 /// While a batch is open, its member is asked at this interval whether it still responds.
 const ASKED_AFTER: Duration = Duration::from_millis(500);
-
-/// A member whose acknowledgement takes this long, without waiting for a reader, gets longer batches.
-const DISTANT: Duration = Duration::from_millis(25);
-
-/// TCP's slow start takes about this many round trips to grow from ten segments (RFC 6928) to the size of a log. They
-/// don't count against a member, up to the longest round trip between continents.
-const SLOW_START: u32 = 8;
-const FARTHEST: Duration = Duration::from_millis(400);
 
 #[derive(Debug, Default)]
 pub(super) struct Cursors {
@@ -54,8 +47,7 @@ struct Cursor {
     /// The publications before this number are older than the cursor, or have been counted as unsent.
     counted: u64,
     sent: SentBatch,
-    is_distant: bool,
-    slow_start: Duration,
+    distance: Distance,
     /// When the member is asked next, and when it last answered, while the latest batch is open.
     question_due: Time,
     answered: Option<Time>,
@@ -69,9 +61,9 @@ struct Cursor {
 
 impl Cursor {
     /// Until when a full log waits for this member to acknowledge the `oldest` entry.
-    fn awaited_until(&self, oldest: &Entry) -> Time {
+    fn awaited_until(&self, oldest: &Entry, limits: PublicationLimits) -> Time {
         let since = oldest.sent.unwrap_or_else(|| oldest.made.max(self.responded)).max(self.excused_until);
-        self.responded.clamp(since, since + self.slow_start) + PATIENCE
+        self.distance.allow(since, limits) + PATIENCE
     }
 
     /// Until when its next batch can wait.
@@ -154,6 +146,15 @@ impl Cursors {
         }
     }
 
+    /// `link` gives the round trip to a member, and the time of its last response.
+    pub(super) fn follow_links(&mut self, link: impl Fn(&NodeName) -> Option<(Duration, Time)>) {
+        for (name, cursor) in &mut self.by_member {
+            if let Some((round_trip, heard)) = cursor.attempts.open.and_then(|_| link(name)) {
+                cursor.distance.on_link(round_trip, heard);
+            }
+        }
+    }
+
     fn of_process(&mut self, member: &NodeName, instance: u64) -> Option<&mut Cursor> {
         self.by_member.get_mut(member).filter(|cursor| cursor.boot_id == boot_id_of(instance))
     }
@@ -181,10 +182,10 @@ impl Cursors {
     }
 
     /// Until when a full log waits before it drops its `oldest` entry.
-    pub(super) fn awaited_until(&self, now: Time, oldest: &Entry) -> Time {
+    pub(super) fn awaited_until(&self, now: Time, oldest: &Entry, limits: PublicationLimits) -> Time {
         let behind = self.by_member.values().filter(|cursor| cursor.next <= oldest.first);
         let awaited = behind.filter(|cursor| cursor.not_awaited_until <= now);
-        awaited.map(|cursor| cursor.awaited_until(oldest)).max().unwrap_or(Time::ZERO)
+        awaited.map(|cursor| cursor.awaited_until(oldest, limits)).max().unwrap_or(Time::ZERO)
     }
 
     /// The earliest expiry of the `oldest` entry. It is kept for a member that is still making its way through the log.
@@ -237,10 +238,9 @@ impl Cursors {
                 needs_goodbye,
                 has_hint: cursor.deferral.is_some(),
             };
-            // A batch grows in steps, because TCP needs many round trips for a long one after short ones.
-            let grown = if cursor.is_distant { (4 * cursor.sent.size).min(limits.log / 4) } else { 0 };
             cursor.skip_dropped(context, name, log);
-            let (data, sent) = log.batch(context, cursor.next, receiver, limits.batch.max(grown));
+            let (data, sent) = log.batch(context, cursor.next, receiver, cursor.distance.batch_size(limits));
+            cursor.distance.on_batch(sent.at, sent.size, sent.end < log.end);
             (cursor.sent, cursor.question_due, cursor.answered) = (sent, sent.at + ASKED_AFTER, None);
             let purpose = Purpose::Batch(name.clone());
             cursor.attempts.open = Some(calls.begin(context, purpose, vec![name.clone()], data));
@@ -260,7 +260,6 @@ impl Cursors {
         member: &NodeName,
         batch: TaskId,
         reply: Option<Acknowledgement>,
-        round_trip: Duration,
     ) {
         let Some(cursor) = self.with_batch(member, batch) else { return };
         let Some(Acknowledgement { was_held, wanted }) = reply else {
@@ -269,9 +268,9 @@ impl Cursors {
         cursor.responded = now;
         if was_held {
             cursor.excused_until = now;
+        } else {
+            cursor.distance.on_acknowledged(now.since(cursor.sent.at));
         }
-        cursor.is_distant = !was_held && now >= cursor.sent.at + DISTANT;
-        cursor.slow_start = if round_trip <= FARTHEST { round_trip * SLOW_START } else { Duration::ZERO };
         (cursor.next, cursor.has_goodbye) = (cursor.sent.end.max(wanted), cursor.sent.is_last);
         cursor.attempts = Attempts::default();
     }

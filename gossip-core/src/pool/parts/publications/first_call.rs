@@ -18,6 +18,8 @@ pub(crate) struct JoinState {
     pub(crate) is_refused: bool,
     /// Why a first `publish` would miss subscribers: those seeds, or that node if it subscribes.
     pub(crate) refusals: Vec<(SocketAddr, ExchangeError)>,
+    /// A seed lists a subscriber with this node's name, which may or may not be alive.
+    pub(crate) has_subscribing_namesake: bool,
     /// A call of `leave` is in progress.
     pub(crate) is_leaving: bool,
 }

@@ -12,6 +12,7 @@ mod audience;
 mod calls;
 mod cursors;
 mod deferral;
+mod distance;
 mod first_call;
 mod held_batch;
 mod hints;
@@ -23,12 +24,9 @@ mod subject_index;
 mod subscriber;
 mod subscriptions;
 
-use std::time::Duration;
-
 use bytes::Bytes;
 
 use crate::base::ids::TaskId;
-use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::publication::PublicationLimits;
 use crate::pool::api::request::{RequestError, RequestId};
@@ -104,7 +102,6 @@ impl Publications {
         context: &mut Context,
         task: TaskId,
         result: Result<Bytes, RequestError>,
-        round_trip: impl FnOnce(&Context, &NodeName) -> Duration,
     ) {
         let now = context.now();
         self.is_dirty = true;
@@ -116,7 +113,7 @@ impl Publications {
                 let end = self.publisher.next_number();
                 let reply = Acknowledgement::decode(&reply)
                     .map(|it| Acknowledgement { wanted: it.wanted.min(end), ..it });
-                self.publisher.cursors.on_result(now, &member, task, reply, round_trip(context, &member));
+                self.publisher.cursors.on_result(now, &member, task, reply);
             }
             Some(Purpose::Holds(member, batch)) => {
                 self.publisher.cursors.on_answer(now, &member, batch, Answer::decode(&reply).is_some());

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::base::ids::TaskId;
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::{JoinReport, Outcome};
 use crate::pool::api::publication::PublicationLimits;
@@ -89,6 +90,13 @@ impl Publisher {
         self.cursors.are_busy()
     }
 
+    /// Distances matter only in a burst, so lone publications are spared the look-ups.
+    pub(crate) fn follow_links(&mut self, link: impl Fn(&NodeName) -> Option<(Duration, Time)>) {
+        if self.log.size > self.limits.batch {
+            self.cursors.follow_links(link);
+        }
+    }
+
     /// Ends the calls that needn't wait any more. Returns when there is more to do.
     pub(super) fn admit(&mut self, context: &mut Context, join: &JoinState) -> Time {
         let now = context.now();
@@ -145,7 +153,7 @@ impl Publisher {
         {
             let is_full = self.log.size + first.get().size() > self.limits.log;
             if is_full && let Some(oldest) = self.log.oldest() {
-                let until = self.cursors.awaited_until(now, oldest);
+                let until = self.cursors.awaited_until(now, oldest, self.limits);
                 if now < until {
                     context.stats.publish_waits += u64::from(self.delayed.is_none());
                     self.delayed.get_or_insert_with(|| (*first.key(), now));
@@ -167,7 +175,10 @@ impl Publisher {
     /// A leave begins, and cancels the node's join.
     pub(crate) fn on_leave(&mut self, context: &mut Context, join: &JoinState) {
         let is_joined = join.awaited_until <= context.now() && join.refusals.is_empty();
-        if self.first_call.awaits_join() && !is_joined && !context.swim.has_peers() {
+        if self.first_call.awaits_join()
+            && !is_joined
+            && (join.has_subscribing_namesake || !context.swim.has_peers())
+        {
             self.end_first_call(context, || Outcome::Cancelled);
         }
     }

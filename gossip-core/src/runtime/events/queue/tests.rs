@@ -93,3 +93,33 @@ fn a_request_is_withdrawn_although_the_reader_has_the_lock() {
 
     assert_eq!(drain(&events), ["ended"]);
 }
+
+#[test]
+fn publications_keep_their_order_and_those_of_an_ended_subscription_go() {
+    let events = Events::new(1);
+    let [(_a, a), (_b, b)] = pair(&Events::new(1));
+    let [_odd, _even, ended] =
+        ["odd", "even", "ended"].map(|subject| a.subscribe_to(subject, &events, 0).unwrap());
+    let subject = |event| match event {
+        Ok(Event::Published { publication, .. }) => publication.subject().to_owned(),
+        other => format!("{other:?}"),
+    };
+    let later = Events::new(1);
+    let _later = a.subscribe_to("later", &later, 0).unwrap();
+    let deliver = || {
+        for subject in ["ended", "odd", "even", "odd", "later"] {
+            b.publish(subject, b"", PATIENCE).unwrap();
+        }
+        later.take_one(Some(PATIENCE)).unwrap();
+    };
+    deliver();
+
+    events.state.inspect(|_| {
+        deliver();
+        drop(ended);
+    });
+
+    let read = [(); 6].map(|()| subject(events.take_one(Some(PATIENCE))));
+    assert_eq!(read, ["odd", "even", "odd", "odd", "even", "odd"]);
+    assert_eq!((events.stats().pending, events.stats().dropped), (0, 2));
+}
