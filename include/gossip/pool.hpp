@@ -821,7 +821,7 @@ public:
     }
 
     /// Subscribes to `subject` for as long as the result exists. `into` receives events of the types `publication`
-    /// and `publications_lost`, with `tag`. Its limits don't apply: each subscription has room for 4 MiB.
+    /// and `publications_lost`, with `tag`. Its limits don't apply: each subscription holds `subscription_queue_size` bytes.
     ///
     /// Blocks: the first subscription waits for the join and for the members, up to 2 s each. Errors: invalid_arg,
     /// invalid_utf8, cancelled; invalid_state after a leave; closed, also for the queue.

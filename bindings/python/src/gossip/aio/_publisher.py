@@ -33,10 +33,11 @@ class Publisher:
         limits of those of a `request`. Publications arrive at most once, and in the order of this node's calls.
 
         The call doesn't wait for the delivery, but `leave` does. The first call waits up to 4 s for the join and for
-        the subscribers. Later calls wait only while 4 MiB are undelivered, and a slow subscriber delays them once, by
-        2 s. After a `TimeoutError`, nothing was published.
+        the subscribers. Later calls wait only while 4 MiB are undelivered. A subscriber that reads 4 MiB a second
+        sets their pace, and a frozen one delays them once, by 2 s. After a `TimeoutError`, nothing was published.
 
-        Raises `JoinError` if a seed refuses this node, and `NotJoinedError` after `leave`.
+        Raises `JoinError` if a seed refuses this node, or if a subscribing member has this node's name. Raises
+        `NotJoinedError` after `leave`.
 
         If the call is cancelled, the publication may still arrive.
         """
@@ -56,11 +57,11 @@ class Publisher:
         `PublicationsLost` does, unless its publisher ends while it can't reach this node.
 
         The first call waits up to 4 s, for the join and until the members know of it. From then on, this node receives
-        all publications of the pool, and further subscriptions need no network. Raises `NotStartedError` before the
+        all publications of the pool, and further subscriptions begin at once. Raises `NotStartedError` before the
         node has started.
 
-        A subscription holds 4 MiB. If it is full and its oldest publication is a second old, `PublicationsLost`
-        replaces its contents. So close a subscription that you no longer read.
+        A subscription holds `subscription_queue_size` bytes. When it is full, publishers wait up to a second, and then
+        `PublicationsLost` replaces its contents. So close a subscription that you no longer read.
 
         A subscription needs no file descriptor, so you can have thousands.
         """
