@@ -52,11 +52,15 @@ def test_a_channel_is_given_up_after_the_expiry(make_layer: MakeLayer, monkeypat
     eventually(lambda: not pool.servers("channels:asgi:jobs"))
 
 
-def test_idle_channels_make_room_for_new_ones(make_layer: MakeLayer, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gossip.contrib._named_channels.IDLE", 0)
-    worker = make_layer()
+@pytest.mark.parametrize("idle_at_first", [0, 3600])
+def test_idle_channels_make_room_for_new_ones(
+    make_layer: MakeLayer, monkeypatch: pytest.MonkeyPatch, idle_at_first: float
+) -> None:
+    monkeypatch.setattr("gossip.contrib._named_channels.IDLE", idle_at_first)
+    worker = make_layer(expiry=3600)
     for number in range(40):
         receive_briefly(worker, f"reply{number}")
+    monkeypatch.setattr("gossip.contrib._named_channels.IDLE", 0)
     run(make_layer().send("reply39", numbered(1)))
 
     assert run(worker.receive("reply39")) == numbered(1)

@@ -24,6 +24,9 @@ CALL_TIMEOUT = 3.0
 IDLE = 10.0
 """Seconds after its last `receive` at which a process counts as busy, and leaves a channel to its other workers."""
 
+ANNOUNCED = 32
+"""The most topics that a node announces. It serves further ones without an error, but no sender finds them."""
+
 _FULL = (Refusal.DECLINED, Refusal.TOPIC_FULL, Refusal.QUEUE_FULL, Refusal.BACKLOG)
 """The refusals of workers that have no room. The others mean that there is no worker at the moment."""
 
@@ -44,13 +47,11 @@ class NamedChannels:
     def receiving(self, channel: str) -> Iterator[None]:
         """Makes this process a worker of the channel."""
         with self._lock:
-            try:
-                self._serve(channel)
-            except RegistrationError:
-                # A node serves only 32 topics.
+            # Already at half of the limit, because the application may serve topics in the same pool.
+            if channel not in self._receivers and len(self._receivers) >= ANNOUNCED // 2:
                 for idle in self._idle_for(IDLE):
                     self._forget(idle)
-                self._serve(channel)
+            self._serve(channel)
             self._receivers[channel] += 1
         try:
             yield
@@ -80,7 +81,8 @@ class NamedChannels:
     def tend(self) -> None:
         """Stops serving idle channels, and passes held messages to the workers that have appeared."""
         with self._lock:
-            for channel in self._idle_for(max(IDLE, self._boxes.limits.expiry)):
+            is_crowded = len(self._receivers) > ANNOUNCED
+            for channel in self._idle_for(IDLE if is_crowded else max(IDLE, self._boxes.limits.expiry)):
                 self._forget(channel)
             for channel in self._idle_for(IDLE):
                 self._serve_if_last(channel)
