@@ -1,12 +1,18 @@
 """The ports and addresses of the backends, on hosts with a firewall or two networks."""
 
+import logging
+from queue import SimpleQueue
 from typing import Any
+from unittest.mock import Mock, PropertyMock
 
+import gossip
 import pytest
+from gossip.contrib import _seed_port
 from gossip.contrib._worker_settings import WorkerSettings
 from process.crash_lab import Lab
 from process.test_crashes import MakeLab
 from process.test_crashes import make_lab as make_lab
+from support import DEADLINE
 
 from frameworks.sites import Site, recipe
 from frameworks.sites import site as site
@@ -67,6 +73,24 @@ def test_the_only_seed_may_resolve_to_loopback(site: Site, make_lab: MakeLab, se
 
     for server in site.programs:
         assert server.says("members .*") == f"members {['10.78.0.2'] * 3 + ['10.78.1.2'] * 2}"
+
+
+def test_the_seed_waits_for_a_worker_that_is_slow_to_choose_its_address(monkeypatch: pytest.MonkeyPatch) -> None:
+    worker, hosts, advertised = Mock(), iter(["172.30.1.2"] * 3), SimpleQueue[str]()
+    type(worker.local_node).host = PropertyMock(side_effect=lambda: next(hosts, "10.78.1.2"))
+
+    def open_node(config: gossip.Config) -> None:
+        advertised.put(config.advertise_addr)
+        raise gossip.ClosedError("the test needs no node")
+
+    monkeypatch.setattr(_seed_port, "Gossip", open_node)
+    monkeypatch.setattr(_seed_port, "resolve", set)
+    monkeypatch.setattr(_seed_port, "source_towards", lambda *_: "10.78.1.2")
+    monkeypatch.setattr(_seed_port, "CHOICE_TIMEOUT", DEADLINE)
+    seed = _seed_port.SeedPort(WorkerSettings({"seeds": ["10.78.0.2"]}), worker, logging.getLogger("gossip.channels"))
+
+    assert advertised.get(timeout=DEADLINE) == "10.78.1.2"
+    seed.close()
 
 
 def test_a_seed_that_has_guessed_the_wrong_network_says_so(site: Site, make_lab: MakeLab) -> None:

@@ -2,6 +2,7 @@
 
 import errno
 import logging
+from contextlib import suppress
 from ipaddress import ip_address
 from threading import Event, Thread
 
@@ -9,6 +10,7 @@ from .._config import Config
 from .._node import Gossip
 from .._pool import Pool
 from .._signal_mask import with_signals_blocked
+from .._wait import monotonic
 from ..errors import ClosedError
 from ._firewall import watch_firewalls
 from ._seed_addresses import is_loopback, is_this_host, resolve, source_towards
@@ -18,6 +20,9 @@ __all__ = ["SeedPort"]
 
 RETRY = 0.25
 """Seconds between attempts to bind the port, and between checks of the worker's address."""
+
+CHOICE_TIMEOUT = 1.5
+"""Seconds to wait until the worker advertises an address that leads to the seeds. It may prefer another one."""
 
 
 class SeedPort:
@@ -45,8 +50,8 @@ class SeedPort:
         self._thread.join()
 
     def _run(self) -> None:
-        # Meanwhile the worker resolves the same names, and chooses its address by them.
-        self._look_up_seeds()
+        with suppress(ClosedError):
+            self._look_up_seeds()
         has_warned = False
         while not self._closing.is_set():
             try:
@@ -71,9 +76,19 @@ class SeedPort:
         bound = [ip_address(str(address).strip("[] ")) for address in config.bind_addr]
         if any(address.is_unspecified for address in bound):
             self._is_address_a_guess = not config.advertise_addr and 0 < len(loopback) == len(addresses)
+            if not config.advertise_addr:
+                self._await_choice(addresses.difference(loopback))
         elif not any(address.is_loopback for address in bound):
             # The other processes of this host look for the seed there.
             self._aliases = list(filter(is_this_host, loopback))
+
+    def _await_choice(self, seeds: set[str]) -> None:
+        """Until the worker has resolved the seeds too, its address may be one that the other hosts can't reach."""
+        sources = {source_towards(seed, self._settings.seed_port) for seed in seeds} - {None}
+        deadline = monotonic() + CHOICE_TIMEOUT
+        while sources and self._worker.local_node.host not in sources:
+            if monotonic() >= deadline or self._closing.wait(0.01):
+                return
 
     def _hold_port(self) -> None:
         """Runs the node until `close`, or until the worker advertises another address."""
