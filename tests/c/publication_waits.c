@@ -40,8 +40,43 @@ static void a_stuck_reader_loses_only_its_own_publications(void)
     free_peer(bob);
 }
 
+/* A node's first calls wait only this long for the join. Valgrind may need longer when it first meets the code. */
+enum { FIRST_WAIT_MS = 2000 };
+
+/* Like EXPECT, but returns 0 if that wait has ended. The test then starts again with a new node. */
+#define EXPECT_IN_TIME(expected, call) \
+    do { \
+        const gossip_status_t status = (call); \
+        if (now_ms() - begun >= FIRST_WAIT_MS) \
+            return 0; \
+        check_status(__FILE__, __LINE__, #call, (expected), status); \
+    } while (0)
+
+static int give_up_first_calls(gossip_pool_t *pool, gossip_queue_t *queue, gossip_interrupt_t *interrupt)
+{
+    const int64_t begun = now_ms();
+
+    EXPECT_IN_TIME(GOSSIP_ERR_AGAIN, gossip_pool_publish(pool, "s", "again", 5, 0, NULL));
+    EXPECT_IN_TIME(GOSSIP_ERR_TIMEOUT, gossip_pool_publish(pool, "s", "timeout", 7, 1, NULL));
+    OK(gossip_pool_publish_async(pool, "s", "cancelled", 9, PATIENCE_MS, queue, 1, &err));
+    EXPECT_IN_TIME(GOSSIP_OK, gossip_queue_cancel(queue, 1));
+    expect_result(queue, 1, GOSSIP_ERR_CANCELLED);
+    OK(gossip_pool_subscribe_async(pool, "s", EXACT, queue, 2, &err));
+    EXPECT_IN_TIME(GOSSIP_OK, gossip_queue_cancel(queue, 2));
+    expect_result(queue, 2, GOSSIP_ERR_CANCELLED);
+    OK(gossip_pool_subscribe_async(pool, "s", EXACT, queue, 3, &err));
+    EXPECT_IN_TIME(GOSSIP_OK, gossip_pool_unsubscribe(pool, queue, 3));
+    expect_result(queue, 3, GOSSIP_ERR_CANCELLED);
+
+    EXPECT(GOSSIP_OK, gossip_interrupt_attach(interrupt));
+    gossip_interrupt_raise(interrupt);
+    EXPECT_IN_TIME(GOSSIP_ERR_CANCELLED, gossip_pool_publish(pool, "s", "interrupted", 11, -1, NULL));
+    EXPECT_IN_TIME(GOSSIP_ERR_CANCELLED, gossip_pool_subscribe(pool, "s", EXACT, queue, 4, NULL));
+    return 1;
+}
+
 /* The seed accepts connections and never responds, so the first calls wait for the join. */
-static void first_calls_time_out_and_are_cancelled(void)
+static int first_calls_time_out_and_are_cancelled(void)
 {
     char seed[32];
     int sockets[2];
@@ -52,46 +87,43 @@ static void first_calls_time_out_and_are_cancelled(void)
     CHECK(listen(sockets[0], 8) == 0);
     struct peer ada = start_with_seed("ada", seed);
 
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_publish(ada.pool, "s", "again", 5, 0, NULL));
-    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_pool_publish(ada.pool, "s", "timeout", 7, 1, NULL));
-    OK(gossip_pool_publish_async(ada.pool, "s", "cancelled", 9, PATIENCE_MS, queue, 1, &err));
-    EXPECT(GOSSIP_OK, gossip_queue_cancel(queue, 1));
-    expect_result(queue, 1, GOSSIP_ERR_CANCELLED);
-    OK(gossip_pool_subscribe_async(ada.pool, "s", EXACT, queue, 2, &err));
-    EXPECT(GOSSIP_OK, gossip_queue_cancel(queue, 2));
-    expect_result(queue, 2, GOSSIP_ERR_CANCELLED);
-    OK(gossip_pool_subscribe_async(ada.pool, "s", EXACT, queue, 3, &err));
-    EXPECT(GOSSIP_OK, gossip_pool_unsubscribe(ada.pool, queue, 3));
-    expect_result(queue, 3, GOSSIP_ERR_CANCELLED);
-
     EXPECT(GOSSIP_OK, gossip_interrupt_new(&interrupt));
-    EXPECT(GOSSIP_OK, gossip_interrupt_attach(interrupt));
-    gossip_interrupt_raise(interrupt);
-    EXPECT(GOSSIP_ERR_CANCELLED, gossip_pool_publish(ada.pool, "s", "interrupted", 11, -1, NULL));
-    EXPECT(GOSSIP_ERR_CANCELLED, gossip_pool_subscribe(ada.pool, "s", EXACT, queue, 4, NULL));
+    const int was_in_time = give_up_first_calls(ada.pool, queue, interrupt);
     EXPECT(GOSSIP_OK, gossip_interrupt_attach(NULL));
     gossip_interrupt_free(interrupt);
-
-    /* None of those calls has left a publication or a subscription behind. */
     close(sockets[0]);
     close(sockets[1]);
-    OK(gossip_pool_subscribe(ada.pool, "s", EXACT, queue, 5, &err));
-    publish(ada.pool, "s", "first");
-    expect_publication(queue, 5, "s", "first");
-    expect_empty(queue);
-    CHECK(counted(ada.pool, "publications_sent") == 1);
+
+    if (was_in_time) {
+        /* None of those calls has left a publication or a subscription behind. */
+        OK(gossip_pool_subscribe(ada.pool, "s", EXACT, queue, 5, &err));
+        publish(ada.pool, "s", "first");
+        expect_publication(queue, 5, "s", "first");
+        expect_empty(queue);
+        CHECK(counted(ada.pool, "publications_sent") == 1);
+    }
     gossip_queue_free(queue);
     free_peer(ada);
+    return was_in_time;
 }
 
-static void the_first_publication_reports_why_a_seed_refuses(void)
+static int is_first_publication_rejected(gossip_pool_t *pool)
+{
+    const int64_t begun = now_ms();
+
+    EXPECT_IN_TIME(GOSSIP_ERR_REJECTED, gossip_pool_publish(pool, "s", "", 0, PATIENCE_MS, NULL));
+    return 1;
+}
+
+static int the_first_publication_reports_why_a_seed_refuses(void)
 {
     struct peer ada = start_with_seed("ada", "");
     struct peer twin = start_with_seed("ada", addr_of(ada.node));
+    const int was_in_time = is_first_publication_rejected(twin.pool);
 
-    EXPECT(GOSSIP_ERR_REJECTED, gossip_pool_publish(twin.pool, "s", "", 0, PATIENCE_MS, NULL));
     free_peer(twin);
     free_peer(ada);
+    return was_in_time;
 }
 
 static void a_forked_child_can_only_free(void)
@@ -128,7 +160,7 @@ int main(void)
     start_watchdog();
     a_forked_child_can_only_free();
     a_stuck_reader_loses_only_its_own_publications();
-    first_calls_time_out_and_are_cancelled();
-    the_first_publication_reports_why_a_seed_refuses();
+    EVENTUALLY(first_calls_time_out_and_are_cancelled());
+    EVENTUALLY(the_first_publication_reports_why_a_seed_refuses());
     return 0;
 }
