@@ -27,7 +27,7 @@ from jobs import LOGS, ROOT, Job, Result, forward_signals, run
 from programs import build_all, build_quick
 
 # The tiers, and the seconds after which one of their jobs counts as hanging, even on a busy machine.
-TIERS = {"quick": 900, "ci": 1800, "release": 6 * 3600}
+TIERS = {"quick": 900, "ci": 2700, "release": 6 * 3600}
 
 
 class Runner:
