@@ -57,7 +57,7 @@ pub struct Exchange {
     is_map: bool,
     /// When an outbound exchange began to connect.
     begun: Time,
-    /// The peer is on the local network, so requests of the shared map aren't compressed.
+    /// The peer is on the local network, so neither requests of the shared map nor records of a link are compressed.
     is_near: bool,
     /// The host can keep an inbound connection as a watch.
     allows_watch: bool,
@@ -127,7 +127,7 @@ impl Exchange {
     /// too long on a busy host.
     #[cfg(feature = "net")]
     pub(crate) fn set_round_trip(&mut self, rtt: impl FnOnce() -> Option<Duration>) {
-        if let ExchangeStage::Connecting(Opening::Map { .. }) = self.stage {
+        if let ExchangeStage::Connecting(Opening::Map { .. } | Opening::Link { .. }) = self.stage {
             self.is_near = rtt().is_some_and(|rtt| rtt < DISTANT);
         }
     }

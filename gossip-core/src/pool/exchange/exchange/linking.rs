@@ -74,7 +74,7 @@ impl Exchange {
         let (key, reads_headers) = (self.reader.key().cloned(), abilities & CAN_READ_HEADERS != 0);
         let welcomed = Welcomed { link, highest, name, boot_id, reads_headers, key, rtt };
         self.news.push_back(ExchangeNews::Link(LinkNews::Welcomed(welcomed.into())));
-        self.begin_link(now, [echo, random], Some(rtt));
+        self.begin_link(now, [echo, random], Some(if self.is_near { Duration::ZERO } else { rtt }));
     }
 
     pub(super) fn handle_link_input(&mut self, now: Time, input: LinkInput) {
