@@ -16,7 +16,7 @@ pub(super) struct PublicationQueues {
     pub(super) actions: VecDeque<(u64, Arc<SubscriptionQueue>, QueueAction)>,
     /// The subscriptions that have ended, but that the driver hasn't removed yet.
     pub(super) ended: Vec<SubscriptionId>,
-    /// The machine may have waited for those two.
+    /// A step has followed the latest flush, so the machine may be able to go on.
     pub(super) needs_flush: bool,
     /// How many buffers of the outbox have come through the channel.
     pub(super) received: u64,
