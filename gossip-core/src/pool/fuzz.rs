@@ -17,7 +17,7 @@ use crate::pool::parts::broadcast::envelope::{Envelope, MARK, RelayedBody, Secti
 use crate::pool::parts::map::file::RestoredMap;
 use crate::pool::parts::publications::{JoinState, Publications};
 use crate::wire::nonce::Nonces;
-use crate::wire::publications::{Answer, HiddenRequest, Publication};
+use crate::wire::publications::{Answer, HiddenRequest};
 use crate::wire::rows::RowsMessage;
 
 /// Any bytes as an envelope, as the body of a relayed message, as the section of a push/pull and as a comparison; what
@@ -89,8 +89,8 @@ pub fn publications(bytes: &[u8]) -> usize {
     let mut count = 0;
     for (_, action) in part.subscriber.subscriptions.actions {
         let QueueAction::Append(QueueItem::Publications(selection, first)) = action else { continue };
-        for place in selection.places.iter().skip(first) {
-            let publication = Publication::at(&selection.records, place.offset as usize, &selection.sender);
+        for record in first..selection.places.len() {
+            let publication = selection.publication(record);
             debug_assert!(publication.is_some_and(|it| !it.subject().is_empty()));
             count += 1;
         }

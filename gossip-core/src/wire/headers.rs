@@ -113,8 +113,9 @@ impl Headers {
     }
 }
 
-/// Checks a header that follows `count` others, which are encoded in `earlier`.
-fn check(earlier: &str, count: usize, name: &str, value: &str) -> Result<(), HeaderError> {
+/// Whether a name may contain this byte. The table is quicker than the comparisons.
+#[expect(clippy::indexing_slicing, reason = "the table has a place for every byte")]
+fn is_allowed(byte: u8) -> bool {
     const ALLOWED: [bool; 256] = {
         let (mut table, mut byte) = ([false; 256], 0_u8);
         while byte < 128 {
@@ -123,7 +124,11 @@ fn check(earlier: &str, count: usize, name: &str, value: &str) -> Result<(), Hea
         }
         table
     };
-    let is_allowed = |byte: u8| ALLOWED[usize::from(byte)];
+    ALLOWED[usize::from(byte)]
+}
+
+/// Checks a header that follows `count` others, which are encoded in `earlier`.
+fn check(earlier: &str, count: usize, name: &str, value: &str) -> Result<(), HeaderError> {
     if count == MAX_HEADERS {
         Err(HeaderError::TooMany)
     } else if !(1..=MAX_HEADER_NAME_LEN).contains(&name.len()) || !name.bytes().all(is_allowed) {
@@ -141,6 +146,7 @@ fn check(earlier: &str, count: usize, name: &str, value: &str) -> Result<(), Hea
 fn find_zero(text: &str) -> Option<usize> {
     let (words, rest) = text.as_bytes().as_chunks::<8>();
     for (index, word) in words.iter().map(|word| u64::from_le_bytes(*word)).enumerate() {
+        // Only a zero byte borrows in the subtraction, so the lowest bit that remains belongs to the first one.
         let zeros = word.wrapping_sub(0x0101_0101_0101_0101) & !word & 0x8080_8080_8080_8080;
         if zeros != 0 {
             return Some(8 * index + zeros.trailing_zeros() as usize / 8);
@@ -187,6 +193,17 @@ impl<'a> Iterator for HeaderIter<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_first_zero_byte_is_found_at_any_place() {
+        for filler in ["a", "\u{1}", "\u{80}"] {
+            for count in 0..20 {
+                let text = filler.repeat(count);
+                assert_eq!(find_zero(&text), None);
+                assert_eq!(find_zero(&format!("{text}\0{text}\0")), Some(text.len()));
+            }
+        }
+    }
 
     fn numbered(count: usize, value: &str) -> impl Iterator<Item = (String, &str)> {
         (0..count).map(move |number| (format!("h{number:02}"), value))

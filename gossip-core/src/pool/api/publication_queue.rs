@@ -9,8 +9,7 @@ use std::collections::{BinaryHeap, VecDeque};
 use hashbrown::HashTable;
 
 use crate::pool::api::publication::SubscriptionId;
-use crate::pool::api::selection::QueueItem;
-use crate::wire::publications::Publication;
+use crate::pool::api::selection::{QueueItem, Selection};
 
 /// What a host keeps with the events of a subscription.
 pub(crate) trait Owner: Clone {
@@ -50,9 +49,9 @@ struct Span {
 }
 
 /// An event that the program reads.
-pub(crate) struct Popped {
-    /// `None` for *publications lost*.
-    pub(crate) publication: Option<Publication>,
+pub(crate) struct Popped<'a> {
+    /// A selection and an index in it, or `None` for *publications lost*. Moving a publication here would slow floods down.
+    pub(crate) record: Option<(&'a Selection, usize)>,
     pub(crate) position: u64,
     /// Only such an event can be awaited.
     pub(crate) ends_selection: bool,
@@ -68,20 +67,26 @@ impl Span {
     }
 
     #[inline]
-    fn pop(&mut self) -> Option<Popped> {
-        let position = self.position();
-        self.len -= 1;
-        let QueueItem::Publications(selection, record) = &mut self.item else {
-            return Some(Popped { publication: None, position, ends_selection: true });
+    fn first(&self) -> Popped<'_> {
+        let record = match &self.item {
+            QueueItem::Publications(selection, record) => Some((&**selection, *record)),
+            QueueItem::Lost(_) => None,
         };
-        let offset = selection.places.get(*record)?.offset as usize;
-        let publication = Publication::at(&selection.records, offset, &selection.sender);
+        let ends_selection = record.is_none_or(|(selection, record)| record + 1 == selection.places.len());
+        Popped { record, position: self.position(), ends_selection }
+    }
+
+    #[inline]
+    fn remove_first(&mut self) {
+        self.len -= 1;
+        let QueueItem::Publications(selection, record) = &mut self.item else { return };
         *record += 1;
-        let ends_selection = *record == selection.places.len();
-        if ends_selection && self.len > 0 {
-            self.item = QueueItem::Publications(selection.next.get()?.clone(), 0);
+        if *record == selection.places.len()
+            && self.len > 0
+            && let Some(next) = selection.next.get()
+        {
+            self.item = QueueItem::Publications(next.clone(), 0);
         }
-        Some(Popped { publication, position, ends_selection })
     }
 }
 
@@ -152,12 +157,14 @@ impl<T: Owner> PublicationQueue<T> {
 
     /// Removes the oldest event, and passes it to `read`.
     #[inline]
-    pub(crate) fn pop<R>(&mut self, read: impl FnOnce(&T, Popped) -> R) -> Option<R> {
+    pub(crate) fn pop<R>(&mut self, read: impl FnOnce(&T, Popped<'_>) -> R) -> Option<R> {
         let mut turn = self.turns.peek_mut()?;
         let Reverse((_, id)) = *turn;
         let mut entry = self.lanes.find_entry(hash(id), |lane| lane.owner.id() == id).ok()?;
         let lane = entry.get_mut();
-        let event = read(&lane.owner, lane.spans.front_mut()?.pop()?);
+        let span = lane.spans.front_mut()?;
+        let event = Some(read(&lane.owner, span.first()));
+        span.remove_first();
         lane.spans.pop_front_if(|span| span.len == 0);
         if let Some(next) = lane.turn() {
             *turn = next;
@@ -168,7 +175,7 @@ impl<T: Owner> PublicationQueue<T> {
         }
         self.len -= 1;
         self.skip_cleared();
-        Some(event)
+        event
     }
 
     /// Drops the events of a subscription, and returns their number.

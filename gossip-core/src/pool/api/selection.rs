@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::wire::publications::size_of_records;
+use crate::wire::publications::{Publication, size_of_records};
 
 /// The records of one batch that match one filter. All subscriptions with that filter share it.
 pub(crate) struct Selection {
@@ -43,6 +43,11 @@ impl Selection {
     #[inline]
     pub(crate) fn position(&self, record: usize) -> u64 {
         self.base + self.places.get(record).map_or(0, |place| u64::from(place.index))
+    }
+
+    #[inline(always)]
+    pub(crate) fn publication(&self, record: usize) -> Option<Publication> {
+        Publication::at(&self.records, self.places.get(record)?.offset as usize, &self.sender)
     }
 
     /// The position of its last record.

@@ -48,14 +48,17 @@ impl Feed {
 
     /// Makes an event on the reader's thread.
     #[inline]
-    pub(super) fn read(&self, Popped { publication, position, ends_selection }: Popped) -> Event {
-        self.publications.store(self.publications.load(Relaxed) + u64::from(publication.is_some()), Relaxed);
+    pub(super) fn read(&self, Popped { record, position, ends_selection }: Popped<'_>) -> Event {
+        self.publications.store(self.publications.load(Relaxed) + u64::from(record.is_some()), Relaxed);
         if ends_selection {
             self.end_wait(position);
         } else {
             self.position.store(position, Relaxed);
         }
-        match publication {
+        let Some((selection, record)) = record else {
+            return Event::PublicationsLost { source: self.source };
+        };
+        match selection.publication(record) {
             Some(publication) => Event::Published { source: self.source, publication },
             None => Event::PublicationsLost { source: self.source },
         }

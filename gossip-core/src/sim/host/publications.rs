@@ -80,13 +80,16 @@ impl SimQueues {
 
     /// The oldest event of a queue, and whether the machine has waited for it.
     pub(crate) fn pop(&mut self, queue: SubscriptionId) -> Option<(Received, bool)> {
-        let (id, event) = self.queues.get_mut(&queue)?.pop(|id, event| (*id, event))?;
-        let feed = self.feeds.get_mut(&id)?;
-        feed.counts.pending -= 1;
-        feed.progress.position = event.position;
-        feed.progress.publications += u64::from(event.publication.is_some());
-        let ends_wait = feed.awaited.take_if(|it| event.ends_selection && *it <= event.position).is_some();
-        Some((event.publication.map_or(Received::Lost, Received::Publication), ends_wait))
+        self.queues.get_mut(&queue)?.pop(|id, event| {
+            let feed = self.feeds.get_mut(id)?;
+            feed.counts.pending -= 1;
+            feed.progress.position = event.position;
+            feed.progress.publications += u64::from(event.record.is_some());
+            let ends_wait =
+                feed.awaited.take_if(|it| event.ends_selection && *it <= event.position).is_some();
+            let publication = event.record.and_then(|(selection, record)| selection.publication(record));
+            Some((publication.map_or(Received::Lost, Received::Publication), ends_wait))
+        })?
     }
 }
 

@@ -123,7 +123,7 @@ pub struct Publication {
 
 impl Publication {
     /// The one at this offset of valid `records`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn at(records: &Bytes, offset: usize, sender: &NodeName) -> Option<Self> {
         let record = Record::read(&mut records.get(offset..)?)?;
         let headers = if record.headers.is_empty() { None } else { Headers::decode(record.headers) };

@@ -1,5 +1,6 @@
 //! A batch that isn't acknowledged yet, and its division among the filters.
 
+use std::ops::Range;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
@@ -31,6 +32,9 @@ pub(super) struct Share {
     pub(super) claims_room: bool,
 }
 
+/// Consecutive records that an audience wants, by their indexes in the batch.
+type Run = (AudienceId, Range<usize>);
+
 impl HeldBatch {
     pub(super) fn size(&self) -> usize {
         size_of::<Self>() + 2 * self.batch.head_len() + self.records.len()
@@ -38,50 +42,63 @@ impl HeldBatch {
 
     /// Divides the records from the number `next` on.
     pub(super) fn divide(&self, filters: &SubjectIndex, next: u64) -> Vec<Share> {
-        let (mut found, mut audiences) = (Vec::new(), Vec::new());
-        let (mut rest, mut last_subject) = (&*self.records, &[][..]);
-        let groups = self.batch.groups.iter();
-        let times =
-            groups.flat_map(|group| std::iter::repeat_n(self.arrived - group.age, group.count as usize));
-        for (index, made) in (0..).zip(times) {
-            let offset = (self.records.len() - rest.len()) as u32;
-            let Some(Record { subject, .. }) = Record::read(&mut rest) else { break };
-            // Consecutive records often have the same subject, and then need one search.
-            if std::mem::replace(&mut last_subject, subject) != subject {
-                audiences.clear();
-                audiences.extend(filters.find(subject));
+        let count = (self.batch.end() - self.batch.first) as usize;
+        let seen = next.saturating_sub(self.batch.first).min(count as u64) as usize;
+        let (mut places, mut runs) = (Vec::with_capacity(count), Vec::new());
+        let mut add_run = |subject, records: Range<usize>| {
+            if !records.is_empty() {
+                runs.extend(filters.find(subject).map(|audience| (audience, records.clone())));
             }
-            if self.batch.first + u64::from(index) >= next {
-                found.extend(audiences.iter().map(|audience| (*audience, Place { index, offset, made })));
+        };
+        // Consecutive records often have the same subject, and then need one search.
+        let (mut rest, mut subject, mut start) = (&*self.records, &[][..], seen);
+        for group in &self.batch.groups {
+            let made = self.arrived - group.age;
+            for _ in 0..group.count {
+                let (index, offset) = (places.len(), self.records.len() - rest.len());
+                let Some(record) = Record::read(&mut rest) else { break };
+                if record.subject != subject {
+                    add_run(subject, start..index);
+                    (subject, start) = (record.subject, index.max(seen));
+                }
+                places.push(Place { index: index as u32, offset: offset as u32, made });
             }
         }
-        found.sort_by_key(|(audience, _)| *audience);
-        let share = |found: &[(AudienceId, Place)]| Share {
-            audience: found[0].0,
-            selection: self.select(found.iter().map(|(_, place)| *place).collect()),
-            claims_room: false,
+        add_run(subject, start..places.len());
+        runs.sort_by_key(|(audience, _)| *audience);
+        let share = |runs: &[Run]| {
+            Some(Share {
+                audience: runs.first()?.0,
+                selection: self.select(&places, runs),
+                claims_room: false,
+            })
         };
-        found.chunk_by(|one, other| one.0 == other.0).map(share).collect()
+        runs.chunk_by(|one, other| one.0 == other.0).filter_map(share).collect()
     }
 
-    /// A part of a batch is copied. Otherwise a few queued publications could keep many whole batches in memory.
-    fn select(&self, mut places: Vec<Place>) -> Selection {
-        let bytes_at = |place: &Place| {
-            let rest = self.records.get(place.offset as usize..).unwrap_or_default();
-            Record::read(&mut &*rest).and_then(|record| rest.get(..record.len())).unwrap_or_default()
+    fn select(&self, all: &[Place], runs: &[Run]) -> Selection {
+        let count = runs.iter().map(|(_, run)| run.len()).sum();
+        // A part is copied. Otherwise a few queued publications could keep many whole batches in memory.
+        let (records, places) = if count == all.len() {
+            (self.records.clone(), all.to_vec())
+        } else {
+            self.copy(all, runs, count)
         };
-        let len = places.iter().map(|place| bytes_at(place).len()).sum();
-        let mut records = self.records.clone();
-        if len < records.len() {
-            let mut copy = Vec::with_capacity(len);
-            for place in &mut places {
-                let offset = copy.len() as u32;
-                copy.extend_from_slice(bytes_at(place));
-                place.offset = offset;
-            }
-            records = copy.into();
-        }
         let sender = self.batch.sender.clone();
         Selection { sender, records, places, base: 0, next: OnceLock::new(), follows: None }
+    }
+
+    fn copy(&self, all: &[Place], runs: &[Run], count: usize) -> (Bytes, Vec<Place>) {
+        let offset = |index: usize| all.get(index).map_or(self.records.len(), |place| place.offset as usize);
+        let len = runs.iter().map(|(_, run)| offset(run.end) - offset(run.start)).sum();
+        let (mut records, mut places) = (Vec::with_capacity(len), Vec::with_capacity(count));
+        for (_, run) in runs {
+            let omitted = (offset(run.start) - records.len()) as u32;
+            let moved = |place: &Place| Place { offset: place.offset - omitted, ..*place };
+            places.extend(all.get(run.clone()).unwrap_or_default().iter().map(moved));
+            records
+                .extend_from_slice(self.records.get(offset(run.start)..offset(run.end)).unwrap_or_default());
+        }
+        (records.into(), places)
     }
 }
