@@ -1,6 +1,7 @@
 //! Routes the news of exchanges, the application's answers and the host's results to their parts.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tracing::debug;
@@ -208,7 +209,15 @@ impl Machine {
             }
             PushPullNeed::Answer { id, user_state, state } => {
                 let relay = self.broadcast.section_answering(context, &state);
-                let own = own_state(context, state.join, user_state, relay);
+                let mut own = own_state(context, state.join, user_state, relay);
+                // The joining node would check its former address, although this node accepts it at once.
+                if let Some(joiner) = state.sender().and_then(|record| context.described_member(&record))
+                    && state.join
+                    && context.swim.is_free_for(context.now(), &joiner.node)
+                    && let Some(former) = own.known.iter_mut().find(|it| it.node.name == *joiner.name())
+                {
+                    Arc::make_mut(&mut former.node).addr = joiner.node.addr;
+                }
                 self.push_pull.answer(context, id, own, state);
             }
             PushPullNeed::Merge => self.merge_slice(),
@@ -275,14 +284,15 @@ impl Machine {
         }
     }
 
-    /// Notes whether the member that sent `state` lists this node's name at another address.
+    /// Notes whether the member that sent `state` has this node's name at another address. It checks that address
+    /// even if the record is dead, and doesn't list this node until then.
     fn look_for_namesake(&mut self, state: &RemoteState) {
         if let Some(own) = state.nodes().find(|record| *record.name == *self.context.swim.name().as_bytes())
-            && State::from_wire(own.state).is_some_and(State::is_live)
+            && State::from_wire(own.state).is_some_and(|state| state != State::Left)
             && let Some(member) = self.context.described_member(&own)
             && member.addr() != self.context.swim.addr().socket_addr()
         {
-            // The merge has begun no check if the record is suspect.
+            // The merge has begun no check if the record is suspect or dead.
             self.admission.on_alive(&mut self.context, alive_from(&own));
             self.namesake = Some(member.addr());
             self.on_name_held(member.addr(), &own);

@@ -6,6 +6,8 @@
 //! the name, it reports a conflict. If only the new one does, the node has moved, and the claim is accepted with any
 //! incarnation, because a new process begins with 1. Otherwise the claim may be outdated, and nothing changes.
 //!
+//! A node that has proved the crash of the known process needs no check.
+//!
 //! Each address that claims a name has a check of its own, so a process that has already ended doesn't delay its
 //! successor.
 //!
@@ -24,6 +26,7 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::arrivals::address_check::RESULT_VALID_FOR;
 use crate::swim::arrivals::claims::{Claimant, Contest, STALE_FOR};
+use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::Effect;
 use crate::swim::node::{Node, State, Versions};
 use crate::swim::pings::{About, AddressCheck};
@@ -56,9 +59,17 @@ impl Swim {
             // Other members may still hold the node at its former address, even after it has left the pool.
             _ if moved_from(addr, STALE_FOR) => Claim::Contested,
             State::Left => Claim::Takeover,
+            State::Dead if record.death() == Some(Death::Crash) => Claim::Takeover,
             State::Dead if !reclaim.is_zero() && now.since(record.since) > reclaim => Claim::Takeover,
             _ => Claim::Contested,
         }
+    }
+
+    /// Whether `node` can take over the name of a dead member without a check of that member's address.
+    pub(crate) fn is_free_for(&self, now: Time, node: &Node) -> bool {
+        self.roster.get(node.name.as_bytes()).is_some_and(|record| {
+            record.state == State::Dead && matches!(self.claim(now, record, node.addr), Claim::Takeover)
+        })
     }
 
     /// Checks whether the known address still answers to the name that `alive` claims.

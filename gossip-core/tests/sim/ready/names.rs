@@ -1,5 +1,7 @@
 //! A node whose name the members list at another address.
 
+use gossip_core::State;
+
 use super::*;
 
 fn three_pods(world: &mut World) -> Vec<HostId> {
@@ -96,4 +98,21 @@ fn a_conflict_ends_when_the_whole_pool_has_left() {
         let why = world.machine(clone).why_not_ready();
         assert!(why.as_ref().is_none_or(|why| !why.contains("name conflict")), "{why:?}");
     });
+}
+
+#[test]
+fn the_members_list_the_successor_of_a_dead_member_when_it_is_ready() {
+    for (end, tenths) in [(World::kill as fn(&mut World, HostId), 2), (World::power_off, 22)] {
+        for_each_seed(5, |world| {
+            let pods = three_pods(world);
+            end(world, pods[1]);
+            world.run_until(DEADLINE, |world| world.all_see(pods[1], State::Dead));
+            world.restart_elsewhere(pods[1]);
+
+            let wait = begin(world, pods[1], DEADLINE);
+
+            assert_eq!(finish(world, wait, SECOND * tenths / 10), Readiness::Joined);
+            world.run_until(SECOND / 20, |world| world.all_see(pods[1], State::Alive));
+        });
+    }
 }

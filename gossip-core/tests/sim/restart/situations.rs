@@ -85,10 +85,8 @@ fn a_killed_member_returns_at_another_address() {
         world.run_for(SECOND);
         world.restart_elsewhere(subject);
         world.join(subject, observer);
-        world.run_for(SECOND * 19 / 10);
-        assert_eq!(events(world, observer, subject), (vec![DEAD], 0, 0));
 
-        world.run_for(SECOND / 5);
+        world.run_for(SECOND / 10);
         assert_eq!(events(world, observer, subject), (vec![DEAD, News::Joined], 0, 0));
     });
 }
