@@ -2603,8 +2603,9 @@ gossip_status_t gossip_pool_each(const gossip_pool_t *pool,
                                  gossip_entries_t **entries,
                                  gossip_error_t **err);
 
-/// Sets `is_complete` to 1 if this node has loaded the shared map from a member, or has no seed
-/// other than itself. It is 0 until then, and while the node drops entries because its `map_size` is
+/// Sets `is_complete` to 1 if this node has loaded the shared map from a member, or is its own only
+/// seed. Without seeds, it is 1 once the node has written an entry, restored one, or taken part in a
+/// join. It is 0 until then, and while the node drops entries because its `map_size` is
 /// too small. `gossip_pool_wait_ready` waits for the map.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: no.

@@ -553,7 +553,8 @@ public:
         return map_entries(made);
     }
 
-    /// Whether this node has loaded the shared map from a member, or has no seed other than itself.
+    /// Whether this node has loaded the shared map from a member, or is its own only seed. Without seeds, it
+    /// is true once the node has written an entry, restored one, or taken part in a join.
     ///
     /// Errors: as `get`.
     bool map_is_complete(on_error fail GOSSIP_HPP_OR_THROW) const

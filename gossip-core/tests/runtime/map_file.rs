@@ -1,7 +1,7 @@
 //! Pools that keep their map in a real file. The simulator tests the rules, and Python's tests kill real processes.
 
-use std::fs::{self, File};
-use std::os::unix::fs::{MetadataExt, symlink};
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -201,4 +201,95 @@ fn failed_saves_are_counted_and_fail_the_leave_until_the_disk_works_again() {
     pool.leave(PATIENCE).unwrap();
     assert!(fs::read(&path).unwrap().windows(4).any(|bytes| bytes == b"flag"));
     assert!(gossip.metrics().contains("gossip_pool_map_saves_total{pool=\"1\",outcome=\"saved\"} 1\n"));
+}
+
+#[test]
+fn a_restored_map_without_seeds_is_complete_when_the_start_returns() {
+    let folder = Folder::new("complete");
+    let path = folder.0.join("map");
+    save(&path, &["flag"]);
+
+    for _ in 0..10 {
+        let (gossip, pool) = start(&path);
+        assert!(pool.map().unwrap().is_complete());
+        gossip.shutdown(PATIENCE).unwrap();
+    }
+}
+
+#[test]
+fn a_save_stays_in_its_folder_when_the_path_leads_to_another() {
+    let [first, volume, moved] = ["first", "volume", "moved"].map(Folder::new);
+    let path = first.0.join("map");
+    save(&volume.0.join("map"), &["old"]);
+    let (gossip, pool) = start(&path);
+    fs::rename(&first.0, &moved.0).unwrap();
+    fs::rename(&volume.0, &first.0).unwrap();
+
+    pool.put("new", b"", Put::default()).unwrap();
+    pool.leave(PATIENCE).unwrap();
+
+    assert_eq!(
+        pool.stats().unwrap().machine.map_saved_bytes,
+        fs::metadata(moved.0.join("map")).unwrap().len()
+    );
+    gossip.shutdown(PATIENCE).unwrap();
+    assert_eq!([path, moved.0.join("map")].map(|path| keys(&start(&path).1)), [["old"], ["new"]]);
+}
+
+#[test]
+fn a_save_does_not_replace_a_map_that_the_node_has_not_restored() {
+    let folder = Folder::new("replaced");
+    let [path, backup] = ["map", "backup"].map(|name| folder.0.join(name));
+    save(&backup, &["old"]);
+    let (_gossip, pool) = start(&path);
+    fs::copy(&backup, &path).unwrap();
+
+    pool.put("new", b"", Put::default()).unwrap();
+
+    eventually("a save has failed", || pool.stats().unwrap().machine.map_saves_failed > 0);
+    assert_eq!(fs::read(&path).unwrap(), fs::read(&backup).unwrap());
+    fs::remove_file(&path).unwrap();
+    pool.leave(PATIENCE).unwrap();
+}
+
+#[test]
+fn a_leave_writes_a_lost_file_again_with_its_mode_and_owner() {
+    let folder = Folder::new("lost");
+    let path = folder.0.join("map");
+    save(&path, &["flag"]);
+    fs::set_permissions(&path, Permissions::from_mode(0o640)).unwrap();
+    // Only root may do this.
+    let _ = chown(&path, Some(10_001), Some(10_002));
+    fs::remove_file(folder.0.join("map.lock")).unwrap();
+    let rights = || fs::metadata(&path).map(|it| (it.mode(), it.uid(), it.gid())).unwrap();
+    let before = rights();
+    let losses: [&dyn Fn() -> std::io::Result<()>; 3] =
+        [&|| fs::remove_file(&path), &|| File::options().write(true).open(&path)?.set_len(100), &|| {
+            fs::remove_dir_all(&folder.0).and_then(|()| fs::create_dir(&folder.0))
+        }];
+
+    for lose in losses {
+        let (gossip, pool) = start(&path);
+        assert_eq!(fs::metadata(folder.0.join("map.lock")).unwrap().uid(), before.1);
+        lose().unwrap();
+        pool.leave(PATIENCE).unwrap();
+        assert_eq!(rights(), before);
+        gossip.shutdown(PATIENCE).unwrap();
+    }
+
+    assert_eq!(keys(&start(&path).1), ["flag"]);
+}
+
+#[test]
+fn a_check_finds_what_blocks_the_lock_and_the_temporary_file() {
+    let folder = Folder::new("blocked");
+    fs::create_dir(folder.0.join("one.lock")).unwrap();
+    fs::create_dir(folder.0.join("two.tmp")).unwrap();
+
+    for (name, remedy) in
+        [("one", "move that folder"), ("two", "move that folder"), (&"n".repeat(253), "shorter name")]
+    {
+        let error = refusal(with_file(&folder.0.join(name)));
+        assert!(error.contains(remedy), "{error}");
+    }
 }

@@ -87,6 +87,7 @@ class PresetChanges(TypedDict, total=False):
     key_file: str | PathLike[str]
     map_file: str | PathLike[str]
     subscription_queue_size: int
+    map_save_interval: Seconds
 
 
 class PoolChanges(PresetChanges, total=False):

@@ -73,8 +73,9 @@ class ConfigError(GossipError, ValueError):
 def _sentence(field: str | None, value: str | None, rule: str) -> str:
     if field is None:
         return rule
-    # Don't repeat the value if the rule already quotes the invalid part.
-    if not value or any(part and part in value for part in rule.split('"')[1::2]):
+    # Don't repeat the value if the rule already quotes the invalid part, unless the rule needs it as its subject.
+    is_quoted = any(part and part in (value or "") for part in rule.split('"')[1::2])
+    if not value or (is_quoted and not rule.startswith("which ")):
         return f"{field}: {rule}"
     # The end of a path names the file.
     shown = value if len(value) <= LONG else f"{value[: LONG // 2]}...{value[-LONG // 2 :]}"

@@ -206,6 +206,7 @@ pub const KEYS: &[ConfigKey<PoolConfig>] = &[
             path => check_path(path),
         },
     },
+    row!(duration map_save_interval, 24 h, "shortest pause between saves to `map_file`"),
     row!(count udp_buffer_size, 512, 65507, "bytes", "maximum size of a datagram"),
     row!(count handoff_queue_depth, 1, 1048576, "datagrams", "datagrams queued for the pool; further ones are dropped and counted"),
     choice!(

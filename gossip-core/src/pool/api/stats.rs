@@ -197,6 +197,8 @@ pub struct Stats {
     pub map_forgotten: u64,
     /// Saves of the map to its file, without the one at the start.
     pub map_saves: u64,
+    /// The bytes that those saves have written.
+    pub map_saved_bytes: u64,
     /// Saves of the map that have failed.
     pub map_saves_failed: u64,
     /// The age of the oldest change that isn't in the map's file, in whole seconds (gauge).
@@ -338,7 +340,7 @@ impl Stats {
             relay_dropped relay_lost relay_invalid overflows broadcasts_queued broadcasts_user asks_open verdicts_waiting
             map_writes map_merged map_deferred map_dropped map_invalid map_comparisons map_entries map_bytes
             map_recent_deletion_bytes map_old_deletion_bytes map_departed_bytes map_forgotten
-            map_saves map_saves_failed map_unsaved_seconds
+            map_saves map_saved_bytes map_saves_failed map_unsaved_seconds
             merges_waiting exchanges_inbound exchanges_outbound commands_open relays_open relay_deaf relay_kept
             relay_kept_bytes relay_outbox_bytes relay_wanted relay_origins health;
             refused streams_failed_by send_duration request_duration push_pull_duration remote_state_size swim broadcast_queue members

@@ -9,12 +9,16 @@ use std::time::{Duration, SystemTime};
 use crate::base::limit::warn_limited;
 use crate::base::time::Time;
 use crate::pool::machine::Machine;
+#[cfg(feature = "net")]
+pub(crate) use crate::pool::parts::map::file::{HEADER_LEN, MAGIC};
 pub use crate::pool::parts::map::file::{MapFileError, MapSnapshot, RestoredMap};
 
 impl Machine {
     /// Starts with the entries of a file. Call it before any input.
     pub fn restore_map(&mut self, restored: RestoredMap) {
         self.with_map(|map, context| map.restore(context, restored));
+        // Without seeds, the map is complete before the host has drained the machine.
+        self.serve_map();
     }
 
     /// What to save now, if anything. `clock` gives the time of day. Drain the machine after it has returned a snapshot.
@@ -26,8 +30,26 @@ impl Machine {
 
     /// The snapshot is on the disk, or could not be written for this reason.
     pub fn handle_map_saved(&mut self, now: Time, result: Result<(), String>) {
+        self.end_map_save(now, result.map(|()| 0));
+    }
+
+    /// The same with the number of bytes that were written.
+    pub(crate) fn end_map_save(&mut self, now: Time, result: Result<u64, String>) {
         self.at(now);
         self.with_map(|map, context| map.end_save(context, result));
+    }
+
+    /// Whether the host is to check that the file still has the last save. Call it before a leave, which then waits.
+    #[cfg(feature = "net")]
+    pub(crate) fn begin_map_check(&mut self, now: Time) -> bool {
+        let now = self.at(now);
+        self.map.as_mut().is_some_and(|map| map.begin_check(now))
+    }
+
+    #[cfg(feature = "net")]
+    pub(crate) fn end_map_check(&mut self, now: Time, is_there: bool) {
+        self.at(now);
+        self.with_map(|map, context| map.end_check(context.now(), is_there));
     }
 
     /// What to save when the pool ends, unless the file is known to have it.
@@ -56,6 +78,7 @@ impl Machine {
                 path = %self.context.config.map_file
             );
         }
-        awaits
+        // A disk that hangs doesn't fail a leave that has nothing new to save.
+        awaits || !has_expired && self.map.as_ref().is_some_and(|map| map.awaits_check(self.context.now()))
     }
 }

@@ -136,6 +136,7 @@ impl Driver {
         let is_leave = matches!(task, Task::Leave);
         if is_leave {
             self.share_work();
+            self.check_map_file(now);
         }
         let begun = self.core.begin(now, task, Some(timeout));
         // This must happen before `leave` returns.

@@ -1,25 +1,25 @@
 //! The part of the driver that saves the map. Each save has a thread of its own, so an idle pool has none.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::{timeout, timeout_at};
 use tracing::warn;
 
+use crate::base::lock::lock;
 use crate::base::time::Time;
+use crate::net::scope::Scope;
 use crate::pool::machine::map_file::MapSnapshot;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::Input;
 use crate::runtime::map_file::MapFile;
 
-type Saved = Result<(), String>;
-
 /// A pool's file, and its latest save. A thread that uses the file keeps it locked.
 pub(crate) struct MapSaver {
-    file: Arc<MapFile>,
-    /// When the save began, and whether it has succeeded.
+    file: SharedFile,
+    /// When the save or the check began, and whether it has succeeded.
     latest: Option<(Time, oneshot::Receiver<bool>)>,
 }
 
@@ -31,13 +31,18 @@ struct LastSave {
 }
 
 impl MapSaver {
-    pub(crate) fn new(file: MapFile) -> Self {
-        Self { file: Arc::new(file), latest: None }
+    pub(crate) fn new(file: MapFile, scope: Scope) -> Self {
+        Self { file: SharedFile(Arc::new(Mutex::new(file)), scope), latest: None }
     }
 
     /// Waits for the running save, tries the `last` one, and unlocks the file. Each save gets only the time `patience`,
     /// because some ways to shut down have no timeout.
-    async fn finish(self, mut last: Option<LastSave>, clock: Clock, patience: Duration) -> Saved {
+    async fn finish(
+        self,
+        mut last: Option<LastSave>,
+        clock: Clock,
+        patience: Duration,
+    ) -> Result<(), String> {
         let hangs = |_| format!("a save has not finished within {patience:?}");
         if let Some((begun, has_succeeded)) = self.latest
             && timeout_at(clock.moment(begun + patience), has_succeeded).await.map_err(hangs)? == Ok(true)
@@ -46,26 +51,37 @@ impl MapSaver {
         }
         let (has_work, (report, saved)) = (last.is_some(), oneshot::channel());
         // Even without a save: on a network file system, unlocking can hang too.
-        let begun = use_file(self.file, last.map(|last| last.snapshot), |result| _ = report.send(result));
+        let work = |file: &mut MapFile| last.map_or(Ok(()), |last| save(file, last.snapshot).map(drop));
+        let begun = self.file.on_thread(work, |result| _ = report.send(result));
         let ended = timeout(patience, saved).await.map_err(hangs);
         if has_work { begun.and(ended?.unwrap_or_else(|error| Err(error.to_string()))) } else { Ok(()) }
     }
 }
 
-/// Starts a thread that saves the `snapshot`, lets go of the file, and then calls `report`.
-fn use_file(
-    file: Arc<MapFile>,
-    snapshot: Option<MapSnapshot>,
-    report: impl FnOnce(Saved) + Send + 'static,
-) -> Saved {
-    let work = move || {
-        // This also frees the entries that have been replaced since the snapshot, for which the driver has no time.
-        let saved = snapshot.map_or(Ok(()), |snapshot| file.save(&snapshot));
-        drop(file);
-        report(saved.map_err(|error| error.to_string()));
-    };
-    let spawned = gossip_os::thread("gossip-map").spawn(work);
-    spawned.map(drop).map_err(|error| format!("could not start a thread: {error}"))
+/// The file, and the scope in which its threads log.
+#[derive(Clone)]
+struct SharedFile(Arc<Mutex<MapFile>>, Scope);
+
+impl SharedFile {
+    /// Starts a thread that does the `work`, lets go of the file, and then calls `report`.
+    fn on_thread<T>(
+        self,
+        work: impl FnOnce(&mut MapFile) -> T + Send + 'static,
+        report: impl FnOnce(T) + Send + 'static,
+    ) -> Result<(), String> {
+        let Self(file, scope) = self;
+        let spawned = gossip_os::thread("gossip-map").spawn(move || {
+            let result = scope.enter(|| work(&mut lock(&file)));
+            drop((file, scope));
+            report(result);
+        });
+        spawned.map(drop).map_err(|error| format!("could not start a thread: {error}"))
+    }
+}
+
+/// This also frees the entries that have been replaced since the snapshot, for which the driver has no time.
+fn save(file: &mut MapFile, snapshot: MapSnapshot) -> Result<u64, String> {
+    file.save(&snapshot).map_err(|error| error.to_string())
 }
 
 impl Driver {
@@ -75,14 +91,31 @@ impl Driver {
         let Some(snapshot) = self.core.machine.poll_map_save(now, Clock::wall) else { return };
         let (inputs, (ended, has_succeeded)) = (self.shared.resources.inputs.clone(), oneshot::channel());
         saver.latest = Some((now, has_succeeded));
-        let report = move |saved: Saved| {
+        let report = move |saved: Result<u64, String>| {
             let _ = ended.send(saved.is_ok());
             let _ = inputs.send(Input::MapSaved(saved));
         };
-        if let Err(error) = use_file(Arc::clone(&saver.file), Some(snapshot), report) {
+        if let Err(error) = saver.file.clone().on_thread(|file| save(file, snapshot), report) {
             self.core.machine.handle_map_saved(now, Err(error));
         }
         self.drain(now);
+    }
+
+    /// A leave begins. If it has nothing to save, it makes sure that the file is still there.
+    pub(super) fn check_map_file(&mut self, now: Time) {
+        let Some(saver) = self.map_saver.as_mut().filter(|_| !self.stopping) else { return };
+        if !self.core.machine.begin_map_check(now) {
+            return;
+        }
+        let (inputs, (ended, has_succeeded)) = (self.shared.resources.inputs.clone(), oneshot::channel());
+        saver.latest = Some((now, has_succeeded));
+        let report = move |is_there| {
+            let _ = ended.send(is_there);
+            let _ = inputs.send(Input::MapChecked(is_there));
+        };
+        if saver.file.clone().on_thread(MapFile::has_last_save, report).is_err() {
+            self.core.machine.end_map_check(now, false);
+        }
     }
 
     /// The work on the file that is left when the driver has ended. A machine that `has_panicked` saves nothing more.

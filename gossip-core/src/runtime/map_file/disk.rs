@@ -1,15 +1,24 @@
 //! Finds, locks and replaces a file so that it is never half written.
+//!
+//! The file's folder stays open. So a later mount, rename or `chroot` can't lead a save to another folder's file.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::fd::AsFd;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{self, Path, PathBuf};
 
 use gossip_os::{Origin, Own};
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{AtFlags, CWD, FlockOperation, Mode, OFlags, flock, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
-const PRIVATE: u32 = 0o600;
+use super::access::AccessRights;
+use crate::pool::machine::map_file::{HEADER_LEN, MAGIC};
+
+pub(super) const LOCK: &str = ".lock";
+pub(super) const TEMPORARY: &str = ".tmp";
+
+const NEW_FILE: OFlags = OFlags::RDWR.union(OFlags::CREATE).union(OFlags::EXCL);
 
 /// Linux follows as many (path_resolution(7)).
 const LINKS_MAX: usize = 40;
@@ -34,19 +43,28 @@ pub(super) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     name.into()
 }
 
+/// Opens a file without waiting for the other end of a pipe (fifo(7)). A new file is private.
+fn open(folder: impl AsFd, name: &Path, flags: OFlags) -> io::Result<Own<File>> {
+    let file = openat(folder, name, flags | OFlags::CLOEXEC | OFlags::NONBLOCK, Mode::RUSR | Mode::WUSR)?;
+    // It is opened first, because forks wait for this call, and the disk may hang.
+    Own::open(|| Ok(file.into()))
+}
+
 /// An exclusive lock, which ends with the process. A forked child doesn't keep it.
 ///
 /// Its file is never deleted: a process that had opened the old file and one that creates a new one could both lock.
-pub(super) struct Lock(Own<File>, Origin);
+struct Lock(Own<File>, Origin);
 
 impl Lock {
-    /// Fails with `WouldBlock` if the lock is held, also by this process.
-    pub(super) fn take(path: &Path) -> io::Result<Self> {
+    fn take(folder: &File, name: &Path, rights: Option<&AccessRights>) -> io::Result<Self> {
+        // After one start as root, the owner of the map must still be able to lock it.
+        if let (Ok(created), Some(rights)) = (open(folder, name, NEW_FILE), rights) {
+            rights.apply_owner(&created)?;
+        }
         // NFS grants an exclusive lock only on a file that is open for writing (flock(2)). Reading too keeps a pipe of
         // that name from blocking the call (fifo(7)).
-        let file = Own::open(|| {
-            File::options().read(true).write(true).create(true).truncate(false).mode(PRIVATE).open(path)
-        })?;
+        let flags = OFlags::RDWR | OFlags::CREATE | OFlags::CLOEXEC;
+        let file = Own::open(|| Ok(File::from(openat(folder, name, flags, Mode::RUSR | Mode::WUSR)?)))?;
         flock(&file, FlockOperation::NonBlockingLockExclusive)?;
         Ok(Self(file, Origin::here()))
     }
@@ -61,26 +79,140 @@ impl Drop for Lock {
     }
 }
 
-/// Replaces or creates a file, and waits until it is on the disk. The caller holds its lock.
-pub(super) fn replace(path: &Path, fill: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<()> {
-    let temporary = with_suffix(path, ".tmp");
-    // A killed process may have left one. A new file has the right mode, and isn't a link to another file.
-    let _ = fs::remove_file(&temporary);
-    write_new(&temporary, fill).and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| {
-        let _ = fs::remove_file(&temporary);
-    })?;
-    // Without this, a power cut can bring back the old file (fsync(2)).
-    match File::open(folder_of(path))?.sync_all() {
-        // The file system can't sync folders.
-        Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
-        synced => synced,
+/// Identifies a save by the time in its header. Some file systems have no lasting inode numbers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct SaveMark {
+    header: [u8; HEADER_LEN],
+    len: u64,
+}
+
+impl SaveMark {
+    fn of(file: &File) -> io::Result<Self> {
+        let mut header = [0; HEADER_LEN];
+        file.read_exact_at(&mut header, 0)?;
+        Ok(Self { header, len: file.metadata()?.len() })
     }
 }
 
-fn write_new(path: &Path, fill: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<()> {
-    let file = File::options().write(true).create_new(true).mode(PRIVATE).open(path)?;
-    // It is opened first, because forks wait for this call, and the disk may hang.
-    let file = Own::open(|| Ok(file))?;
-    fill(&mut &*file)?;
-    file.sync_all()
+/// A file that only this pool may replace. It need not exist.
+pub(super) struct LockedFile {
+    /// Absolute, because the program may change its working directory.
+    pub(super) path: PathBuf,
+    name: PathBuf,
+    folder: Own<File>,
+    /// Those that the file had last, in case it is removed.
+    rights: Option<AccessRights>,
+    /// What this pool has restored or saved last, and what it has tried to save since. On NFS, a rename that has
+    /// failed may still have happened (rename(2)).
+    saved: Option<SaveMark>,
+    attempted: Option<SaveMark>,
+    _lock: Lock,
+}
+
+impl LockedFile {
+    /// Fails with `WouldBlock` if the lock is held, also by this process.
+    pub(super) fn lock(path: &Path) -> io::Result<Self> {
+        let folder = open(CWD, folder_of(path), OFlags::DIRECTORY)?;
+        let name = PathBuf::from(path.file_name().unwrap_or_default());
+        let rights = open(&folder, &name, OFlags::NOFOLLOW).and_then(|file| AccessRights::of(&file)).ok();
+        let lock = Lock::take(&folder, &with_suffix(&name, LOCK), rights.as_ref())?;
+        Ok(Self { path: path.to_owned(), name, folder, rights, saved: None, attempted: None, _lock: lock })
+    }
+
+    fn open(&self) -> io::Result<Own<File>> {
+        open(&self.folder, &self.name, OFlags::NOFOLLOW)
+    }
+
+    /// Opens the present file, which saves may replace from now on.
+    pub(super) fn open_to_restore(&mut self) -> io::Result<Own<File>> {
+        self.open().inspect(|file| self.saved = SaveMark::of(file).ok())
+    }
+
+    /// Whether the last save is still there, with its whole length.
+    pub(super) fn has_last_save(&self) -> bool {
+        match self.open().and_then(|file| SaveMark::of(&file)) {
+            Ok(found) => Some(found) == self.saved,
+            // The program may have given up its privileges.
+            Err(error) => error.kind() == ErrorKind::PermissionDenied,
+        }
+    }
+
+    /// The folder as the path leads to it now. `None` if the path leads elsewhere.
+    pub(super) fn folder_at_path(&self) -> Option<Own<File>> {
+        let found = open(CWD, folder_of(&self.path), OFlags::DIRECTORY).ok()?;
+        let identity = |folder: &File| folder.metadata().ok().map(|it| (it.dev(), it.ino()));
+        (identity(&found)? == identity(&self.folder)?).then_some(found)
+    }
+
+    /// Replaces or creates the file, and waits until it is on the disk. Returns its length.
+    pub(super) fn replace(&mut self, fill: impl Fn(&mut dyn Write) -> io::Result<()>) -> io::Result<u64> {
+        let replaced = self.replace_in_folder(&fill);
+        let is_gone = |error: &io::Error| {
+            matches!(
+                error.kind(),
+                ErrorKind::NotFound | ErrorKind::StaleNetworkFileHandle | ErrorKind::NotConnected
+            )
+        };
+        if !replaced.as_ref().is_err_and(is_gone) || self.folder_at_path().is_some() {
+            return replaced;
+        }
+        // The folder has been deleted, or its server has ended. There may be a new one at the path.
+        let Self { folder, _lock: lock, .. } = Self::lock(&self.path)?;
+        (self.folder, self._lock) = (folder, lock);
+        self.replace_in_folder(&fill)
+    }
+
+    fn replace_in_folder(&mut self, fill: &dyn Fn(&mut dyn Write) -> io::Result<()>) -> io::Result<u64> {
+        self.inspect_present_file()?;
+        let temporary = with_suffix(&self.name, TEMPORARY);
+        // A killed process may have left one. A new file has the right mode, and isn't a link to another file.
+        let _ = unlinkat(&self.folder, &temporary, AtFlags::empty());
+        let saved = self.write_and_rename(&temporary, fill).inspect_err(|_| {
+            let _ = unlinkat(&self.folder, &temporary, AtFlags::empty());
+        })?;
+        self.saved = Some(saved);
+        // Without this, a power cut can bring back the old file (fsync(2)).
+        match self.folder.sync_all() {
+            // The file system can't sync folders.
+            Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {
+                Ok(saved.len)
+            }
+            synced => synced.map(|()| saved.len),
+        }
+    }
+
+    /// Notes its access rights. Fails if it is a map that this pool has neither restored nor saved.
+    fn inspect_present_file(&mut self) -> io::Result<()> {
+        let Ok(file) = self.open() else { return Ok(()) };
+        if let Some(found) = SaveMark::of(&file).ok().filter(|found| found.header.starts_with(MAGIC)) {
+            let mut own = [self.saved, self.attempted].into_iter().flatten();
+            self.saved = Some(own.find(|own| own.header == found.header).ok_or_else(|| {
+                io::Error::other("another map file has replaced the one of this node; restart the node to restore that file, or move the file away")
+            })?);
+        }
+        self.rights = Some(AccessRights::of(&file)?);
+        Ok(())
+    }
+
+    /// Both steps follow the path while it leads to the same folder, because an operator may have mounted that folder
+    /// again with other options, such as read-only.
+    fn write_and_rename(
+        &mut self,
+        temporary: &Path,
+        fill: &dyn Fn(&mut dyn Write) -> io::Result<()>,
+    ) -> io::Result<SaveMark> {
+        let file = open(self.folder_at_path().as_ref().unwrap_or(&self.folder), temporary, NEW_FILE)?;
+        if let Some(rights) = &self.rights {
+            rights.apply(&file)?;
+        }
+        fill(&mut &*file)?;
+        file.sync_all()?;
+        let mark = *self.attempted.insert(SaveMark::of(&file)?);
+        drop(file);
+        match self.folder_at_path() {
+            Some(_) => fs::rename(with_suffix(&self.path, TEMPORARY), &self.path)?,
+            None => renameat(&self.folder, temporary, &self.folder, &self.name)?,
+        }
+        Ok(mark)
+    }
 }

@@ -121,6 +121,7 @@ const POOL: &[Metric] = &[
     metric!(pool Counter gossip_pool_map_saves_total by outcome {
         saved: machine.map_saves, failed: machine.map_saves_failed,
     }, "Saves to `map_file`: saved or failed."),
+    metric!(pool Counter gossip_pool_map_saved_bytes_total machine.map_saved_bytes, "Bytes saved to `map_file`."),
     metric!(pool Gauge gossip_pool_map_unsaved_age_seconds machine.map_unsaved_seconds, "Age of the oldest change that `map_file` lacks."),
     metric!(pool Counter gossip_pool_map_comparisons_total machine.map_comparisons, "Comparisons of the shared map that this node began."),
     metric!(pool Counter gossip_pool_probes_total machine.swim.probes, "Probes started."),

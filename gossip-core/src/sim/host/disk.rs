@@ -43,11 +43,13 @@ impl HostDisk {
         (self.writing, self.is_stuck) = (None, false);
     }
 
-    fn write(&mut self, snapshot: &MapSnapshot) -> Result<(), String> {
+    fn write(&mut self, snapshot: &MapSnapshot) -> Result<u64, String> {
         if self.state != Disk::Working {
             return Err("the simulated disk is full".to_owned());
         }
-        snapshot.write_to(self.file.insert(Vec::new())).map_err(|error| error.to_string())
+        let file = self.file.insert(Vec::new());
+        snapshot.write_to(file).map_err(|error| error.to_string())?;
+        Ok(file.len() as u64)
     }
 }
 
@@ -90,7 +92,7 @@ impl Host {
         let Some(snapshot) = self.disk.writing.take_if(|_| !self.disk.is_stuck) else { return };
         let saved = self.disk.write(&snapshot);
         if let Some(machine) = self.machine_mut() {
-            machine.handle_map_saved(now, saved);
+            machine.end_map_save(now, saved);
         }
     }
 

@@ -328,3 +328,39 @@ fn deletions_that_a_killed_member_has_missed_outlast_the_others() {
         assert!(all_have(world, &[node, killed], "flag", None));
     });
 }
+
+#[test]
+fn a_longer_interval_delays_saves_but_neither_a_retry_nor_a_leave() {
+    for_each_seed(1, |world| {
+        let node = world.spawn(1, &PoolConfig { map_save_interval: MINUTE * 5, ..with_file() })[0];
+        world.set_disk(node, Disk::Full);
+        world.after(SECOND / 2, move |world| world.set_disk(node, Disk::Working));
+        for _ in 0..400 {
+            world.put(node, "visits", b"1", SHARED).unwrap();
+            world.run_for(SECOND);
+        }
+        assert_eq!(saves(world, node), (2, 1, 98));
+        assert_eq!(
+            world.machine(node).stats().map_saved_bytes,
+            2 * world.map_file(node).unwrap().len() as u64
+        );
+
+        world.put(node, "last", b"", SHARED).unwrap();
+        assert!(leave(world, node, SECOND).0 && has_saved(world, node, "last"));
+    });
+}
+
+#[test]
+fn expired_entries_do_not_count_against_a_lowered_map_size() {
+    for_each_seed(1, |world| {
+        let node = world.spawn(1, &with_file())[0];
+        world.put(node, "flag", b"on", SHARED).unwrap();
+        world.put(node, "page", &[0; 100_000], Put { own: false, ttl: Some(MINUTE) }).unwrap();
+        world.shut_down(node);
+        world.run_for(MINUTE * 2);
+
+        world.restart_with(node, &PoolConfig { map_size: 1000, ..with_file() });
+
+        assert_eq!(map(world, node).entries("").map(MapEntry::key).collect::<Vec<_>>(), ["flag"]);
+    });
+}

@@ -16,8 +16,12 @@ use crate::pool::api::map::MapView;
 use crate::pool::api::map::tree::EntryTree;
 use crate::pool::api::map_entry::EntryFields;
 
-const MAGIC: &[u8] = b"gossip map\n";
+pub(crate) const MAGIC: &[u8] = b"gossip map\n";
 const VERSION: u16 = 1;
+
+/// The bytes before the entries: the magic, the version, the pool's id and the time.
+#[cfg(feature = "net")]
+pub(crate) const HEADER_LEN: usize = MAGIC.len() + 2 + 1 + 8;
 
 /// A save passes on about this many bytes at a time.
 const CHUNK: usize = 256 << 10;
@@ -25,6 +29,9 @@ const CHUNK: usize = 256 << 10;
 /// A table holds less than six times `map_size` with all its tombstones, and an entry is rarely larger than its cost.
 const SIZE_FACTOR: u64 = 8;
 const SIZE_SLACK: u64 = 4096;
+
+/// The highest `map_size`. A file may have been saved with that, and fit a lower one now that its entries have expired.
+const MAP_SIZE_MAX: usize = 1 << 30;
 
 /// Each write over the highest stamp that members accept adds one to it.
 const SAVED_STAMP_MAX: u64 = STAMP_MAX + (1 << 50);
@@ -52,9 +59,9 @@ pub enum MapFileError {
     /// Its entries need this `map_size`.
     #[error("has more entries than fit; set map_size to at least {0}")]
     NoRoom(usize),
-    /// It has so many bytes that no pool with this `map_size` can have saved it.
+    /// It is damaged, and has so many bytes that no pool with this `map_size` can have saved it.
     #[error(
-        "has {0} bytes, far more than map_size allows; set the map_size with which it was saved, or choose another path"
+        "has {0} bytes, far more than map_size allows, and is damaged; replace it with a copy of another member's file, or delete it to start without its entries"
     )]
     TooLarge(u64),
 }
@@ -138,7 +145,7 @@ impl RestoredMap {
             return Err(MapFileError::Foreign);
         }
         match start.get(MAGIC.len()..).unwrap_or_default().try_get_u16() {
-            Ok(VERSION) if len <= config.map_size as u64 * SIZE_FACTOR + SIZE_SLACK => Ok(()),
+            Ok(VERSION) if len <= longest_file(config.map_size.max(MAP_SIZE_MAX)) => Ok(()),
             Ok(VERSION) => Err(MapFileError::TooLarge(len)),
             Ok(0) => Err(MapFileError::Damaged("it has no version")),
             Ok(later) => Err(MapFileError::LaterVersion(later)),
@@ -153,7 +160,15 @@ impl RestoredMap {
         now: Time,
         clock: SystemTime,
     ) -> Result<Self, MapFileError> {
-        Self::check_start(config, file, file.len() as u64)?;
+        let len = file.len() as u64;
+        Self::check_start(config, file, len)?;
+        Self::decode(config, file, now, clock).map_err(|error| match error {
+            MapFileError::Damaged(_) if len > longest_file(config.map_size) => MapFileError::TooLarge(len),
+            error => error,
+        })
+    }
+
+    fn decode(config: &PoolConfig, file: &[u8], now: Time, clock: SystemTime) -> Result<Self, MapFileError> {
         let (content, checksum) = file.split_last_chunk().ok_or(CUT_SHORT)?;
         if crc32fast::hash(content) != u32::from_be_bytes(*checksum) {
             return Err(MapFileError::Damaged("its checksum is wrong"));
@@ -218,6 +233,10 @@ impl RestoredMap {
     pub fn snapshot(&self, pool: PoolId, now: Time, clock: SystemTime) -> MapSnapshot {
         MapSnapshot::of(&self.table, pool, now, clock)
     }
+}
+
+fn longest_file(map_size: usize) -> u64 {
+    map_size as u64 * SIZE_FACTOR + SIZE_SLACK
 }
 
 const CUT_SHORT: MapFileError = MapFileError::Damaged("it is cut short");

@@ -16,8 +16,10 @@ use crate::pool::context::Context;
 /// A rest is this many times as long as the save, so that saving takes less than a tenth of a processor.
 const REST_FACTOR: u32 = 10;
 
-/// The bounds of a rest. Without the upper one, a disk that had hung for an hour would then be unused for ten.
-const REST_MIN: Duration = Duration::from_secs(1);
+/// The shortest rest after a failure. After a success, it is `map_save_interval`.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Without this bound, a disk that had hung for an hour would then be unused for ten.
 const REST_MAX: Duration = Duration::from_secs(60);
 
 /// A disk hangs if a save takes this long, and a second more for every so many bytes.
@@ -36,7 +38,8 @@ pub(super) struct Saving {
 #[derive(Debug)]
 struct Save {
     begun: Time,
-    oldest_change: Time,
+    /// `None` if the host only checks that the file is still there.
+    oldest_change: Option<Time>,
     warn_at: Time,
     /// It has all changes from before the latest leave.
     serves_leave: bool,
@@ -78,7 +81,7 @@ impl SharedMap {
         clock: impl FnOnce() -> SystemTime,
     ) -> Option<MapSnapshot> {
         let now = context.now();
-        let oldest_change = self.table.take_changed_at()?;
+        let oldest_change = Some(self.table.take_changed_at()?);
         let warn_at = now + self.save_patience();
         self.saving.running = Some(Save { begun: now, oldest_change, warn_at, serves_leave: true });
         self.must_advance = true;
@@ -93,27 +96,29 @@ impl SharedMap {
         self.has_changed() && self.saving.running.is_none() && self.saving.rests_until <= now
     }
 
-    pub(crate) fn end_save(&mut self, context: &mut Context, result: Result<(), String>) {
+    pub(crate) fn end_save(&mut self, context: &mut Context, result: Result<u64, String>) {
         let (now, saving, path) = (context.now(), &mut self.saving, &context.config.map_file);
         let Some(save) = saving.running.take() else { return };
+        let shortest = if result.is_ok() { context.config.map_save_interval } else { RETRY_PAUSE };
         saving.rests_until =
-            now + now.since(save.begun).saturating_mul(REST_FACTOR).clamp(REST_MIN, REST_MAX);
+            now + now.since(save.begun).saturating_mul(REST_FACTOR).min(REST_MAX).max(shortest);
         self.must_advance = true;
         let had_failed = std::mem::replace(&mut saving.has_failed, result.is_err());
         if let Err(error) = result {
             context.stats.map_saves_failed += 1;
-            self.table.note_change(save.oldest_change);
+            self.table.note_change(save.oldest_change.unwrap_or(now));
             warn_limited!(
                 context.limiter, now, "the map cannot be saved",
                 hint: "free space on the volume, or make it writable; the node keeps trying, and the file keeps its last version",
                 %path, %error
             );
             if saving.delays_leave {
-                saving.rests_until = now + REST_MIN;
+                saving.rests_until = now + RETRY_PAUSE;
             }
             return;
         }
         context.stats.map_saves += 1;
+        context.stats.map_saved_bytes += result.unwrap_or_default();
         if had_failed {
             info!(%path, "the map is saved again");
         }
@@ -121,6 +126,35 @@ impl SharedMap {
         if saving.delays_leave {
             saving.rests_until = now;
         }
+    }
+
+    /// Returns false if a save is running or due, which makes a check needless.
+    #[cfg(feature = "net")]
+    pub(crate) fn begin_check(&mut self, now: Time) -> bool {
+        if self.has_changed() || self.saving.running.is_some() {
+            return false;
+        }
+        let warn_at = now + self.save_patience();
+        self.saving.running = Some(Save { begun: now, oldest_change: None, warn_at, serves_leave: false });
+        self.must_advance = true;
+        true
+    }
+
+    #[cfg(feature = "net")]
+    pub(crate) fn end_check(&mut self, now: Time, is_there: bool) {
+        (self.saving.running, self.must_advance) = (None, true);
+        if !is_there {
+            self.table.note_change(now);
+            self.save_for_leave();
+        }
+    }
+
+    /// Whether a check is running, and doesn't count as hanging yet.
+    pub(crate) fn awaits_check(&self, now: Time) -> bool {
+        self.saving
+            .running
+            .as_ref()
+            .is_some_and(|save| save.oldest_change.is_none() && now < save.begun + PATIENCE)
     }
 
     /// A leave begins, or its handlers have made their last writes.
@@ -138,7 +172,7 @@ impl SharedMap {
 
     /// The time of the oldest change that isn't in the file.
     pub(crate) fn unsaved_since(&self) -> Option<Time> {
-        earlier(self.saving.running.as_ref().map(|save| save.oldest_change), self.table.changed_at())
+        earlier(self.saving.running.as_ref().and_then(|save| save.oldest_change), self.table.changed_at())
     }
 
     /// What to save when the pool ends.
