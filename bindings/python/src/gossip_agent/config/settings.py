@@ -17,6 +17,7 @@ from .keys import keys_of_variable, read_keys, shared_keys
 from .tokens import TOKEN_LENGTH, bare_token, parse_token, read_token, token_warnings
 from .toml import read_toml
 from .values import LOG_LEVELS, SEPARATORS, blank, duration, log_level, value_of
+from .volumes import real_path
 
 __all__ = ["ACCESS", "ENVIRONMENT", "MESSAGE_TEXT", "Settings", "duration", "given", "load", "one_pool"]
 
@@ -449,7 +450,7 @@ def _checked(
 def _refuse_shared_map_file(pools: Iterable[PoolConfig]) -> None:
     owners: dict[str, int] = {}
     for pool in pools:
-        if pool.map_file and (first := owners.setdefault(os.path.realpath(pool.map_file), pool.id)) != pool.id:
+        if pool.map_file and (first := owners.setdefault(real_path(pool.map_file), pool.id)) != pool.id:
             raise Failure(f"pools {first} and {pool.id} have the map_file {pool.map_file}; give each its own", USAGE)
 
 
