@@ -19,7 +19,7 @@ pub(crate) type Numbers = RangeInclusive<u64>;
 pub(crate) struct RowsMessage {
     /// The request has all rows of its sender, and asks for those that it doesn't list too.
     pub(crate) has_all_rows: bool,
-    /// The sender of the response is leaving, or has not merged the request.
+    /// The sender is leaving, or has not merged the request to which it responds.
     pub(crate) will_forget: bool,
     /// The response had no room for further messages.
     pub(crate) has_more: bool,

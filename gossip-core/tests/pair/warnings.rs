@@ -9,6 +9,7 @@ use gossip_core::pool::action::Asks;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::pool::machine::{Machine, Received};
+use gossip_core::sim::World;
 use gossip_core::swim::node::State;
 use gossip_core::wire::encode::encode;
 use gossip_core::wire::error::Refused;
@@ -437,4 +438,25 @@ fn a_seed_is_named_once_it_has_failed_for_some_seconds() {
         hosts.run_for(Duration::ZERO);
     }
     assert_warned(&["cannot join a seed", "10.0.0.7:7946", "no listener"]);
+}
+
+#[test]
+fn only_a_leave_without_a_time_limit_warns_early_of_a_handler_that_does_not_return() {
+    for (timeout, returns, warnings) in [(None, false, 1), (None, true, 0), (Some(SECOND * 30), false, 0)] {
+        let world = &mut World::new(1);
+        let node = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.command(node, |machine, _| machine.set_host_busy(true));
+        capture::begin();
+
+        world.task(node, |machine, now| machine.leave(now, timeout));
+        world.run_for(SECOND * 4);
+        world.command(node, |machine, _| machine.set_host_busy(!returns));
+        world.run_for(SECOND * 2);
+
+        let lines = capture::take("WARN");
+        assert_eq!(
+            lines.iter().filter(|line| line.contains("still waiting for a request handler")).count(),
+            warnings
+        );
+    }
 }

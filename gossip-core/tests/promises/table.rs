@@ -60,6 +60,7 @@ promises! {
     MoveIsNoticed: Timeliness, "rule 8", "a node at a new address is listed after a check of 2 s", "after that time";
     NoFalseConflict: Safety, "rule 8", "a conflict means that two nodes have the same name", "at the event conflict";
     RefusedNameIsNotReady: Safety, "joining.md", "a node isn't ready while the members refuse its name", "after the run";
+    MembersListAReadyNode: Timeliness, "rule 8", "the members list a node that is ready, also at a new address", "after the run";
     ForgetEndsAttempts: Eventually, "rule 18", "no member tries the address of a forgotten one", "10 s after forget";
     KillIsKnownAtOnce: Timeliness, "rule 12", "all declare a killed process dead within 100 ms on a LAN", "after that time";
     DeclaredDeadIsNotified: Eventually, "rule 14", "a node that was declared dead gets an event when it returns", "2 s after the event joined";
@@ -102,6 +103,7 @@ promises! {
     FirstEventComes: Timeliness, "map.md", "the first event comes within the time of one attempt", "after that time";
     LeaveHandsOverTheMap: Safety, "map.md", "a successful leave has lost no write", "when leave returns";
     ConfirmedLeaveKeepsTheMap: Safety, "joining.md", "after a confirmed leave, a member that stays has all of the node's shared entries", "when leave returns";
+    ScriptsWriteArrives: Safety, "joining.md", "a write from before the join arrives, or the leave isn't confirmed", "after the run";
     OwnEntriesPrecedeTheLeave: Safety, "map.md", "own entries reach the members before the leave", "at the event left";
     MapsMergeAfterPartition: Timeliness, "map.md", "the sides have the same map soon after they meet", "about a second after the event joined";
     MapHasRoom: Safety, "map.md", "keys that come and go don't fill the map", "at each write";
@@ -133,6 +135,7 @@ impl Promise {
                 | Self::CompleteNeedsEvidence
                 | Self::LeaveHandsOverTheMap
                 | Self::ConfirmedLeaveKeepsTheMap
+                | Self::ScriptsWriteArrives
                 | Self::LeaveKeepsHandlersWrites
                 | Self::OwnEntriesPrecedeTheLeave
                 | Self::EntriesSurvive

@@ -20,6 +20,8 @@ pub(crate) enum Timer {
     Map,
     Crashes,
     Links,
+    /// A leave without a time limit waits for handlers.
+    Handlers,
     MemberLog,
     Services,
     Publications,

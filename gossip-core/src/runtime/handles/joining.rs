@@ -42,7 +42,8 @@ interruptible!(
     /// Finishes the accepted requests, delivers this node's broadcasts, hands over the map, notifies the other members,
     /// and waits for that. After [`Error::Timeout`] the node has left anyway, but its last broadcasts or writes may be
     /// lost. After a success, check [`leave_confirmed`](Self::leave_confirmed). The pool can join again later.
-    /// With a `map_file`, a successful leave has also saved the map.
+    /// With a `map_file`, a successful leave has also saved the map. A new node that has written to the map first waits up
+    /// to 2 s for its join.
     ///
     /// The program needn't stop serving first. New requests are not taken, nor are queued ones that can't finish in time.
     /// Until you respond to a request, and while its caller waits, you can still write, broadcast and call, also in other
@@ -89,6 +90,7 @@ brief!(
 immediate!(
     /// Whether the latest [`leave`](Self::leave) has succeeded and is *confirmed*: during that leave, a member that stays
     /// has confirmed all shared entries and broadcasts that this node holds, whoever wrote them, or no member may stay.
+    /// A seed that a new node hasn't reached may stay. A `map_file` is enough for the entries if no member with a map does.
     /// A successful leave that isn't confirmed logs a warning, because data may be lost.
     ///
     /// It is false before a leave, and again after a join. You can still read it after the shutdown.

@@ -94,6 +94,10 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
         })
     {
         limit += run.limits.about_a_second;
+        // Rule 17: a new node with shared writes lets its first join end, for up to 2 s
+        if run.mix.has_map && process.has_published {
+            limit = limit.max((process.started + secs(2) + run.limits.round_trips).since(leave.begun));
+        }
     }
     // messages.md: up to 64 KiB more in each following `gossip_interval`
     limit += run.limits.gossip_interval * (leave.queued * 1400).div_ceil(64 << 10) as u32;

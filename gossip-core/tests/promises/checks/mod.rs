@@ -17,6 +17,7 @@ pub mod replacement;
 pub mod reunions;
 pub mod servers;
 pub mod succession;
+mod visitors;
 pub mod writes;
 
 use gossip_core::{MapChange, Notice, UserMessage};

@@ -1,5 +1,5 @@
 //! Three steps after a run, when the pool is calm: a namesake of a member starts, the only holder of an entry leaves, and
-//! the other members change their metadata.
+//! the other members change their metadata. The `visitors` come before them.
 //!
 //! The other checks have ended, so these steps drive the world themselves.
 
@@ -9,6 +9,7 @@ use gossip_core::pool::core::Task;
 use gossip_core::sim::HostId;
 use gossip_core::{Outcome, PoolConfig, Put, Readiness, TaskId};
 
+use crate::checks::visitors;
 use crate::manual::{millis, secs};
 use crate::mix::pick;
 use crate::run::{Run, TIMEOUT};
@@ -18,6 +19,12 @@ pub fn play(run: &mut Run, mut members: Vec<HostId>) {
     run.steady_loss = None;
     members.retain(|&host| !run.world.machine(host).has_left());
     run.rng.shuffle(&mut members);
+    if !members.is_empty() && !run.network.lacks_datagrams(&members, run.now()) {
+        visitors::move_a_container(run, &members);
+        if run.mix.has_map {
+            visitors::run_a_script(run, &members);
+        }
+    }
     if let [holder, seed, ..] = members[..] {
         start_a_namesake(run, holder, seed);
     }
@@ -98,14 +105,14 @@ fn change_metadata(run: &mut Run, members: &[HostId]) {
     }
 }
 
-fn finish(run: &mut Run, host: HostId, task: TaskId) -> &Outcome {
+pub fn finish(run: &mut Run, host: HostId, task: TaskId) -> &Outcome {
     while run.world.outcome(host, task).is_none() {
         pass(run, millis(10));
     }
     run.world.outcome(host, task).unwrap()
 }
 
-fn pass(run: &mut Run, time: Duration) {
+pub fn pass(run: &mut Run, time: Duration) {
     let end = run.now() + time;
     while !run.world.run_some(end, usize::MAX) {
         while run.world.hear().is_some() {}

@@ -10,7 +10,7 @@ const PRODUCERS: [fn(&mut World, HostId); 2] =
     [|world, node| fill(world, node, "key", 10), |world, node| world.broadcast(node, b"news").unwrap()];
 
 /// Expects a success, and returns whether it is confirmed.
-fn leave(world: &mut World, node: HostId, timeout: Duration) -> bool {
+pub(super) fn leave(world: &mut World, node: HostId, timeout: Duration) -> bool {
     let task = world.leave_within(node, timeout);
     world.run_until(timeout + SECOND, |world| world.outcome(node, task).is_some());
     assert!(matches!(world.outcome(node, task), Some(Outcome::Left)));
@@ -200,4 +200,86 @@ fn at_most_one_in_a_hundred_healthy_leaves_is_unconfirmed() {
         }
     }
     assert!(unconfirmed * 100 <= leaves, "{unconfirmed} of {leaves}");
+}
+
+#[test]
+fn own_entries_and_a_saved_map_need_no_heir_but_a_shared_deletion_does() {
+    for (settings, put, is_confirmed) in
+        [(config(), OWN, true), (with_file(), SHARED, true), (config(), SHARED, false)]
+    {
+        for_each_seed(2, |world| {
+            let [holder, client] = [&settings, &PoolConfig::lan(1)].map(|config| world.spawn(1, config)[0]);
+            world.join(client, holder);
+            world.put(holder, "web", b"up", OWN).unwrap();
+            world.put(holder, "gone", b"", put).unwrap();
+            world.remove(holder, "gone", put.own).unwrap();
+            world.run_for(SECOND);
+
+            assert_eq!(leave(world, holder, SECOND * 5), is_confirmed);
+        });
+    }
+}
+
+#[test]
+fn a_file_is_not_enough_while_a_member_with_a_map_may_stay() {
+    for_each_seed(2, |world| {
+        let [reader, writer] = pool(world, 2, &with_file())[..] else { unreachable!() };
+        fill(world, writer, "key", 1);
+        world.run_for(SECOND * 2);
+        world.pause(writer);
+
+        assert!(!leave(world, reader, SECOND * 5));
+    });
+}
+
+/// Thirty members stop within 20 ms, just after `writers` of them have produced data. Returns how many are unconfirmed.
+fn stop_writers(world: &mut World, producers: &[fn(&mut World, HostId)], writers: usize) -> usize {
+    let mut waiting = pool(world, 30, &config());
+    for produce in producers {
+        waiting[..writers].iter().for_each(|&node| produce(world, node));
+    }
+    let (begun, mut leaves, mut unconfirmed) = (world.now(), Vec::new(), 0);
+    while !waiting.is_empty() || !leaves.is_empty() {
+        leaves.extend(waiting.pop().map(|node| (node, world.leave_within(node, SECOND * 5))));
+        world.run_for(SECOND / 1500);
+        let ended: Vec<_> =
+            leaves.extract_if(.., |(node, task)| world.outcome(*node, *task).is_some()).collect();
+        for (node, _) in ended {
+            unconfirmed += usize::from(!world.leave_confirmed(node));
+            world.crash(node);
+        }
+    }
+    assert!(world.now().since(begun) < SECOND * 2);
+    unconfirmed
+}
+
+#[test]
+#[ignore = "slow"]
+fn thirty_writers_that_stop_together_are_all_confirmed() {
+    for producers in [&PRODUCERS[..1], &PRODUCERS[1..], &PRODUCERS] {
+        for writers in [10, 30] {
+            for_each_seed(3, |world| assert_eq!(stop_writers(world, producers, writers), 0));
+        }
+    }
+}
+
+#[test]
+fn a_member_that_has_missed_a_replaced_broadcast_confirms_at_once_and_reports_no_loss() {
+    for_each_seed(4, |world| {
+        let [sender, heir] = pool(world, 2, &config())[..] else { unreachable!() };
+        let cut = world.isolate(heir);
+        world.broadcast_named(sender, b"price", b"3").unwrap();
+        world.run_for(SECOND / 100);
+        drop(cut);
+        world.broadcast_named(sender, b"price", b"4").unwrap();
+        let begun = world.now();
+
+        assert!(leave(world, sender, SECOND * 5) && world.now().since(begun) < SECOND / 5);
+
+        world.kill(sender);
+        let later = world.spawn(1, &config())[0];
+        world.join(later, heir);
+        world.run_for(SECOND * 70);
+        assert_eq!(world.machine(heir).stats().relay_lost, 0);
+    });
 }

@@ -12,6 +12,7 @@ mod joins;
 mod leaves;
 mod scale;
 mod scans;
+mod scripts;
 
 use std::time::Duration;
 

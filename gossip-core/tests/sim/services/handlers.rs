@@ -87,3 +87,19 @@ fn the_handlers_of_the_nodes_later_calls_to_itself_do_not_count() {
         assert_eq!([earlier, later].map(|id| world.machine(nodes[0]).precedes_leave(id)), [true, false]);
     });
 }
+
+#[test]
+fn a_caller_that_has_just_had_its_response_and_left_delays_nothing() {
+    for_each_seed(3, |world| {
+        let [server, caller] = service_with(world, 2, 1, &PoolConfig::lan(1))[..] else { unreachable!() };
+        let call = begin(world, caller, None);
+        finish(world, call, &[server]);
+        world.leave(caller);
+        world.run_for(SECOND / 100);
+        world.crash(caller);
+
+        world.leave(server);
+
+        world.run_until(SECOND / 10, |world| world.leave_confirmed(server));
+    });
+}

@@ -38,6 +38,7 @@ impl Broadcast {
         self.expire(context);
         let mut request = RowsMessage::of(context.swim.name().clone());
         request.has_all_rows = only.is_none();
+        request.will_forget = context.swim.has_left();
         request.receiver = context.swim.boot_id_of(with.name.as_bytes());
         let patience = (context.config.probe_timeout * 4).max(Duration::from_secs(2));
         // The margin is for the delay of the request. This node judges each message by its age itself.
@@ -103,6 +104,9 @@ impl Broadcast {
         let mut response = self.response(context, &request);
         response.will_forget = !is_for_this_process || context.swim.has_left();
         response.is_lacking = request.rows.iter().any(|row| self.lacks_some_of(row));
+        if request.will_forget && response.is_lacking && !response.will_forget {
+            self.fetch_from_leaver(context, &request);
+        }
         // Not `Action::Reply`: hosts without a map or migrations needn't handle that.
         let state = OwnState { relay: response.encode(), ..OwnState::default() };
         self.served.push((id, state.relay.len()));

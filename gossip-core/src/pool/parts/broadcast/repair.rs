@@ -149,7 +149,7 @@ impl Broadcast {
     }
 
     /// The instances that have gaps, and then those with the latest messages.
-    fn active_rows(&self) -> BTreeSet<u64> {
+    pub(super) fn active_rows(&self) -> BTreeSet<u64> {
         let mut rows = BTreeSet::new();
         for instance in self.table.gaps().map(|(instance, _)| instance).chain(self.store.latest_senders()) {
             if rows.insert(instance) && rows.len() == SOME_ROWS_MAX {

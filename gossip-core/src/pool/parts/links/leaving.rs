@@ -56,6 +56,7 @@ impl Links {
     pub(crate) fn on_leave(&mut self, context: &mut Context) {
         self.is_dirty = true;
         self.inbound.ask_for_confirmations();
+        self.outbound.on_leave();
         self.leaving = Leaving { serves_until: Time::FAR, ..Leaving::default() };
         self.note_last_messages(context);
     }

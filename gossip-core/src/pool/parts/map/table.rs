@@ -150,6 +150,13 @@ impl MapTable {
         self.buckets[usize::from(bucket)].entries.len()
     }
 
+    /// Whether there is a shared entry, or the deletion of one.
+    pub(super) fn has_shared(&self) -> bool {
+        let recent = self.buckets.iter().flat_map(|bucket| bucket.entries.starting_at(b""));
+        self.view.shared_len() > 0
+            || recent.chain(self.old_tombstones.after(b"")).any(|entry| !entry.is_own())
+    }
+
     pub(super) fn step(&self) -> usize {
         if self.view.len() < SMALL { STEP * 4 } else { STEP }
     }
