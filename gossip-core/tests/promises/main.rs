@@ -48,3 +48,11 @@ fn deployments_keep_the_promises() {
     println!("{totals}");
     assert!(totals.is_within_budget(), "promises are broken");
 }
+
+/// In this seed, a restarted node lists a member, and is cut off before its first push/pull has ended.
+#[test]
+fn a_node_that_was_cut_off_during_its_join_gets_the_broadcasts_since_then() {
+    let findings = run::play(771_122_751, false, episodes::plan);
+
+    assert!(findings.broken.is_empty(), "{:#?}", findings.broken);
+}
