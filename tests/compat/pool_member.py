@@ -42,7 +42,10 @@ class Commands:
         return [self._pool.call(TOPIC, b"", key=key, timeout=TIMEOUT, headers=headers).member.name for key in keys]
 
     def publish(self, texts: list[str]) -> None:
-        self._pool.publish("unwanted", b"", timeout=TIMEOUT)
+        # A command between them keeps these publications apart, which makes the members send hints.
+        for _ in range(8):
+            self._pool.publish("unwanted", b"", timeout=TIMEOUT)
+            self._pool.stats()
         for text in texts:
             self._pool.publish(f"news:{self._name}", text.encode(), timeout=TIMEOUT, headers={"from": self._name})
 

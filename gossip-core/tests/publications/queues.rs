@@ -93,3 +93,21 @@ fn subscriptions_with_one_filter_share_their_data() {
         assert_eq!(one.data().as_ptr(), other.data().as_ptr());
     });
 }
+
+#[test]
+fn a_full_subscription_does_not_delay_another_publisher_and_subject() {
+    for_each_seed(1, |world| {
+        let [a, b] = pair_with_queues_of(world, 1);
+        let [_, calm] = ["flood", "calm"].map(|subject| subscribe(world, b, Subjects::Exact(subject)));
+        for _ in 0..6 {
+            publish(world, a, "flood", DATA);
+        }
+        world.run_for(SECOND / 20);
+
+        publish(world, b, "calm", b"");
+        world.run_for(SECOND / 20);
+
+        assert!(world.next_publication(b, calm).is_some());
+        assert_eq!(world.machine(b).stats().publications_lost_events, 0, "the flood still waits");
+    });
+}

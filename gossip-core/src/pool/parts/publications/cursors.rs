@@ -296,3 +296,25 @@ impl Cursors {
         !self.by_member.is_empty() && self.by_member.values().all(|cursor| cursor.attempts.open.is_some())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::publications::Records;
+
+    /// The simulator always acknowledges first. On a slow link, a batch and its question can arrive in one read.
+    #[test]
+    fn an_answer_just_before_the_acknowledgement_gives_a_member_no_more_time() {
+        let (name, batch, later) = (NodeName::from("slow"), TaskId(1), Time::ZERO + 2 * ASKED_AFTER);
+        let entry = Entry { first: 9, records: Records::default(), made: Time::ZERO, sent: Some(Time::ZERO) };
+        for (was_held, since) in [(false, Time::ZERO), (true, later)] {
+            let mut cursors = Cursors::default();
+            cursors.by_member.entry(name.clone()).or_default().attempts.open = Some(batch);
+
+            cursors.on_answer(later, &name, batch, true);
+            cursors.on_result(later, &name, batch, Some(Acknowledgement { was_held, wanted: 2 }));
+
+            assert_eq!(cursors.awaited_until(later, &entry, PublicationLimits::USUAL), since + PATIENCE);
+        }
+    }
+}
