@@ -2389,7 +2389,8 @@ gossip_status_t gossip_pool_request_all(const gossip_pool_t *pool,
 /// Memory: copies the arguments. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_UTF8, INVALID_ARG for an empty or too long subject, TOO_LARGE above
 /// 1 MiB, INVALID_STATE before the start and after a leave, CLOSED, CANCELLED, FORKED; AGAIN or
-/// TIMEOUT, after which nothing is published; that of gossip_pool_join if a seed refuses this node.
+/// TIMEOUT, after which nothing is published; that of gossip_pool_join if a seed refuses this node;
+/// REJECTED if a subscribing member has this node's name.
 GOSSIP_API
 GOSSIP_NODISCARD
 gossip_status_t gossip_pool_publish(const gossip_pool_t *pool,
@@ -2421,8 +2422,9 @@ gossip_status_t gossip_pool_publish_async(const gossip_pool_t *pool,
 ///
 /// Each publication that is made after this call has returned arrives, or a later
 /// GOSSIP_EVENT_PUBLICATIONS_LOST does, unless its publisher ends while it can't reach this node.
-/// The limits of the queue don't apply: each subscription has room for 4 MiB. When that is full and
-/// the oldest publication is 1 s old, PUBLICATIONS_LOST replaces the queued ones.
+/// The limits of the queue don't apply: each subscription holds `subscription_queue_size` bytes. When it
+/// is full, publishers wait up to 1 s, and then PUBLICATIONS_LOST replaces its queued publications.
+/// Subscriptions that share a queue get each publisher's publications in order.
 ///
 /// Memory: copies `subject`. Threads: any. Blocks: the first subscription of a pool waits for the
 /// join and for the members, up to 2 s each.

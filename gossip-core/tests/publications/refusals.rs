@@ -1,7 +1,7 @@
 //! Nodes that the pool refuses, because of their keys or their names.
 
 use gossip_core::sim::{HostId, World, for_each_seed};
-use gossip_core::{Key, Keyring, Outcome, PoolConfig};
+use gossip_core::{Key, Keyring, Outcome, PoolConfig, Put};
 
 use crate::scenarios::{ALL, SECOND, pool, publish, read, subscribe, succeed};
 
@@ -106,6 +106,22 @@ fn a_leave_does_not_let_a_first_publish_skip_the_check_of_the_name() {
         world.leave(script);
 
         assert!(matches!(world.outcome(script, task), Some(Outcome::Cancelled)));
+    });
+}
+
+#[test]
+fn a_first_publish_does_not_hide_a_refusal_while_a_leave_waits_for_the_join() {
+    for_each_seed(3, |world| {
+        let [seed] = pool(world);
+        let keyring = Keyring::new([], Some(Key::new(&[1; 16]).unwrap())).unwrap();
+        let script = world.spawn(1, &PoolConfig { keyring, map_size: 1 << 20, ..seeded(world, &[seed]) })[0];
+        world.put(script, "flag", b"on", Put::default()).unwrap();
+        world.leave(script);
+
+        let task = world.publish(script, "s", b"", 10 * SECOND).unwrap();
+        world.run_for(5 * SECOND);
+
+        assert!(matches!(world.outcome(script, task), Some(Outcome::Join(_) | Outcome::Cancelled)));
     });
 }
 

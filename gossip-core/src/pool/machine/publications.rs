@@ -204,7 +204,7 @@ impl Machine {
     }
 
     fn is_refused(&self) -> bool {
-        if self.has_left() {
+        if self.context.swim.has_left() {
             // A leave ends the attempts to join, but no refusal.
             return self.publications.as_ref().is_some_and(|part| part.subscriber.is_refused);
         }
@@ -214,7 +214,8 @@ impl Machine {
 
     fn join_state(&self) -> JoinState {
         let (is_leaving, is_refused) = (self.leaves.is_in_progress(), self.is_refused());
-        if !self.publications.as_ref().is_some_and(|part| part.awaits_join()) || self.has_left() {
+        if !self.publications.as_ref().is_some_and(|part| part.awaits_join()) || self.context.swim.has_left()
+        {
             return JoinState { is_leaving, is_refused, ..JoinState::default() };
         }
         let (listing, is_alone) = (self.listing(), !self.context.swim.has_peers());

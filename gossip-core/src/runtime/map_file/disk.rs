@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{self, Path, PathBuf};
 
 use gossip_os::{Origin, Own};
-use rustix::fs::{AtFlags, CWD, FlockOperation, Mode, OFlags, flock, openat, renameat, unlinkat};
+use rustix::fs::{AtFlags, CWD, FlockOperation, Mode, OFlags, flock, openat, renameat, statat, unlinkat};
 use rustix::io::Errno;
 
 use super::access::AccessRights;
@@ -132,9 +132,14 @@ impl LockedFile {
     pub(super) fn has_last_save(&self) -> bool {
         match self.open().and_then(|file| SaveMark::of(&file)) {
             Ok(found) => Some(found) == self.saved,
-            // The program may have given up its privileges.
-            Err(error) => error.kind() == ErrorKind::PermissionDenied,
+            Err(error) => error.kind() == ErrorKind::PermissionDenied && self.has_length_of(self.saved),
         }
+    }
+
+    /// A program that has given up its privileges can recognise its own save only by the length.
+    fn has_length_of(&self, mark: Option<SaveMark>) -> bool {
+        let found = statat(&self.folder, &self.name, AtFlags::SYMLINK_NOFOLLOW).ok();
+        found.zip(mark).is_some_and(|(found, mark)| found.st_size as u64 == mark.len)
     }
 
     /// The folder as the path leads to it now. `None` if the path leads elsewhere.
@@ -183,7 +188,12 @@ impl LockedFile {
 
     /// Notes its access rights. Fails if it is a map that this pool has neither restored nor saved.
     fn inspect_present_file(&mut self) -> io::Result<()> {
-        let Ok(file) = self.open() else { return Ok(()) };
+        let file = match self.open() {
+            Ok(file) => file,
+            Err(error) if error.kind() != ErrorKind::PermissionDenied => return Ok(()),
+            Err(_) if self.has_length_of(self.saved) || self.has_length_of(self.attempted) => return Ok(()),
+            Err(error) => return Err(error),
+        };
         if let Some(found) = SaveMark::of(&file).ok().filter(|found| found.header.starts_with(MAGIC)) {
             let mut own = [self.saved, self.attempted].into_iter().flatten();
             self.saved = Some(own.find(|own| own.header == found.header).ok_or_else(|| {

@@ -27,7 +27,7 @@ pub(crate) fn launch(pool: &Arc<PoolInner>, mut machine: Box<Machine>, runtime: 
     let map_saver = map_file.map(|opened| {
         let (file, restored) = *opened;
         pool.resources.scope.enter(|| machine.restore_map(restored));
-        pool.publish_map(&machine);
+        pool.update_map_view(&machine);
         MapSaver::new(file, pool.resources.scope.clone())
     });
     // The program may have published something since the machine was created.
