@@ -127,7 +127,7 @@
 
 #define GOSSIP_VERSION_MAJOR 0
 #define GOSSIP_VERSION_MINOR 1
-#define GOSSIP_VERSION_PATCH 4
+#define GOSSIP_VERSION_PATCH 5
 
 /* Marks results that must be checked. */
 #if defined(__GNUC__)

@@ -1,12 +1,11 @@
 //! Bounded tables, in which the oldest entry makes room for a new one.
 
-use std::collections::BTreeMap;
-
+use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 
 /// Removes the oldest entry if there are `most`; true if so.
 pub(crate) fn make_room<K: Clone + Ord, V>(
-    table: &mut BTreeMap<K, V>,
+    table: &mut SmallMap<K, V>,
     most: usize,
     since: impl Fn(&V) -> Time,
 ) -> bool {

@@ -28,6 +28,7 @@ pub mod seed;
 pub mod settings;
 #[cfg_attr(doc, doc(hidden))]
 pub mod short_bytes;
+pub(crate) mod small_map;
 #[cfg_attr(doc, doc(hidden))]
 pub mod time;
 

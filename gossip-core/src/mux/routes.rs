@@ -11,12 +11,13 @@ use super::listener::{ListenerName, MAX_PREFIX};
 use super::prefix::{Framing, LABEL, MAX_LABEL};
 use super::{foreign, opening};
 use crate::base::ids::{ListenerId, PoolId};
+use crate::base::small_map::SmallMap;
 
 /// Registration refuses owners that could claim the same connections. Only prefixes of listeners may overlap (the
 /// longest wins), and a label wins over the bare pool.
 #[derive(Debug, Clone, Default)]
 pub struct Routes {
-    pools: BTreeMap<PoolId, Framing>,
+    pools: SmallMap<PoolId, Framing>,
     /// By the first bytes of connections.
     openings: BTreeMap<Bytes, Owner>,
     /// The bare pool: its connections have no fixed first bytes.

@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 
 use crate::base::ids::PoolId;
 use crate::base::limit::Limiter;
+use crate::base::small_map::SmallMap;
 use crate::mux::listener::ListenerName;
 use crate::mux::routes::Routes;
 use crate::net::error::NetError;
@@ -38,7 +39,7 @@ pub(super) struct PortRoutes {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Table {
     pub(super) routes: Routes,
-    pub(super) pools: BTreeMap<PoolId, Arc<PoolInbox>>,
+    pub(super) pools: SmallMap<PoolId, Arc<PoolInbox>>,
     pub(super) listeners: BTreeMap<ListenerName, Arc<Queue<Accepted>>>,
     pub(super) packets: Option<Arc<PacketInbox>>,
     /// Registrations are refused.

@@ -6,7 +6,7 @@ use std::fs;
 use std::process::Command;
 
 /// Licences that ask for no more than to be named. One of them is enough where a crate offers several.
-const WELCOME: [&str; 9] = [
+const WELCOME: [&str; 10] = [
     "0BSD",
     "Apache-2.0",
     "Apache-2.0 WITH LLVM-exception",
@@ -14,6 +14,8 @@ const WELCOME: [&str; 9] = [
     "BSD-3-Clause",
     "ISC",
     "MIT",
+    // Rust's standard library already brings this licence, with its tables of characters.
+    "Unicode-3.0",
     "Unlicense",
     "Zlib",
 ];

@@ -3,6 +3,15 @@
 A node joins up to 256 gossip pools, each wire-compatible with HashiCorp's memberlist,
 and shares its TCP and UDP port with your own protocols, such as HTTP. You serve them with
 ordinary sockets.
+
+On free-threaded Python, three things differ:
+
+- A new thread inherits the context variables of the thread that starts it. So a thread that a hook or handler starts
+  counts as that hook or handler: its `join`, `drain` and `shutdown` don't wait for it. To avoid that, pass
+  `context=contextvars.Context()` to `Thread`.
+- If one thread creates an object and another drops it, Python may free it much later. Close nodes, listeners and
+  subscriptions explicitly.
+- Don't change a `bytearray` while another thread passes it to a call. The call could copy a mix of old and new bytes.
 """
 
 from importlib import import_module
@@ -213,7 +222,7 @@ __all__ = [
     "sockets_from_systemd",
 ]
 
-__version__ = "0.1.4"
+__version__ = "0.1.5"
 
 if _core.__version__ != __version__:
     raise ImportError(f"gossip {__version__} found a compiled part of version {_core.__version__}; reinstall it")

@@ -4,11 +4,7 @@
 //! Like the machine, it has no socket, clock, thread or lock. Calls that wait get numbers, which the host maps to its
 //! channels or tasks.
 //!
-//! A host passes inputs to [`PoolCore::machine`], and follows [the machine's contract](super) with two changes:
-//!
-//! - It calls `poll_action` and `poll_timeout` of the [`PoolCore`].
-//! - Before it sleeps, it calls `retry_broadcasts`, and drains the pool again if that returns true. It gets the results
-//!   of these broadcasts from `poll_broadcast`.
+//! A host passes inputs to [`PoolCore::machine`], and follows the list on [`Machine`].
 
 mod broadcasts;
 mod seeds;

@@ -1,15 +1,4 @@
-//! Crash detection as the host sees it. It runs only if the host turns it on, because it needs more than the contract:
-//!
-//! - The host passes the source port to [`Exchange::set_source_port`], and calls [`Exchange::allow_watch`] for the
-//!   connections that it accepts.
-//! - It resets a connection that [`is_watch`] whenever it closes it. Only the end of the process may send a FIN,
-//!   or that of a node that the program has dropped without a shutdown.
-//! - It keeps one [`WatchTable`] for all pools of the node, calls [`Machine::serve_crashes`] when the machine
-//!   [has work](Machine::has_crash_work), and passes on the table's signals.
-//!
-//! [`Exchange::set_source_port`]: crate::pool::exchange::Exchange::set_source_port
-//! [`Exchange::allow_watch`]: crate::pool::exchange::Exchange::allow_watch
-//! [`is_watch`]: crate::pool::exchange::Exchange::is_watch
+//! Crash detection as the host sees it. [`Machine`] lists the duties of a host that turns it on.
 
 use crate::base::time::Time;
 use crate::pool::machine::Machine;

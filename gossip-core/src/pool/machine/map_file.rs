@@ -1,8 +1,6 @@
 //! The host's side of the setting `map_file`. The machine only imports and exports entries.
 //!
-//! A host passes a [`RestoredMap`] to a new machine. After each drain it calls [`Machine::poll_map_save`], writes the
-//! snapshot without holding up the machine, and reports the result. When the pool ends, it writes
-//! [`Machine::last_map_save`]. A machine that hasn't got a `RestoredMap` ignores the setting.
+//! A machine that hasn't got a `RestoredMap` ignores the setting.
 
 use std::time::{Duration, SystemTime};
 

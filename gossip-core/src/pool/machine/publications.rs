@@ -1,8 +1,4 @@
 //! The commands and outputs of publish and subscribe, which need links.
-//!
-//! A host with links adds one step to its contract. Before each `flush_links`, it calls `flush_publications`. If that
-//! returns true, it drains the machine and `queue_actions`, and calls both again afterwards. A reader must see all of
-//! those actions for its queue, or none, because a batch may alternate between the subscriptions that share the queue.
 
 // Without a host in this crate, nothing turns links on.
 #![cfg_attr(not(any(feature = "net", feature = "sim")), allow(dead_code))]

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use crate::base::ids::{AskId, TaskId};
 use crate::base::limit::warn_limited;
 use crate::base::name::NodeName;
+use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::pool::api::action::Question;
 use crate::pool::context::{Context, Timer};
@@ -21,8 +22,8 @@ const ASKED_MAX: usize = 8;
 
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
-    waiting: BTreeMap<AskId, Box<Alive<'static>>>,
-    asked: BTreeMap<NodeName, AskId>,
+    waiting: SmallMap<AskId, Box<Alive<'static>>>,
+    asked: SmallMap<NodeName, AskId>,
     /// Nodes whose question is still queued.
     later: BTreeMap<NodeName, Box<Alive<'static>>>,
     arrivals: Vec<Arrival>,

@@ -1,6 +1,5 @@
 //! Logs the deaths of members and their returns: the first ones by name, and the rest of a wave in a summary.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tracing::info;
@@ -9,6 +8,7 @@ use crate::base::evict::make_room;
 use crate::base::limit::Quota;
 use crate::base::name::NodeName;
 use crate::base::printable::Line;
+use crate::base::small_map::SmallMap;
 use crate::base::time::{Span, Time};
 use crate::pool::context::{Context, Timer};
 use crate::swim::diagnosis::evidence::Death;
@@ -25,7 +25,7 @@ const DEAD_MAX: usize = 1024;
 
 #[derive(Debug, Default)]
 pub(crate) struct MemberLog {
-    dead_since: BTreeMap<NodeName, Time>,
+    dead_since: SmallMap<NodeName, Time>,
     quota: Quota,
     died: Summary,
     returned: Summary,

@@ -31,7 +31,7 @@ pub(crate) fn launch(pool: &Arc<PoolInner>, mut machine: Box<Machine>, runtime: 
         MapSaver::new(file, pool.resources.scope.clone())
     });
     // The program may have published something since the machine was created.
-    for change in changes.into_values() {
+    for (_, change) in changes {
         if let Err(error) = change(&mut machine) {
             pool.resources.scope.enter(
                 || warn!(target: LOG, %error, hint = "make it smaller; the error gives the limit", "a state or ack payload is too large and is not sent"),

@@ -1,11 +1,11 @@
 //! Lets the pools of a node share their watches.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::mpsc::UnboundedSender;
 
+use crate::base::small_map::SmallMap;
 use crate::pool::machine::crashes::{WatchTable, Watcher};
 use crate::runtime::driver::input::Input;
 
@@ -17,7 +17,7 @@ pub(crate) struct NodeWatches(Mutex<Watchers>);
 #[derive(Debug, Default)]
 struct Watchers {
     table: WatchTable,
-    drivers: BTreeMap<Watcher, UnboundedSender<Input>>,
+    drivers: SmallMap<Watcher, UnboundedSender<Input>>,
     registered: u64,
 }
 

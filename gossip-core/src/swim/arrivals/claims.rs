@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::base::addr::NodeAddr;
 use crate::base::evict::make_room;
 use crate::base::name::NodeName;
+use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::swim::effect::Effect;
 use crate::wire::message::Alive;
@@ -27,10 +28,10 @@ pub(in crate::swim) type Claimant = (NodeName, SocketAddr);
 
 #[derive(Debug, Default)]
 pub(super) struct Claims {
-    pub(super) contested: BTreeMap<Claimant, Contest>,
+    pub(super) contested: SmallMap<Claimant, Contest>,
     /// For each known name, the latest claim for which there was no room.
     pub(super) waiting: BTreeMap<NodeName, Box<Alive<'static>>>,
-    vacated: BTreeMap<NodeName, Vacated>,
+    vacated: SmallMap<NodeName, Vacated>,
 }
 
 #[derive(Debug)]

@@ -8,12 +8,13 @@ pub mod timeout;
 mod transitions;
 mod unlisted;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::name::NodeName;
+use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::swim::node::Node;
 use crate::wire::message::Dead;
@@ -21,10 +22,10 @@ use crate::wire::message::Dead;
 #[derive(Debug, Default)]
 pub(super) struct Suspicions {
     contact: Contact,
-    reports: BTreeMap<NodeName, DeathReport>,
+    reports: SmallMap<NodeName, DeathReport>,
     sweep: Sweep,
     /// The unlisted nodes whose suspicion this node has confirmed lately, and when.
-    confirmed: BTreeMap<NodeName, Time>,
+    confirmed: SmallMap<NodeName, Time>,
 }
 
 /// Pings to a member that only others report as dead or gone.
@@ -62,7 +63,7 @@ struct Sweep {
     /// When the current round began. `None` if there is no sweep.
     round_began: Option<Time>,
     /// Members that haven't responded so far.
-    targets: BTreeMap<NodeName, SweepTarget>,
+    targets: SmallMap<NodeName, SweepTarget>,
     /// How many more members are pinged in the next round.
     wanted: usize,
     /// A member was silent in addition to the one whose failure began the sweep.

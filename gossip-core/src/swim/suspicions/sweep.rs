@@ -19,6 +19,7 @@ use std::time::Duration;
 use tracing::debug;
 
 use crate::base::name::NodeName;
+use crate::base::small_map::SmallMapExt;
 use crate::base::time::Time;
 use crate::swim::effect::{Body, Effect};
 use crate::swim::node::State;
@@ -298,7 +299,7 @@ impl Swim {
     }
 
     fn end_sweep(&mut self) {
-        for targets in std::mem::take(&mut self.suspicions.sweep).targets.into_values() {
+        for targets in std::mem::take(&mut self.suspicions.sweep).targets.values() {
             self.pings.remove(targets.seq);
         }
     }

@@ -1,7 +1,8 @@
 //! A table with a row for each of the first topics, and one for all others.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use crate::base::small_map::SmallMap;
 
 /// Each row costs about two dozen series in the metrics.
 const TOPICS_MAX: usize = 128;
@@ -12,11 +13,11 @@ const OTHERS: &str = "";
 /// Rows are never removed, because their counters must not start again. They are boxed, because a tree allocates room
 /// for eleven at a time.
 #[derive(Debug)]
-pub(super) struct TopicTable<T>(BTreeMap<Arc<str>, Box<T>>);
+pub(super) struct TopicTable<T>(SmallMap<Arc<str>, Box<T>>);
 
 impl<T> Default for TopicTable<T> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self(SmallMap::new())
     }
 }
 

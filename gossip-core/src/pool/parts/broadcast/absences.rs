@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::{Broadcast, LOST_PAUSE, boot_id_of, stored_for};
 use crate::base::name::NodeName;
+use crate::base::small_map::{SmallMap, SmallMapExt};
 use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::swim::node::{Member, State};
@@ -19,7 +20,7 @@ const ABSENT_FOR: Duration = Duration::from_secs(24 * 3600);
 #[derive(Debug, Default)]
 pub(super) struct Absences {
     /// The members that are suspected or dead.
-    members: BTreeMap<NodeName, Absence>,
+    members: SmallMap<NodeName, Absence>,
     /// When a member last responded or appeared; `None` while this node expects none.
     contact: Option<Time>,
     /// After a long isolation, members may have been replaced unnoticed until this time.
@@ -128,9 +129,11 @@ impl Broadcast {
             context.swim.roster().get(name.as_bytes()).is_some_and(|record| record.state == State::Alive)
         };
         self.absences.members.retain(|_, absence| context.now().since(absence.since) < ABSENT_FOR);
-        let returned: Vec<_> = self.absences.members.extract_if(.., |name, _| is_alive(name)).collect();
-        for (name, absence) in returned {
-            self.on_return(context, &name, absence);
+        let members = &mut self.absences.members;
+        let names: Vec<_> = members.keys().filter(|name| is_alive(name)).cloned().collect();
+        let returned: Vec<_> = names.iter().filter_map(|name| members.remove(name)).collect();
+        for (name, absence) in names.iter().zip(returned) {
+            self.on_return(context, name, absence);
         }
     }
 

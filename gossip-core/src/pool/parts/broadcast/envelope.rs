@@ -6,9 +6,9 @@ use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
 
-use super::digest::{Digest, DigestPlace, Id};
+use super::digest::{Digest, DigestPlace, ENTRY_OVERHEAD, Id};
 use crate::base::name::NodeName;
-use crate::pool::context::HashRange;
+use crate::pool::context::{Context, HashRange};
 
 /// Applications may not begin a user message with this.
 pub(crate) const MARK: [u8; 4] = [0xf7, b'r', b'l', b'y'];
@@ -184,6 +184,11 @@ impl Section {
 fn long<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = bytes.try_get_u32().ok()?;
     bytes.split_off(..usize::try_from(len).ok()?)
+}
+
+/// Bytes of a datagram that are left for entries, after `others` that have no bits.
+pub(super) fn room_for_entries(context: &Context, others: usize) -> usize {
+    context.message_limit().saturating_sub(MARK.len() + 1 + others * (ENTRY_OVERHEAD + 1))
 }
 
 #[cfg(test)]

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use super::digest::{Digest, DigestEntry, ENTRIES_MAX, Id};
-use super::envelope::Envelope;
+use super::envelope::{Envelope, room_for_entries};
 use super::message_store::within;
 use super::outbox::RelayPacket;
-use super::receiving::room_for_entries;
 use super::requests::MISSING_MAX;
 use super::{Broadcast, boot_id_of};
 use crate::pool::context::Context;

@@ -419,11 +419,6 @@ fn is_listed(context: &Context, origin: &[u8], instance: u64) -> bool {
     boot_id == 0 || boot_id == boot_id_of(instance)
 }
 
-/// Bytes of a datagram that are left for entries, after `others` that have no bits.
-pub(super) fn room_for_entries(context: &Context, others: usize) -> usize {
-    context.message_limit().saturating_sub(MARK.len() + 1 + others * (ENTRY_OVERHEAD + 1))
-}
-
 pub(super) fn on_invalid(context: &mut Context, from: SocketAddr) {
     context.stats.relay_invalid += 1;
     debug!(%from, "invalid relayed broadcast");

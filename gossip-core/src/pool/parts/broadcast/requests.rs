@@ -8,10 +8,9 @@ use std::net::SocketAddr;
 
 use super::Broadcast;
 use super::digest::{Digest, DigestEntry, ENTRIES_MAX, Id};
-use super::envelope::Envelope;
+use super::envelope::{Envelope, room_for_entries};
 use super::message_store::within;
 use super::outbox::RelayPacket;
-use super::receiving::room_for_entries;
 use crate::base::time::Time;
 use crate::pool::context::Context;
 

@@ -1,12 +1,12 @@
 //! The watches that other members have opened to this node.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use bytes::Bytes;
 use tracing::debug;
 
 use crate::base::ids::ExchangeId;
+use crate::base::small_map::{SmallMap, SmallMapExt};
 use crate::pool::api::action::Action;
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeNews;
@@ -17,9 +17,9 @@ use crate::wire::watch::{WatchRequest, WatchResponse};
 #[derive(Debug, Default)]
 pub(super) struct AcceptedWatches {
     /// Requests without a response yet, and the peers of their connections.
-    requests: BTreeMap<ExchangeId, (WatchRequest, SocketAddr)>,
+    requests: SmallMap<ExchangeId, (WatchRequest, SocketAddr)>,
     /// The open watches, and the boot id under which each opener's name was listed when it asked.
-    open: BTreeMap<ExchangeId, (WatchRequest, u64)>,
+    open: SmallMap<ExchangeId, (WatchRequest, u64)>,
     /// The latest request came from another port than it was sent from.
     is_proxied: bool,
 }

@@ -7,13 +7,13 @@
 //! | accepted, then reset | try again: the kernel is still closing its sockets |
 //! | no ack for `probe_timeout` | dead: its address has vanished with it, or another process holds its sockets |
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tracing::debug;
 
 use crate::base::ids::{AskId, ExchangeId};
 use crate::base::name::NodeName;
+use crate::base::small_map::{SmallMap, SmallMapExt};
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Question};
 use crate::pool::context::{Context, target};
@@ -44,7 +44,7 @@ pub(super) enum Lead {
 
 #[derive(Debug, Default)]
 pub(super) struct CrashChecks {
-    checks: BTreeMap<NodeName, CrashCheck>,
+    checks: SmallMap<NodeName, CrashCheck>,
 }
 
 #[derive(Debug)]
@@ -124,7 +124,7 @@ impl CrashChecks {
         watcher: Watcher,
     ) -> Vec<(Process, Lead)> {
         let mut ended = Vec::new();
-        self.checks.retain(|name, check| {
+        self.checks.retain_mut(|name, check| {
             if check.process.record(context).is_none() || !context.allows_tcp_ping(name) {
                 check.step = CrashStep::Over;
             }

@@ -5,6 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
+use crate::base::small_map::SmallMap;
+
 /// The limit for watches that a node opens, and that for watches that it accepts.
 pub(crate) const WATCHES_MAX: usize = 32;
 
@@ -41,9 +43,9 @@ pub(super) enum WatchPermit {
 #[derive(Debug, Default)]
 pub(crate) struct WatchTable {
     /// The pools, and how many watches each has accepted.
-    accepted: BTreeMap<Watcher, usize>,
+    accepted: SmallMap<Watcher, usize>,
     /// The pools that want a watch on an address. The first one has it.
-    addresses: BTreeMap<SocketAddr, VecDeque<Watcher>>,
+    addresses: SmallMap<SocketAddr, VecDeque<Watcher>>,
     running: BTreeMap<CheckTicket, Watcher>,
     queued: BTreeMap<CheckTicket, Watcher>,
     tickets: u64,

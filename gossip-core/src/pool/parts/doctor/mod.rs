@@ -23,7 +23,7 @@ mod calls;
 mod findings;
 mod segments;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +34,7 @@ use crate::base::addr::Target;
 use crate::base::evict::make_room;
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::name::NodeName;
+use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::diagnosis::Check;
@@ -75,7 +76,7 @@ pub(crate) struct Doctor {
     run: Option<Box<DoctorRun>>,
     non_member: Option<NonMember>,
     /// When these addresses last opened a connection to this pool.
-    connections: BTreeMap<IpAddr, Time>,
+    connections: SmallMap<IpAddr, Time>,
     /// The open requests for topics. That of a cancelled run stays here until its timeout.
     requests: BTreeSet<TaskId>,
 }

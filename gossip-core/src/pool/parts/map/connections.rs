@@ -3,13 +3,14 @@
 //! Each member has its own queue and one batch on its way at a time, so a slow member delays no other. Nothing is
 //! repeated: comparisons bring the entries to a member that has fallen behind.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::format::{EntryBatch, MapMessage};
 use crate::base::ids::ExchangeId;
 use crate::base::name::NodeName;
+use crate::base::small_map::{SmallMap, SmallMapExt};
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::map_entry::MapEntry;
@@ -35,7 +36,7 @@ const BATCH: usize = 256;
 const RETRY: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
-pub(super) struct KeptConnections(BTreeMap<NodeName, (Arc<Node>, KeptConnection)>);
+pub(super) struct KeptConnections(SmallMap<NodeName, (Arc<Node>, KeptConnection)>);
 
 #[derive(Debug, Default)]
 struct KeptConnection {
@@ -71,7 +72,7 @@ impl KeptConnections {
         let now = context.now();
         let idle_max = if self.0.len() > CONNECTIONS_MAX / 2 { Duration::ZERO } else { IDLE_MAX };
         let mut next = Time::FAR;
-        self.0.retain(|_, (to, kept)| {
+        self.0.retain_mut(|_, (to, kept)| {
             if kept.bytes > QUEUED_MAX || kept.stale_at() <= now {
                 context.stats.map_deferred += std::mem::take(&mut kept.queue).len() as u64;
                 kept.bytes = 0;

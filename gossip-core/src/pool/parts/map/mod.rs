@@ -32,13 +32,14 @@ mod table;
 mod tests;
 mod writes;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::rng::Rng;
+use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::pool::api::map::MapView;
 use crate::pool::api::map_entry::{EntryFields, MapEntry};
@@ -75,7 +76,7 @@ pub(crate) struct SharedMap {
     burst: WriteBurst,
     kept: KeptConnections,
     /// The comparisons that this node began, and those that it serves.
-    comparisons: BTreeMap<ExchangeId, Comparison>,
+    comparisons: SmallMap<ExchangeId, Comparison>,
     served: BTreeSet<ExchangeId>,
     handover: Handover,
     saving: Saving,
@@ -127,7 +128,7 @@ impl SharedMap {
             forwarders: Forwarders::new(burst.pace.period() / 4),
             burst,
             kept: KeptConnections::default(),
-            comparisons: BTreeMap::new(),
+            comparisons: SmallMap::new(),
             served: BTreeSet::new(),
             handover: Handover::new(context.config.probe_interval),
             saving: Saving::default(),

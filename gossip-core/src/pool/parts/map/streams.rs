@@ -12,6 +12,7 @@ use super::format::{BATCH, EntryBatch, LoadState, MapMessage, MapResponse, Stand
 use super::rules::EntryFate;
 use super::{MapEffect, SharedMap};
 use crate::base::ids::ExchangeId;
+use crate::base::small_map::SmallMapExt;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::map_entry::MapEntry;
@@ -60,7 +61,7 @@ impl SharedMap {
     }
 
     pub(super) fn close_comparisons(&mut self, context: &mut Context) {
-        for id in std::mem::take(&mut self.comparisons).into_keys() {
+        for (id, _) in std::mem::take(&mut self.comparisons) {
             context.close(id);
         }
         self.must_advance = true;
@@ -69,11 +70,11 @@ impl SharedMap {
     /// Gives up a comparison with an address from which `member` has moved. The attempt to connect would delay the
     /// comparison with the new address.
     pub(super) fn abandon_former_address(&mut self, context: &mut Context, member: &Member) {
-        let is_outdated = |id: &ExchangeId, running: &mut Comparison| {
+        let is_outdated = |id: &ExchangeId, running: &Comparison| {
             running.peer == *member.name()
                 && context.streams.get(id).is_some_and(|stream| stream.peer != member.addr())
         };
-        let found = self.comparisons.extract_if(.., is_outdated).next();
+        let found = self.comparisons.remove_first(is_outdated);
         if let Some((id, running)) = found {
             context.close(id);
             self.end_comparison(context, Comparison { result: Compared::Failed, ..running });
@@ -108,7 +109,7 @@ impl SharedMap {
 
     /// Merges the next part of a long response.
     pub(super) fn continue_merging(&mut self, context: &mut Context) {
-        let first = self.comparisons.extract_if(.., |_, running| !running.unmerged.is_empty()).next();
+        let first = self.comparisons.remove_first(|_, running| !running.unmerged.is_empty());
         let Some((id, mut running)) = first else { return };
         self.merge_part(context, &mut running);
         self.proceed(context, id, running);

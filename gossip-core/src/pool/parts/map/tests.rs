@@ -57,7 +57,7 @@ fn the_table_stays_consistent_whatever_peers_send() {
             map.respond(context, inbound, &damaged(rng, &message.encode(now, &"n0".into())));
 
             map.compare(context, &peer);
-            let (&id, running) = map.comparisons.first_key_value().unwrap();
+            let (&id, running) = map.comparisons.first().unwrap();
             let entries = vec![entry(rng, now), entry(rng, now)];
             let response = match running.responses {
                 0 => MapResponse::Differences {

@@ -19,6 +19,7 @@ use tracing::debug;
 
 use crate::base::addr::Target;
 use crate::base::ids::{ExchangeId, TaskId};
+use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Delivery, Outcome};
 use crate::pool::context::{Context, Purpose, TaskKind, Timer};
@@ -52,7 +53,7 @@ const CROWDED_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct Sending {
     turns: Turns<PendingMessage>,
-    running: BTreeMap<ExchangeId, PendingMessage>,
+    running: SmallMap<ExchangeId, PendingMessage>,
     /// Where the message of each command is.
     places: BTreeMap<TaskId, Place>,
     /// Idle connections, the latest last.
@@ -61,7 +62,7 @@ pub(crate) struct Sending {
     slots: u32,
     free_slots: Vec<u32>,
     /// The epochs that receivers have asked for.
-    epochs: BTreeMap<SocketAddr, u64>,
+    epochs: SmallMap<SocketAddr, u64>,
 }
 
 #[derive(Debug)]
