@@ -4,7 +4,6 @@ uvloop accepts directly on the file descriptor, which never has a connection. So
 """
 
 import asyncio
-import logging
 import socket
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextlib import contextmanager
@@ -13,6 +12,7 @@ from math import ceil
 from typing import Any
 
 import uvicorn
+import uvicorn.server
 
 from .._listener import Listener as SyncListener
 from .._wait import monotonic
@@ -152,7 +152,8 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         if self.config.timeout_graceful_shutdown is not None:
             return
         self.server_state.tasks.discard(task)
-        logging.getLogger("uvicorn.error").warning(
+        # It belongs beside uvicorn's own lines about the shutdown.
+        uvicorn.server.logger.warning(
             "the handler of an event stream is still running, and the server stops without it; "
             "use an async generator, or set timeout_graceful_shutdown to wait longer"
         )
