@@ -41,7 +41,10 @@ const GROUPS: [(&str, &[&str]); 7] = [
         "Gossip and reconnecting",
         &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "dead_", "dns_"],
     ),
-    ("Messages and queues", &["broadcast_", "message_", "handoff_", "udp_", "enable_", "query_", "max_"]),
+    (
+        "Messages and queues",
+        &["broadcast_", "message_", "subscription_", "handoff_", "udp_", "enable_", "query_", "max_"],
+    ),
     ("Versions and metrics", &["protocol_", "delegate_", "metric_", "queue_"]),
 ];
 

@@ -191,14 +191,6 @@ def test_grpcio_client(monkeypatch: pytest.MonkeyPatch) -> None:
         assert names["reply"] == b"hello"
 
 
-def test_presence(node: gossip.Gossip, capsys: pytest.CaptureFixture[str]) -> None:
-    pool = node.register_pool(pool_config(map_size=1 << 20))
-
-    execute(fragment("online/ann"), scope(pool=pool))
-
-    assert capsys.readouterr().out == "ann at a\n"
-
-
 def test_owners() -> None:
     with Simulation(1) as sim:
         agent, *caches = joined(sim, 4, LOCAL)

@@ -107,7 +107,8 @@ def blocks(page: Path) -> list[str]:
 PAGES = [
     PACKAGE / "README.md",
     ROOT / "docs" / "python.md",
-    ROOT / "docs" / "python-servers.md",
+    ROOT / "docs" / "python-workers.md",
+    ROOT / "docs" / "python-asyncio.md",
 ]
 
 
