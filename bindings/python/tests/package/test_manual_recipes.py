@@ -110,7 +110,7 @@ def test_a_cache_keeps_neither_an_overtaken_load_nor_entries_after_a_loss() -> N
             apps = [SimpleNamespace(state=SimpleNamespace(pool=pool)) for pool in pools]
             reader, writer = (defined_by("def follow", app=app, database=database) for app in apps)
             assert await pools[1].wait_ready(DEADLINE)
-            await reader.start()
+            following = asyncio.create_task(reader.follow(await pools[0].subscribe("changed")))
 
             slow_read = asyncio.create_task(reader.read("key"))
             await until(lambda: database.loads == 1)
@@ -123,7 +123,7 @@ def test_a_cache_keeps_neither_an_overtaken_load_nor_entries_after_a_loss() -> N
             await pools[0].leave(DEADLINE)
             await pools[0].join([b.address])
             await until(lambda: not reader.cache)
-        await apps[0].state.following
+        await following
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
 
