@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import random
@@ -136,6 +137,38 @@ class MixedPool(unittest.TestCase):
             self.expect_publications(oldest)
             self.wait_until_agreed()
             self.start(oldest.name, self.other_version[oldest.package])
+
+    def test_an_upgrade_and_a_rollback_under_load_lose_nothing(self) -> None:
+        former, today = (member.package for member in self.members[:2])
+        subjects = {member: f"load:{member.name}" for member in self.members}
+        written: dict[str, int] = {}
+        for member, subject in subjects.items():
+            member.ask("start_load", subject)
+
+        def stop_oldest() -> str:
+            oldest = self.members.pop(0)
+            subject = subjects[oldest]
+            written[subject] = oldest.ask("stop_load")
+            oldest.leave()
+            for member in self.members:
+                member.expect(True, "has_received", subject, written[subject])
+            return oldest.name
+
+        def wait_for_load() -> None:
+            for reader, publisher in itertools.product(self.members, repeat=2):
+                reader.expect(True, "has_received", subjects[publisher], 30)
+
+        wait_for_load()
+        for step, package in enumerate([former] * 4 + [today] * 4 + [former] * 4):
+            self.start(stop_oldest(), package)
+            subjects[self.members[-1]] = f"load:{step}"
+            self.members[-1].ask("start_load", f"load:{step}")
+            wait_for_load()
+        names = [stop_oldest() for _ in range(4)]
+
+        self.start(names[-1], today)
+        self.assertEqual({subject: self.members[0].ask("stored", subject) for subject in written}, written)
+        print(f"the members have published and stored {sum(written.values())} numbers")
 
     def test_publishers_go_on_beyond_their_limit_of_unacknowledged_data(self) -> None:
         # One member of each version publishes 5 MB. The limit is 4 MiB.

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import json
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import gossip
 
@@ -15,7 +17,45 @@ TIMEOUT = 60
 TOPIC = "echo"
 
 
+class Load:
+    """Publishes and stores about 100 numbers a second, and checks the order of all members' numbers."""
+
+    def __init__(self, pool: gossip.Pool, subject: str) -> None:
+        self._pool, self._subject, self._stopping = pool, subject, threading.Event()
+        self._latest: dict[str, int] = {}
+        threads = ThreadPoolExecutor(2)
+        self._reading = threads.submit(self._read, pool.subscribe("load:", prefix=True))
+        self._writing = threads.submit(self._write)
+
+    def _read(self, events: gossip.Subscription[gossip.Publication | gossip.PublicationsLost]) -> None:
+        for event in events:
+            assert isinstance(event, gossip.Publication), event
+            number = int(event.data)
+            assert self._latest.get(event.subject) in (None, number - 1), event
+            self._latest[event.subject] = number
+
+    def _write(self) -> int:
+        number = 0
+        while not self._stopping.wait(0.01):
+            number += 1
+            self._pool.publish(f"unwanted:{number}", b"", timeout=TIMEOUT)
+            self._pool.publish(self._subject, b"%d" % number, timeout=TIMEOUT)
+            self._pool.map[f"{self._subject}/{number}"] = b""
+        return number
+
+    def latest(self, subject: str) -> int:
+        assert not self._reading.done(), self._reading.exception()
+        return self._latest.get(subject, 0)
+
+    def stop(self) -> int:
+        self._stopping.set()
+        self.latest(self._subject)
+        return self._writing.result(TIMEOUT)
+
+
 class Commands:
+    _load: Load
+
     def __init__(self, name: str, node: gossip.Gossip, pool: gossip.Pool) -> None:
         self._name, self._node, self._pool = name, node, pool
         pool.serve(TOPIC, self._echo)
@@ -66,7 +106,20 @@ class Commands:
         del self._pool.map[key]
 
     def entries(self) -> dict[str, str]:
-        return {key: value.decode() for key, value in self._pool.map.items()}
+        return {key: value.decode() for key, value in self._pool.map.items() if not key.startswith("load:")}
+
+    def start_load(self, subject: str) -> None:
+        self._load = Load(self._pool, subject)
+
+    def stop_load(self) -> int:
+        """Returns the last number."""
+        return self._load.stop()
+
+    def has_received(self, subject: str, number: int) -> bool:
+        return self._load.latest(subject) >= number
+
+    def stored(self, subject: str) -> int:
+        return len(self._pool.map.entries(f"{subject}/"))
 
 
 def main(name: str, map_file: str, *seeds: str) -> None:

@@ -1,5 +1,6 @@
 """Map files on volumes that come late, are mounted wrongly, or hang at the start."""
 
+import os
 import shutil
 import signal
 import subprocess
@@ -47,6 +48,28 @@ def test_a_later_mount_or_chroot_does_not_redirect_a_save(
     eventually(lambda: "no longer leads to the folder" in member.log.read_text())
     assert [file.read_text() for file in late.iterdir()] == ["the volume's file"]
     assert b"flag" in (members.volume / "a").read_bytes()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to give up privileges")
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_a_node_without_privileges_overwrites_only_its_own_unreadable_file(members: Members, is_replaced: bool) -> None:
+    member, file = members.start("a"), members.volume / "a"
+    member("pool.map.put('first', b'')")
+    eventually(lambda: file.exists() and b"first" in file.read_bytes())
+    members.volume.chmod(0o777)
+    file.chmod(0o600)
+    member("__import__('os').seteuid(65534)")
+    if is_replaced:
+        file.write_bytes(b"a backup")
+
+    member("pool.map.put('second', b'')")
+
+    if is_replaced:
+        eventually(lambda: "Permission denied" in member.log.read_text())
+        assert file.read_bytes() == b"a backup"
+    else:
+        eventually(lambda: b"second" in file.read_bytes())
 
 
 @pytest.mark.slow
