@@ -10,7 +10,7 @@ const TOPICS_MAX: usize = 128;
 /// The name of the row for the other topics. No program can serve or call it.
 const OTHERS: &str = "";
 
-/// Rows are never removed, because their counters must not start again. They are boxed, because a tree allocates room
+/// Rows are never removed, because their counters must not start again.
 /// for eleven at a time.
 #[derive(Debug)]
 pub(super) struct TopicTable<T>(SmallMap<Arc<str>, Box<T>>);

@@ -19,7 +19,6 @@ use tracing::debug;
 
 use crate::base::addr::Target;
 use crate::base::ids::{ExchangeId, TaskId};
-use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Delivery, Outcome};
 use crate::pool::context::{Context, Purpose, TaskKind, Timer};
@@ -53,7 +52,7 @@ const CROWDED_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct Sending {
     turns: Turns<PendingMessage>,
-    running: SmallMap<ExchangeId, PendingMessage>,
+    running: BTreeMap<ExchangeId, PendingMessage>,
     /// Where the message of each command is.
     places: BTreeMap<TaskId, Place>,
     /// Idle connections, the latest last.
@@ -62,7 +61,7 @@ pub(crate) struct Sending {
     slots: u32,
     free_slots: Vec<u32>,
     /// The epochs that receivers have asked for.
-    epochs: SmallMap<SocketAddr, u64>,
+    epochs: BTreeMap<SocketAddr, u64>,
 }
 
 #[derive(Debug)]

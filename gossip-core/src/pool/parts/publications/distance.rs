@@ -61,7 +61,7 @@ impl Distance {
     /// When the 2 s begin for an entry that has been due `since` that time. A silent member gets no allowance.
     pub(super) fn allow(&self, since: Time, limits: PublicationLimits) -> Time {
         let batches = limits.log.div_ceil(self.size.max(1)).min(BATCHES_PER_LOG[1]);
-        let warmed_up = self.behind_since.unwrap_or(since) + self.round_trip * SLOW_START;
+        let warmed_up = self.behind_since.unwrap_or(since).min(since) + self.round_trip * SLOW_START;
         self.heard.clamp(since, warmed_up.max(since + self.round_trip * batches as u32))
     }
 }
