@@ -29,3 +29,15 @@ fn deployments_keep_the_promises() {
 
     assert!(failed.is_empty(), "promises are broken");
 }
+
+#[test]
+fn seeds_that_once_failed_pass() {
+    let seeds = [
+        (990782429, "a near member got an allowance for distance"),
+        (990782431, "a batch went to a member that had left"),
+        (990783892, "a batch went to the successor of its member"),
+    ];
+    for (seed, fault) in seeds {
+        assert_eq!(stories::play(seed, false).broken, [], "{fault}");
+    }
+}

@@ -122,6 +122,10 @@ fn count_valid(mut records: &[u8]) -> Option<u64> {
 }
 
 impl HiddenRequest {
+    pub(crate) fn is_batch(request: &[u8]) -> bool {
+        request.first() == Some(&BATCH)
+    }
+
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::new();
         match self {

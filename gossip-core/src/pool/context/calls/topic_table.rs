@@ -11,7 +11,6 @@ const TOPICS_MAX: usize = 128;
 const OTHERS: &str = "";
 
 /// Rows are never removed, because their counters must not start again.
-/// for eleven at a time.
 #[derive(Debug)]
 pub(super) struct TopicTable<T>(SmallMap<Arc<str>, Box<T>>);
 

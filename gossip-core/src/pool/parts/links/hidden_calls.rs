@@ -16,14 +16,14 @@ use crate::pool::parts::links::call::Call;
 use crate::pool::parts::links::hidden::HiddenNews;
 use crate::pool::parts::links::route::{self, Route};
 use crate::wire::headers::Headers;
-use crate::wire::link::{REQUEST_MAX, Status};
-use crate::wire::publications::HIDDEN_TOPIC;
+use crate::wire::link::Status;
+use crate::wire::publications::{HIDDEN_TOPIC, HiddenRequest};
 
 impl Links {
     /// Makes a request to the first of `members` that takes it.
     ///
-    /// An older version would close the connection at a long batch. So that isn't written to a process which has replaced
-    /// the listed one.
+    /// A batch is written only to the listed process. Its successor would wait in vain for a goodbye, and an older version
+    /// would close the connection at a long batch.
     pub(crate) fn request_hidden(
         &mut self,
         context: &mut Context,
@@ -37,7 +37,7 @@ impl Links {
             (route::find(context, &Callee::Named(own)).map(|record| target(&record.node)), None)
         } else {
             let mut route = Route::new(members.into_iter().map(Callee::Named).collect());
-            route.is_by_topic = data.len() > REQUEST_MAX;
+            route.is_by_topic = HiddenRequest::is_batch(&data);
             (route.next(context), Some(route))
         };
         let Some(to) = to else {

@@ -157,7 +157,7 @@ impl Subscriber {
         {
             for member in gone {
                 warn_limited!(
-                    context.limiter, context.now(), "a publisher has gone without delivering its log, so publications may be lost",
+                    context.limiter, context.now(), "a publisher has gone without completing a leave, so publications may be lost",
                     hint: "check why that member has crashed or is unreachable; a publisher should call leave before it ends",
                     member = %Line(&member)
                 );
