@@ -73,7 +73,7 @@ def _dump(agent: Agent, arguments: argparse.Namespace) -> int:
     if not head["values"]:
         raise Failure("reading values requires the control socket or the token", REFUSED)
     if not head["complete"]:
-        raise Failure(f"{INCOMPLETE}; check its seeds and map_size and try again, or use --json for what it has")
+        raise Failure(f"{INCOMPLETE}; check its seeds, map_size and min_members, or use --json for what it has")
     lines = numbered(entry for entry in entries if not entry["own"])
     if arguments.file in (None, "-"):
         sys.stdout.writelines(lines)

@@ -68,7 +68,7 @@ def delete(agent: Agent, arguments: argparse.Namespace) -> int:
 def warn_if_incomplete(answer: Mapping[str, Any]) -> None:
     """Warns if the agent's response says that its map isn't complete. The field `complete` is optional."""
     if answer.get("complete") is False:
-        complain(f"warning: {INCOMPLETE}; if this lasts, check its seeds and map_size")
+        complain(f"warning: {INCOMPLETE}; if this lasts, check its seeds, map_size and min_members")
 
 
 def load(agent: Agent, arguments: argparse.Namespace) -> int:
