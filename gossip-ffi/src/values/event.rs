@@ -175,7 +175,9 @@ impl gossip_event_t {
     #[inline]
     pub(crate) fn set_publication(&mut self, source: Source, publication: Publication) {
         (self.tag, self.pool_id) = (source.tag, source.pool.0.into());
-        self.content = Content::Publication(IncomingPublication::new(publication));
+        // A new event has no content to drop. An assignment would drop it, and so build the new content elsewhere first.
+        let content = Content::Publication(IncomingPublication::new(publication));
+        std::mem::forget(std::mem::replace(&mut self.content, content));
     }
 
     fn about(kind: gossip_event_type_t, member: Member) -> Self {

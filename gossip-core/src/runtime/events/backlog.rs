@@ -272,6 +272,24 @@ impl Backlog {
         self.queue.pop_front()
     }
 
+    /// Appends the oldest events, until `events` has this length.
+    pub(super) fn pop_into(&mut self, events: &mut Vec<Event>, len: usize) {
+        // Publications need no turns if nothing else waits. Building them in the vector saves two moves of an event.
+        if self.dropped == 0 && self.pending() == self.publications.len() {
+            self.just_reported = false;
+            while events.len() < len
+                && self.publications.pop(|feed, event| events.push(feed.read(event))).is_some()
+            {
+                self.others_read += 1;
+            }
+        }
+        while events.len() < len
+            && let Some(event) = self.pop()
+        {
+            events.push(event);
+        }
+    }
+
     /// The number and the bytes of the messages. A closed queue has the highest level.
     pub(super) fn level(&self) -> Level {
         [if self.closed { usize::MAX } else { self.droppable }, self.bytes - self.map_bytes]

@@ -47,7 +47,7 @@ impl Feed {
     }
 
     /// Makes an event on the reader's thread.
-    #[inline]
+    #[inline(always)]
     pub(super) fn read(&self, Popped { record, position, ends_selection }: Popped<'_>) -> Event {
         self.publications.store(self.publications.load(Relaxed) + u64::from(record.is_some()), Relaxed);
         if ends_selection {
