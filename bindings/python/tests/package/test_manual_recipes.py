@@ -85,6 +85,10 @@ def test_two_servers_share_their_rooms(agent_port: int, tmp_path: Path) -> None:
             assert [await client.receive_json() for client in clients] == [{"text": "Zoë"}] * 2
             for client in (*clients, other):
                 await client.close()
+            for count in range(40):
+                async with session.ws_connect(f"ws://127.0.0.1:{ports[0]}/rooms/tea") as hasty:
+                    for _ in range(count % 4):
+                        await hasty.send_str("goodbye")
 
     with ExitStack() as stack:
         asyncio.run(talk([stack.enter_context(uvicorn(tmp_path, agent_port)) for _ in range(2)]))
