@@ -80,12 +80,13 @@ pub unsafe extern "C-unwind" fn gossip_pool_with_headers(
 ) -> gossip_status_t {
     cancellable(err, || {
         let handle = required(pool, "pool")?;
-        // SAFETY: the header's rule for lists that end with NULL.
-        let pairs = unsafe { pairs_of(headers) }?;
-        write_handle(result, "result", || {
-            let headers = Headers::new(pairs).map_err(|error| Error::Command(error.into()))?;
-            let pool = handle.shared().borrowing(|pool| Ok(pool.with_checked_headers(headers.clone())))?;
-            Ok(handle.sibling(pool, headers))
+        handle.shared().borrowing(|pool| {
+            // SAFETY: the header's rule for lists that end with NULL.
+            let pairs = unsafe { pairs_of(headers) }?;
+            write_handle(result, "result", || {
+                let headers = Headers::new(pairs).map_err(|error| Error::Command(error.into()))?;
+                Ok(handle.sibling(pool.with_checked_headers(headers.clone()), headers))
+            })
         })
     })
 }
