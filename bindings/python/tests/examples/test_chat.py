@@ -1,6 +1,7 @@
 """The chat example, with real processes and a browser."""
 
 import asyncio
+import inspect
 import json
 import os
 import shutil
@@ -14,7 +15,7 @@ from typing import Any
 import gossip
 import pytest
 from dashboard.test_browser import HOSTILE, WAIT
-from dashboard.test_browser import browser as browser
+from dashboard.test_browser import browser as browser_of_module
 from loops import until
 from support import DEADLINE, ROOT, need, reserved_port
 
@@ -182,6 +183,12 @@ def test_only_the_clients_of_a_frozen_copy_are_told_to_reload(copies: Copies, no
                 client.task.cancel()
 
     asyncio.run(main())
+
+
+@pytest.fixture
+def browser() -> Iterator[Any]:
+    """It ends with its test, because Playwright's event loop would break `asyncio.run` in later ones."""
+    yield from inspect.unwrap(browser_of_module)()
 
 
 def test_browsers_on_two_copies_see_each_others_text(copies: Copies, browser: Any) -> None:
