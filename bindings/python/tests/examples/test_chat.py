@@ -191,7 +191,7 @@ def browser() -> Iterator[Any]:
     yield from inspect.unwrap(browser_of_module)()
 
 
-def test_browsers_on_two_copies_see_each_others_text(copies: Copies, browser: Any) -> None:
+def test_browsers_on_two_copies_see_each_others_text(browser: Any, copies: Copies) -> None:
     port = copies.stack.enter_context(reserved_port())
     addresses = [copies.start("ada"), copies.start("bob", port)]
     context = browser.new_context()
