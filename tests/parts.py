@@ -81,7 +81,9 @@ def quick(programs: Sequence[Program]) -> Iterator[Job]:
     """The jobs of `make test`."""
     for program in programs:
         seeds = QUICK_SEEDS.get(program.name)
-        yield rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
+        job = rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
+        # The simulator has no deadlines in real time, so it can use the time in which the other tests wait.
+        yield replace(job, command=["nice", "-n", "10", *job.command]) if program.name == "sim" else job
     yield Job("python", "pytest", python("quick"), lane="pytest", seconds=100)
     yield Job("demo", "readme", make("--old-file=built", "demo", "readme"), seconds=30)
     yield Job("project", "runner", [PYTHON, "tests/test_runner.py"])
