@@ -194,7 +194,7 @@ class Mailboxes:
             self._notify(channel)
 
     def _count_expired(self, now: float) -> None:
-        """A client that disconnects from a busy room leaves messages behind, which is no fault."""
+        """A client that disconnects from a busy room leaves messages behind, which is normal."""
         if not self._expired:
             return
         in_groups = set[str]().union(*self._groups.values())
