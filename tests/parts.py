@@ -40,6 +40,15 @@ CI_SEEDS = {"sim": 1, "promises": 50, "links": 100, "publications": 50}
 # The same for `make test`.
 QUICK_SEEDS = {"sim": 1, "links": 20, "publications": 10}
 
+# The long campaigns run three times as fast with these settings, and keep their debug assertions.
+OPTIMISED = {
+    "CARGO_TARGET_DIR": str(TARGET / "campaigns"),
+    "CARGO_INCREMENTAL": "0",
+    "CARGO_PROFILE_DEV_OPT_LEVEL": "3",
+    "CARGO_PROFILE_DEV_LTO": "false",
+    "CARGO_PROFILE_DEV_CODEGEN_UNITS": "1",
+}
+
 # The programs that run a second time with the code for macOS (`gossip_os::use_linux`), and their filters.
 PORTABLE = {
     "gossip_core": ["net::"],
@@ -201,10 +210,10 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("project", "advisories", make("advisories"), needs=["cargo-deny"])
     # Each of these keeps all cores busy.
     for job in (
-        Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random")),
-        Job("core", "fresh-publications", make("publications", "SEEDS=2000", "FIRST=random")),
+        Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random"), environment=OPTIMISED),
+        Job("core", "fresh-publications", make("publications", "SEEDS=2000", "FIRST=random"), environment=OPTIMISED),
         Job("project", "ordinary", [PYTHON, "tests/ordinary.py"], needs=["git", "ip", "setpriv"]),
-        Job("core", "planted", make("planted")),
+        Job("core", "planted", make("planted"), environment=OPTIMISED),
         Job("bench", "overload-table", make("overload-table")),
         Job("compat", "former", make("test-compat")),
         Job("compat", "upgrade", make("test-upgrade")),

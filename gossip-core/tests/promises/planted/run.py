@@ -133,8 +133,7 @@ def build(name: str) -> str:
     settings = {
         "CARGO_TARGET_DIR": str(COPY / "target"),
         "CARGO_PROFILE_DEV_DEBUG": "false",
-        "CARGO_PROFILE_DEV_OPT_LEVEL": "1",
-        "CARGO_INCREMENTAL": "1",
+        "CARGO_INCREMENTAL": os.environ.get("CARGO_INCREMENTAL", "1"),
     }
     done = subprocess.run(
         [*command, "--message-format", "json-render-diagnostics,json-diagnostic-short"],
