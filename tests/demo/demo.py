@@ -16,6 +16,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -71,8 +72,9 @@ class Node:
 
     def _read(self) -> None:
         assert self.process.stdout is not None
-        for line in self.process.stdout:
-            self.events.put(json.loads(line))
+        with self.process.stdout as lines:
+            for line in lines:
+                self.events.put(json.loads(line))
 
     def tell(self, command: str) -> None:
         assert self.process.stdin is not None
@@ -102,8 +104,13 @@ class Node:
         self.tell(command)
         return self.expect(f"the answer to '{command}'", lambda event: event["event"] == answer)
 
-    def is_running(self) -> bool:
-        return self.process.poll() is None
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+        assert self.process.stdin is not None
+        # A command for a node that has died is still in the buffer.
+        with suppress(BrokenPipeError):
+            self.process.stdin.close()
 
 
 def step(title: str) -> None:
@@ -312,8 +319,7 @@ def main() -> int:
         return 1
     finally:
         for node in nodes:
-            if node.is_running():
-                node.process.kill()
+            node.close()
     print(
         f"\n{green('All steps passed')} in {time.monotonic() - started:.1f} s. "
         f"To write your own, see {dim('docs/tutorial.md')} and {dim('examples/README.md')}."

@@ -219,6 +219,7 @@ def main() -> None:
     if obey(node, packets):
         node.leave()
     node.shutdown()
+    packets.close()
 
 
 if __name__ == "__main__":
