@@ -11,6 +11,7 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import gossip
 import pytest
@@ -19,7 +20,8 @@ from gossip import aio
 from loops import until
 from support import DEADLINE, ROOT, config, eventually, need, reserved_port
 
-BLOCKS: list[str] = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs" / "recipes.md").read_text(), re.DOTALL)
+PAGE = (ROOT / "docs" / "recipes.md").read_text()
+BLOCKS: list[str] = re.findall(r"```\w+\n(.*?)```", PAGE, re.DOTALL)
 
 
 def recipe(word: str) -> str:
@@ -45,7 +47,7 @@ def variables(folder: Path, seed_port: int) -> dict[str, str]:
 def agent_port(tmp_path: Path) -> Iterator[int]:
     with reserved_port() as port:
         address = f"127.0.0.1:{port}"
-        command = recipe("gossip agent").replace("$BIND_ADDR:7946", address).replace("$SEEDS", f"{address},{address}")
+        (command,) = re.findall("(gossip agent .*) &", recipe("gossip agent").replace("$BIND_ADDR:7946", address))
         with closing(AgentProcess(tmp_path, *shlex.split(command)[2:])):
             yield port
 
@@ -114,7 +116,9 @@ def test_a_cache_keeps_neither_an_overtaken_load_nor_entries_after_a_loss() -> N
             apps = [SimpleNamespace(state=SimpleNamespace(pool=pool)) for pool in pools]
             reader, writer = (defined_by("def follow", app=app, database=database) for app in apps)
             assert await pools[1].wait_ready(DEADLINE)
-            following = asyncio.create_task(reader.follow(await pools[0].subscribe("changed")))
+            (line,) = re.findall(r"`(app.state.follower = .*)`", PAGE)
+            exec(f"async def start(pool): {line}", vars(reader))
+            await reader.start(pools[0])
 
             slow_read = asyncio.create_task(reader.read("key"))
             await until(lambda: database.loads == 1)
@@ -127,7 +131,22 @@ def test_a_cache_keeps_neither_an_overtaken_load_nor_entries_after_a_loss() -> N
             await pools[0].leave(DEADLINE)
             await pools[0].join([b.address])
             await until(lambda: not reader.cache)
-        await following
+        await reader.app.state.follower
+
+    asyncio.run(asyncio.wait_for(main(), DEADLINE))
+
+
+def test_reads_share_a_load_and_repeat_one_that_failed() -> None:
+    async def main() -> None:
+        load = AsyncMock(side_effect=[OSError(), "value"])
+        cache = defined_by("def follow", database=SimpleNamespace(load=load))
+        with pytest.raises(OSError):
+            await cache.read("key")
+        hasty, patient = (asyncio.create_task(cache.read("key")) for _ in range(2))
+        asyncio.get_running_loop().call_soon(hasty.cancel)
+
+        assert await patient == "value"
+        assert hasty.cancelled() and load.await_count == 2
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
 
@@ -156,6 +175,24 @@ def test_a_user_is_online_until_the_last_connection_ends(node: gossip.Gossip) ->
                 eventually(lambda: presence.online_users(here) == {"ann", "a/b"})
             eventually(lambda: len(here.map.entries("online/")) == 1 and presence.online_users(here) == {"ann"})
         eventually(lambda: not presence.online_users(here))
+
+
+def test_a_client_gets_the_users_at_first_and_after_each_change() -> None:
+    async def main() -> None:
+        presence, sent = defined_by("def online"), asyncio.Queue[object]()
+        async with aio.Gossip(config("a")) as seed, aio.Gossip(config("b")) as node:
+            seed.register_pool(settings())
+            pool = node.register_pool(settings(seeds=[seed.address]))
+            assert await pool.wait_ready(DEADLINE)
+            sending = asyncio.create_task(presence.send_users(pool, SimpleNamespace(send_json=sent.put)))
+            assert await sent.get() == {"users": []}
+            pool.map["payments"] = b"off"
+            with presence.online(pool, "ann"):
+                assert await sent.get() == {"users": ["ann"]}
+            assert await sent.get() == {"users": []}
+        await sending
+
+    asyncio.run(asyncio.wait_for(main(), DEADLINE))
 
 
 def run_script(folder: Path, seed_port: int) -> tuple[int, str]:
