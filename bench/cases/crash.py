@@ -46,13 +46,13 @@ def crash(table: Table, options: Options) -> None:
     slow = [(GO, "killed"), (GO, "silent"), ("gossip", "silent")]
     side_by_side([Failure(samples, name, how, members, 1) for name, how in slow] * times, options)
 
-    figure = f"1 of {members} processes is killed: until all know"
+    figure = f"1 of {members} processes is killed: time until all know"
     table.add(figure, duration(), samples, "killed", GO, value(0.1), settings=GO_TIMEOUTS, limit=PATIENCE)
     table.headline(readme="Rust")
     table.add(figure, duration(), samples, "killed", erlang(), limit=PATIENCE)
     table.headline()
     figure = f"1 of {members} goes silent"
-    table.add(f"{figure}: until all know", duration(), samples, "silent", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
+    table.add(f"{figure}: time until all know", duration(), samples, "silent", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
     table.headline(readme="Rust")
     figure += ": from the first suspicion until all know"
     table.add(figure, duration(), samples, "silent, suspected", GO, ratio(1.05), settings=GO_TIMEOUTS)
@@ -77,7 +77,7 @@ def outage(table: Table, options: Options) -> None:
 
     add = partial(table.add, limit=PATIENCE)
     add(
-        f"1 of {members} processes is killed: until all know",
+        f"1 of {members} processes is killed: time until all know",
         duration(),
         one,
         "killed",
@@ -85,10 +85,10 @@ def outage(table: Table, options: Options) -> None:
         settings=JGROUPS_CHECK,
     )
     for peer, settings in timeouts.items():
-        add(f"1 of {members} goes silent: until all know", duration(), one, "silent", peer, settings=settings)
+        add(f"1 of {members} goes silent: time until all know", duration(), one, "silent", peer, settings=settings)
     where = f"{many - survivors} of {many}"
     for how, words, goal in (("killed", "are killed", 15), ("silent", "go silent", 20)):
-        add(f"{where} {words}: until all know", duration(), most, how, GO, value(goal), settings=GO_TIMEOUTS)
+        add(f"{where} {words}: time until all know", duration(), most, how, GO, value(goal), settings=GO_TIMEOUTS)
     table.add(f"{where} fail: survivors declared dead", cost(), most, "false", GO, value(0))
     explain(table)
     table.note(

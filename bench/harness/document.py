@@ -81,7 +81,10 @@ def with_language(row: Row) -> Row:
 
 def listing(rows: list[Row]) -> str:
     """Rows with only their medians."""
-    lines = ["| | this library | compared with | its figure | difference |", "| --- | ---: | --- | ---: | --- |"]
+    lines = [
+        "| | this library | compared with | its figure | this library, in comparison |",
+        "| --- | ---: | --- | ---: | --- |",
+    ]
     for row, is_first in grouped(rows):
         own = [row.figure, row.middle(row.ours) or "no result"] if is_first else ["", ""]
         theirs = row.middle(row.theirs) or ("no result" if row.peer else "")

@@ -177,7 +177,7 @@ def test_a_user_is_online_until_the_last_connection_ends(node: gossip.Gossip) ->
         eventually(lambda: not presence.online_users(here))
 
 
-def test_a_client_gets_the_users_at_first_and_after_each_change() -> None:
+def test_a_client_gets_the_users_at_first_and_once_for_several_changes() -> None:
     async def main() -> None:
         presence, sent = defined_by("def online"), asyncio.Queue[object]()
         async with aio.Gossip(config("a")) as seed, aio.Gossip(config("b")) as node:
@@ -186,9 +186,8 @@ def test_a_client_gets_the_users_at_first_and_after_each_change() -> None:
             assert await pool.wait_ready(DEADLINE)
             sending = asyncio.create_task(presence.send_users(pool, SimpleNamespace(send_json=sent.put)))
             assert await sent.get() == {"users": []}
-            pool.map["payments"] = b"off"
-            with presence.online(pool, "ann"):
-                assert await sent.get() == {"users": ["ann"]}
+            with presence.online(pool, "bob"), presence.online(pool, "ann"):
+                assert await sent.get() == {"users": ["ann", "bob"]}
             assert await sent.get() == {"users": []}
         await sending
 

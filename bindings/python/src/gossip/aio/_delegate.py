@@ -17,7 +17,8 @@ class Delegate:
 
     Event hooks run in order, one at a time. Hooks that answer a question run in a second task; after
     `PoolConfig.query_timeout` they are cancelled, and the pool uses a default answer. Exceptions are logged to
-    `gossip.delegate` and counted in `PoolStats.callback_errors`.
+    `gossip.delegate` and counted in `PoolStats.callback_errors`. If a hook raises `CancelledError`, the pool continues
+    with the next event.
     """
 
     async def notify_join(self, member: Member) -> None:
