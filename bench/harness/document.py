@@ -82,7 +82,7 @@ def with_language(row: Row) -> Row:
 def listing(rows: list[Row]) -> str:
     """Rows with only their medians."""
     lines = [
-        "| | this library | compared with | its figure | this library, in comparison |",
+        "| | this library | compared with | their result | this library, in comparison |",
         "| --- | ---: | --- | ---: | --- |",
     ]
     for row, is_first in grouped(rows):
