@@ -48,6 +48,8 @@ def agent_port(tmp_path: Path) -> Iterator[int]:
     with reserved_port() as port:
         address = f"127.0.0.1:{port}"
         (command,) = re.findall("(gossip agent .*) &", recipe("gossip agent").replace("$BIND_ADDR:7946", address))
+        (option,) = re.findall("Add `(--seed .*?)`", PAGE)
+        command += " " + option.replace("$SEEDS", f"{address},{address}")
         with closing(AgentProcess(tmp_path, *shlex.split(command)[2:])):
             yield port
 
