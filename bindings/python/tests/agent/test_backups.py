@@ -60,6 +60,24 @@ def test_a_dump_replaces_its_file_and_keeps_the_mode(agent: StartAgent, tmp_path
     assert "cannot be written: no such file" in a.tell("map", "--dump", "--file", str(tmp_path / "no/map")).stderr
 
 
+def test_an_empty_dump_gets_a_warning(agent: StartAgent, tmp_path: Path) -> None:
+    a = keeper(agent)
+    file = str(tmp_path / "map.json")
+    a.tell("map", "--set", "flags/dark", "on")
+    assert a.tell("map", "--dump", "--file", file).stderr == ""
+    assert "no shared entry with this prefix" in a.tell("map", "--dump", "falgs/").stderr
+    a.tell("map", "--delete", "flags/dark")
+    for arguments in ([], ["--file", file]):
+        done = a.tell("map", "--dump", *arguments)
+        assert (done.returncode, done.stdout) == (0, "")
+        assert "warning: the dump is empty, because pool 1 has no shared entry\n" in done.stderr
+
+
+def test_a_dump_of_a_new_agent_without_seeds_names_the_cause(agent: StartAgent) -> None:
+    done = keeper(agent).tell("map", "--dump")
+    assert done.returncode == 1 and "has no map until the first write or join" in done.stderr
+
+
 def test_the_first_write_of_an_agent_without_seeds_gets_no_warning(agent: StartAgent) -> None:
     assert keeper(agent).tell("map", "--set", "k", "v").stderr == ""
 

@@ -8,6 +8,7 @@ import stat
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
@@ -73,8 +74,17 @@ def _dump(agent: Agent, arguments: argparse.Namespace) -> int:
     if not head["values"]:
         raise Failure("reading values requires the control socket or the token", REFUSED)
     if not head["complete"]:
-        raise Failure(f"{INCOMPLETE}; check its seeds, map_size and min_members, or use --json for what it has")
-    lines = numbered(entry for entry in entries if not entry["own"])
+        advice = "check its seeds, map_size and min_members, or use --json for what it has"
+        if head["total"] == 0:
+            advice = f"an agent without seeds has no map until the first write or join; otherwise {advice}"
+        raise Failure(f"{INCOMPLETE}; {advice}")
+    shared = (entry for entry in entries if not entry["own"])
+    first = list(islice(shared, 1))
+    if not first:
+        # This isn't a failure, because a healthy map can be empty too.
+        which = " with this prefix" if arguments.prefix else ""
+        complain(f"warning: the dump is empty, because pool {head['pool']} has no shared entry{which}")
+    lines = numbered(chain(first, shared))
     if arguments.file in (None, "-"):
         sys.stdout.writelines(lines)
     else:
