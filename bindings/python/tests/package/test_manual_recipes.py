@@ -218,7 +218,9 @@ def test_a_backup_replaces_newer_values(
     agent_port: int, node: gossip.Gossip, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    dump, load = (shlex.split(line, comments=True)[1:] for line in recipe("--dump").splitlines())
+    # The shell makes the name of the file, and prints the arguments of each command.
+    commands = subprocess.check_output(["sh", "-ec", 'gossip() { echo "$@"; }\n' + recipe("--dump")], text=True)
+    dump, load = map(shlex.split, commands.splitlines())
     pool = node.register_pool(settings(seeds=[f"127.0.0.1:{agent_port}"]))
     assert pool.wait_ready(DEADLINE)
     assert run_here(tmp_path, "map", "--set", "payments", "off").returncode == 0
