@@ -60,8 +60,8 @@ def summary(results: Mapping[str, Result]) -> str:
     counts = [result["figures"]["by others"] for result in results.values() if "by others" in result["figures"]]
     ours, theirs = (max((count[side] for count in counts), default=0) for side in (0, 1))
     return (
-        "[Network faults](bench/faults.md) can make healthy members declare each other dead. In the worst test, that\n"
-        f"happened {ours:.0f} times with this library (Rust), and {theirs:.0f} times with {GO}."
+        "[Network faults](bench/faults.md) can make healthy members declare each other dead. In each library's\n"
+        f"worst test, that happened {ours:.0f} times with this library (Rust), and {theirs:.0f} times with {GO}."
     )
 
 
