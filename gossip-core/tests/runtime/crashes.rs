@@ -1,6 +1,6 @@
 //! What the other members see when a node ends, and a node whose connections go through a proxy.
 
-use std::io::copy;
+use std::io::{self, copy};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -86,6 +86,16 @@ fn a_node_that_is_shut_down_before_it_is_dropped_has_not_crashed() {
     }
 }
 
+/// Linux can give one source port to connections with different destinations. A node would then not notice the proxy.
+fn connect_from_another_port(to: SocketAddr, client_port: u16) -> io::Result<TcpStream> {
+    let first = TcpStream::connect(to)?;
+    if first.local_addr()?.port() != client_port {
+        return Ok(first);
+    }
+    // The first connection still occupies the port.
+    TcpStream::connect(to)
+}
+
 /// Passes on connections and datagrams to `to`, as a sidecar does, until `ends` is set.
 fn forward(Sockets { tcp, udp }: &Sockets, to: SocketAddr, ends: &AtomicBool) {
     let (listener, socket): (&TcpListener, &UdpSocket) = (&tcp[0], &udp[0]);
@@ -97,8 +107,8 @@ fn forward(Sockets { tcp, udp }: &Sockets, to: SocketAddr, ends: &AtomicBool) {
             while let Ok(len) = socket.recv(&mut datagram) {
                 let _ = socket.send_to(&datagram[..len], to);
             }
-            while let Ok((client, _)) = listener.accept() {
-                let Ok(server) = TcpStream::connect(to) else { continue };
+            while let Ok((client, from)) = listener.accept() {
+                let Ok(server) = connect_from_another_port(to, from.port()) else { continue };
                 client.set_nonblocking(false).unwrap();
                 let back = (server.try_clone().unwrap(), client.try_clone().unwrap());
                 for (mut from, mut to) in [(client, server), back] {
