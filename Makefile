@@ -237,7 +237,7 @@ version:
 	$(MAKE) header
 
 # The tag or commit of the last release. tests/compat reads this line too.
-RELEASE ?= 5cd2e329
+RELEASE ?= 092b60b3
 
 # Checks that programs and nodes of a release work with the current library.
 test-compat former: built
