@@ -116,6 +116,7 @@ if TYPE_CHECKING:
     from ._interrupt import Interrupt
     from ._listener import Listener, TLSListener
     from ._map import MapEntry, OwnMap, SharedMap
+    from ._map_watch import MapWatch
     from ._packets import Packets
     from ._request_server import RequestServer
     from ._share import SharedListener
@@ -158,6 +159,7 @@ __all__ = [
     "Listener",
     "MapEntry",
     "MapFullError",
+    "MapWatch",
     "Member",
     "MemberConflict",
     "MemberJoined",
@@ -239,6 +241,7 @@ _LAZY = {
     "Interrupt": "_interrupt",
     "Listener": "_listener",
     "MapEntry": "_map",
+    "MapWatch": "_map_watch",
     "OwnMap": "_map",
     "Packets": "_packets",
     "PathState": "_diagnosis",

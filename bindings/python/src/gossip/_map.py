@@ -1,13 +1,16 @@
 """The shared map of a pool."""
 
-from collections.abc import ItemsView, Iterable, Iterator, Mapping, MutableMapping, ValuesView
+import weakref
+from collections.abc import Callable, ItemsView, Iterable, Iterator, Mapping, MutableMapping, ValuesView
+from contextlib import suppress
 from typing import Any, TypeVar, cast, final, overload
 
 from . import _core
 from ._address import Seconds, count, name_of, seconds
+from ._map_watch import MapChanges, MapWatch
 from ._record import record
 from ._types import Buffer
-from .errors import GossipError, NotStartedError
+from .errors import ForkedError, GossipError, NotStartedError
 
 __all__ = ["MapEntry", "OwnMap", "SharedMap"]
 
@@ -211,6 +214,11 @@ class SharedMap(BaseMap):
         ({'theme': b'dark'}, {'ada': b'10.0.0.7:8080'})
     """
 
+    def __init__(self, pool: _core.Pool, follow: Callable[[_core.Pool], MapChanges] = MapChanges) -> None:
+        super().__init__(pool)
+        self._follow = follow
+        self._followed: Callable[[], MapChanges | None] = lambda: None
+
     @property
     def own(self) -> OwnMap:
         """The entries that belong to this node, and disappear with it."""
@@ -232,6 +240,43 @@ class SharedMap(BaseMap):
         """Returns the shared and own entries whose keys start with `prefix`, sorted by key and member."""
         rows = self._pool.map().entries(_checked(prefix), 0, None if limit is None else count(limit, "limit"), None)
         return [self._entry(row) for row in rows]
+
+    @overload
+    def watch(self, key: str) -> MapWatch[bytes | None]: ...
+    @overload
+    def watch(self, key: str, default: T) -> MapWatch[bytes | T]: ...
+    @overload
+    def watch(self, *, prefix: str) -> MapWatch[list[MapEntry]]: ...
+    def watch(self, key: str | None = None, default: object = None, *, prefix: str | None = None) -> MapWatch[object]:
+        """Yields `get(key, default)` or `entries(prefix)` now, and again whenever that result has changed.
+
+        Use `for` in a thread, and `async for` in a coroutine. A slow reader skips states, but always gets the newest.
+        A node that is still loading the map reports its changes when the map is complete.
+
+            >>> import gossip
+            >>> with gossip.Gossip(gossip.Config(name="ada", bind_addr="127.0.0.1", bind_port=0)) as node:
+            ...     pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=64 << 20))
+            ...     for theme in pool.map.watch("theme", b"light"):
+            ...         print(theme)
+            ...         if theme == b"dark":
+            ...             break
+            ...         pool.map["theme"] = b"dark"
+            b'light'
+            b'dark'
+        """
+        if key is not None and prefix is None:
+            return MapWatch(self._changes, _checked(key), False, lambda pool: SharedMap(pool).get(key, default))
+        if key is None and default is None and prefix is not None:
+            return MapWatch(self._changes, _checked(prefix), True, lambda pool: SharedMap(pool).entries(prefix))
+        raise TypeError('watch needs either a key or a prefix, as in watch("theme", b"light") or watch(prefix="room/")')
+
+    def _changes(self) -> MapChanges:
+        with suppress(ForkedError):
+            if (changes := self._followed()) and not changes.has_ended():
+                return changes
+        changes = self._follow(self._pool)
+        self._followed = weakref.ref(changes)
+        return changes
 
     def _preview(self, prefix: str, start: int, limit: int, max_value: int) -> tuple[int, list[tuple[MapEntry, int]]]:
         """For the dashboard: the number of matches, and a page of entries with truncated values and their full sizes."""

@@ -7,7 +7,7 @@
         async with await aio.start_server(serve, node.listen(0x0101)) as server:
             await server.serve_forever()
 
-A node belongs to one event loop, and no thread of the library calls into that loop. You can cancel every coroutine.
+A node belongs to one event loop, and no network thread calls into that loop. You can cancel every coroutine.
 Import values, configurations and errors from `gossip`.
 """
 

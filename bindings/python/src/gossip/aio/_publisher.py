@@ -10,6 +10,7 @@ from .._pool import Pool as SyncPool
 from .._publications import Publication, PublicationsLost
 from .._types import Buffer
 from ._calls import Calls
+from ._subscribing import Subscribing, SubscribingCoroutine, marked_as_coroutine
 from ._subscription import Subscription
 from ._watch import BATCH
 
@@ -50,7 +51,8 @@ class Publisher:
         if self._published % BATCH == 0:
             await asyncio.sleep(0)
 
-    async def subscribe(self, subject: str, *, prefix: bool = False) -> Subscription[Publication | PublicationsLost]:
+    @marked_as_coroutine
+    def subscribe(self, subject: str, *, prefix: bool = False) -> Subscribing:
         """Subscribes to the publications to `subject`, or with `prefix` to all whose subjects start with it.
 
         The empty prefix matches all subjects. Each publication that is made after the return arrives, or a later
@@ -63,8 +65,11 @@ class Publisher:
         A subscription holds `subscription_queue_size` bytes. When it is full, publishers wait up to a second, and then
         `PublicationsLost` replaces its contents. So close a subscription that you no longer read.
 
-        A subscription needs no file descriptor, so you can have thousands.
+        Use the result in `async with`, or await it. A subscription needs no file descriptor, so you can have thousands.
         """
+        return SubscribingCoroutine(self._subscription(subject, prefix))
+
+    async def _subscription(self, subject: str, prefix: bool) -> Subscription[Publication | PublicationsLost]:
         with self._sync._subscribing(subject, prefix) as (operation, subscription):
             await self._calls.run(self._core, operation, None)
             return Subscription._without_descriptor(subscription, self._calls)

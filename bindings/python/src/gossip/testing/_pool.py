@@ -21,12 +21,14 @@ from .._diagnosis import Diagnosis, Explanation
 from .._dispatcher import HOOKS_END, current_hook_runner
 from .._events import RawEvent
 from .._handler import TopicHandler, release_own_handler
+from .._map import SharedMap
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._owners import key_bytes
 from .._publications import Publication, PublicationsLost
 from .._results import RequestResult, results_of
 from .._subscription import Subscription
 from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Message, Readiness, Reply
+from ..aio._subscribing import Subscribing
 from ..aio._watch import BATCH
 from ..errors import ClosedError, JoinError
 from ._blocking import BlockingPool
@@ -36,7 +38,7 @@ from ._handle import Handle
 from ._loop import Loop, new_loop
 from ._publications import Publications
 from ._request_server import Topics
-from ._subscription import BlockingSubscription, Readers
+from ._subscription import BlockingSubscription, Readers, SimulatedChanges
 from ._task import CoroutineTask, Task
 
 __all__ = ["SimulatedPool"]
@@ -54,6 +56,10 @@ class UnresolvedError(JoinError, ValueError):
 
 class UnknownHostError(socket.gaierror, ValueError):
     """A host name has no address in the simulation."""
+
+
+class SubscribingTask(Task[aio.Subscription[Publication | PublicationsLost]], Subscribing):
+    """The task of `subscribe`, which also works in `async with`."""
 
 
 class SimulatedPool(aio.Pool):
@@ -76,6 +82,7 @@ class SimulatedPool(aio.Pool):
         # The two compiled classes have the same methods, as far as `BasePool` uses them.
         BasePool.__init__(self, config, cast(_core.Pool, self._pool), self._hooks)
         self._sync = BlockingPool(self, config, self._core, self._hooks, lambda _: None)
+        self._map = self._sync._map = SharedMap(self._core, self._follow_map)
 
     @property
     def name(self) -> str:
@@ -314,9 +321,7 @@ class SimulatedPool(aio.Pool):
         yields = self._published % BATCH == 0
         return self._publications.publish(subject, data, headers, timeout, yields=yields)
 
-    def subscribe(
-        self, subject: str, *, prefix: bool = False
-    ) -> Task[aio.Subscription[Publication | PublicationsLost]]:
+    def subscribe(self, subject: str, *, prefix: bool = False) -> SubscribingTask:
         """Subscribes to a subject, or with `prefix` to all that start with it. The task's result is the subscription."""
         task = self._publications.subscribe(subject, prefix)
 
@@ -327,7 +332,7 @@ class SimulatedPool(aio.Pool):
             wrapped._watch = subscription._readers
             return wrapped
 
-        return Task(task._what, task._is_done, read, task._cancel)
+        return SubscribingTask(task._what, task._is_done, read, task._cancel)
 
     def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> NoReturn:
         """Raises `NotImplementedError`, because a simulation has no sockets."""
@@ -417,6 +422,13 @@ class SimulatedPool(aio.Pool):
         else:
             queue.close()
         return BlockingSubscription(queue, make, self._clock, self._readers)
+
+    def _follow_map(self, pool: _core.Pool) -> SimulatedChanges:
+        changes = SimulatedChanges(pool, self._clock)
+        self._readers.map_changes.add(changes)
+        if not self._is_open:
+            changes._queue.close()
+        return changes
 
     def _wrap(self, subscription: Subscription[T]) -> aio.Subscription[T]:
         wrapped = aio.Subscription(subscription)

@@ -6,14 +6,17 @@ from typing import TypeVar
 
 from .. import _core, aio
 from .._events import RawEvent
+from .._map_watch import QUEUE_SIZE, MapChanges
 from .._subscription import Subscription
 from .._types import Message
+from .._wakeups import Wakeups
+from .._weakset import SafeWeakSet
 from ..aio._watch import Watch
 from ._clock import Clock
 from ._loop import Loop
 from ._values import LONGEST
 
-__all__ = ["HANG_LIMIT", "BlockingSubscription", "Messages", "Readers", "finite"]
+__all__ = ["HANG_LIMIT", "BlockingSubscription", "Messages", "Readers", "SimulatedChanges", "finite"]
 
 T = TypeVar("T")
 
@@ -55,11 +58,42 @@ class BlockingSubscription(Subscription[T]):
         raise self._clock.unreached(f"no event for {HANG_LIMIT:g} s") if timeout is None else TimeoutError("timed out")
 
 
+class SimulatedChanges(MapChanges):
+    """The changes of a simulated map."""
+
+    def __init__(self, pool: _core.Pool, clock: Clock) -> None:
+        super().__init__(pool)
+        self._clock = clock
+
+    def read(self) -> None:
+        """Wakes the watches that the queued changes concern."""
+        while events := self._queue.take(QUEUE_SIZE):
+            self._wake(events)
+        if self.has_ended():
+            self.wake_all()
+
+    def wait(self, wakeups: Wakeups, seen: int) -> None:
+        """Advances the simulation until the next wake-up after `seen`."""
+        if not self._clock.run_until(lambda: wakeups.count != seen, HANG_LIMIT):
+            raise self._clock.unreached(f"no change of the map for {HANG_LIMIT:g} s")
+
+    def _start(self) -> None:
+        """Needs no thread, because the simulation calls `read`."""
+        self.read()
+
+
 class Readers(Watch):
     """The tasks that wait in the subscriptions of one node. The simulation wakes them, not a file descriptor."""
 
     def __init__(self) -> None:
         super().__init__(lambda: -1, "a simulated subscription")
+        self.map_changes: SafeWeakSet[SimulatedChanges] = SafeWeakSet()
+
+    def wake(self) -> None:
+        """Wakes every task of a subscription, and the watches whose entries have changed."""
+        super().wake()
+        for changes in self.map_changes:
+            changes.read()
 
     async def ready(self) -> None:
         """Waits for `wake`."""
