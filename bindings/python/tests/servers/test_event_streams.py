@@ -120,11 +120,8 @@ def test_a_generator_that_blocks_its_thread_is_left_behind(
     assert "the server stops without it" in caplog.text
 
 
-@pytest.mark.parametrize(("cleanup", "limit"), [(DEADLINE, None), (0, DEADLINE)])
-def test_an_application_that_sees_the_end_may_finish_its_work(
-    monkeypatch: pytest.MonkeyPatch, cleanup: float, limit: float | None
-) -> None:
-    monkeypatch.setattr(_event_streams, "CLEANUP", cleanup)
+def test_an_application_that_sees_the_end_may_finish_its_work(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_event_streams, "CLEANUP", DEADLINE)
     finished = asyncio.Event()
 
     async def app(scope: Any, receive: Any, send: Any) -> None:
@@ -135,7 +132,7 @@ def test_an_application_that_sees_the_end_may_finish_its_work(
         finished.set()
 
     async def main() -> None:
-        async with stopping(app, timeout_graceful_shutdown=limit) as response:
+        async with stopping(app) as response:
             assert await response.read() == LAST_CHUNK
 
     asyncio.run(main())

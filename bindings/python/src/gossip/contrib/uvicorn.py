@@ -148,9 +148,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             ending.cancel()
 
     def _abandon(self, task: asyncio.Task[Any]) -> None:
-        """Stops waiting for the handler of a stream, unless the program has set its own time limit."""
-        if self.config.timeout_graceful_shutdown is not None:
-            return
+        """Stops waiting for the handler of a stream."""
         self.server_state.tasks.discard(task)
         # It belongs beside uvicorn's own lines about the shutdown.
         uvicorn.server.logger.warning(
@@ -181,6 +179,9 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
                 send = _last(send)
             end_request = partial(self._requests.end, request)
             try:
+                # A stream may be a finite answer, and the limit says how long the program wants to wait for those.
+                if self.config.timeout_graceful_shutdown is not None:
+                    return await application(scope, receive, send)
                 return await self._event_streams.run(application, scope, receive, send, on_stream=end_request)
             finally:
                 end_request()
@@ -234,10 +235,10 @@ async def serve(
     `timeout_graceful_shutdown` if that is less. uvicorn then closes them with code 1012, and their clients should
     reconnect.
 
-    Streams of server-sent events end at the same time, and browsers then reconnect. The application receives
-    `http.disconnect`, and is cancelled if it doesn't read that within a second. Without `timeout_graceful_shutdown`,
-    `serve` waits at most another 10 s for it to return. This applies only to GET. A stream in response to a POST is a
-    running request, because its client can't safely repeat it.
+    With `timeout_graceful_shutdown`, a stream of server-sent events is a running request, and may use the whole limit.
+    Without it, streams end with the WebSockets, and browsers then reconnect. The application receives
+    `http.disconnect`, and is cancelled if it doesn't read that within a second. `serve` waits at most another 10 s for
+    it to return. A stream in response to a POST is always a running request, because its client can't safely repeat it.
 
     Health checks don't count as clients. They are known by `probe_paths`, or by user agents such as the kubelet's.
 
