@@ -26,18 +26,22 @@ A process can be a worker of 32 named channels.
 """
 
 import asyncio
+import gc
 import logging
 import os
 import re
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
+from functools import partial
 from typing import Any
+from weakref import ref
 
 import msgpack
 from channels.exceptions import ChannelFull, MessageTooLarge
 from channels.layers import BaseChannelLayer, channel_layers
 from django.conf import settings as django_settings
+from django.core.signals import setting_changed
 
 from .. import aio
 from .._log_records import get_logger
@@ -54,6 +58,9 @@ log: logging.Logger = get_logger("gossip.channels")
 
 _LARGEST = 1 << 20
 """The limit of a publication and of a request, in bytes."""
+
+_owners: dict[LayerProcess, "ref[GossipChannelLayer]"] = {}
+"""The layer of each part that has a node or a subscription. It is held weakly, so that its end is noticed."""
 
 
 class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
@@ -88,10 +95,17 @@ class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
         self.channel_capacity: Any = self.compile_capacities(capacities)
         self.group_expiry: int = group_expiry
         source = pool_or_settings(pool, settings)
-        limits, notice = Limits(self.get_capacity, float(expiry), float(group_expiry)), _encode({"type": LOST_GROUP})
-        self._processes = PerProcess(
-            lambda: LayerProcess(WorkerNode(source, log, _role), Mailboxes(limits, notice), f"channels:{prefix}", log)
-        )
+        owner: ref[GossipChannelLayer] = ref(self)
+        limits = Limits(partial(_capacity, owner, int(capacity)), float(expiry), float(group_expiry))
+
+        def make_process() -> LayerProcess:
+            boxes = Mailboxes(limits, _encode({"type": LOST_GROUP}))
+            process = LayerProcess(WorkerNode(source, log, _role), boxes, f"channels:{prefix}", log)
+            if pool is None:
+                _owners[process] = owner
+            return process
+
+        self._processes = PerProcess(make_process)
 
     async def start(self) -> None:
         """Joins the other processes, and listens to them. The first consumer of a process does this too."""
@@ -100,6 +114,7 @@ class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
     async def close(self) -> None:
         """Delivers the last messages, and leaves. Waiting consumers get `ClosedError`. A later use opens a new node."""
         if (process := self._processes.take()) is not None:
+            _owners.pop(process, None)
             await asyncio.to_thread(process.close)
 
     async def new_channel(self, prefix: str = "specific") -> str:
@@ -173,6 +188,7 @@ class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
     async def _listening(self) -> LayerProcess:
         process = self._processes.get()
         if not process.is_listening:
+            _owners[process] = ref(self)
             await asyncio.to_thread(process.listen)
         return process
 
@@ -209,6 +225,29 @@ async def lifespan(scope: Any, receive: Callable[[], Awaitable[Any]], send: Call
 def _configured_layers() -> list[GossipChannelLayer]:
     layers = [channel_layers[alias] for alias in channel_layers.configs]
     return [layer for layer in layers if isinstance(layer, GossipChannelLayer)]
+
+
+def _capacity(owner: ref[GossipChannelLayer], default: int, channel: str) -> int:
+    layer = owner()
+    return default if layer is None else int(layer.get_capacity(channel))
+
+
+def _close_forgotten_layers(setting: str, **_: Any) -> None:
+    """Channels drops its layers at each `override_settings`, and closes none. Those that a test still has stay open."""
+    if setting != "CHANNEL_LAYERS":
+        return
+    owners = _owners.copy()
+    if any(owner() is not None for owner in owners.values()):
+        # A consumer that has ended may hold its layer in a cycle.
+        gc.collect()
+    for process, owner in owners.items():
+        if owner() is None:
+            _owners.pop(process, None)
+            process.close()
+
+
+# After the receiver of Channels, which `channels.layers` has connected.
+setting_changed.connect(_close_forgotten_layers)
 
 
 def _role() -> Role:
