@@ -17,6 +17,7 @@ from .keys import keys_of_variable, read_keys, shared_keys
 from .tokens import TOKEN_LENGTH, bare_token, parse_token, read_token, token_warnings
 from .toml import read_toml
 from .values import LOG_LEVELS, SEPARATORS, blank, duration, log_level, value_of
+from .variables import ignored_variables
 from .volumes import real_path
 
 __all__ = ["ACCESS", "ENVIRONMENT", "MESSAGE_TEXT", "Settings", "duration", "given", "load", "one_pool"]
@@ -138,6 +139,7 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
     _put_pools(pools, flags, arguments, environ)
     named = dict.fromkeys(name for values in (node, *pools.values()) for name in values if name in UNUSED)
     ignored = [f"{name} has no effect in the agent; leave it out" for name in named]
+    ignored += ignored_variables(environ, ENVIRONMENT)
     for name in ("http", "control", "log_level", "message_text"):
         if value := given(getattr(arguments, name), f"GOSSIP_{name.upper()}", environ):
             agent[name] = value
