@@ -1,12 +1,12 @@
 """The data and the headers of a request or a publication, from the command line."""
 
 import os
-from codecs import BOM_UTF8
 from collections.abc import Iterator
 
 from ..binding import check_headers
 from ..status import USAGE, Failure
-from .commands import read_input, read_some
+from .commands import read_input
+from .text_input import input_parts
 
 __all__ = ["data_of", "headers_of", "input_lines"]
 
@@ -23,11 +23,9 @@ def data_of(given: str | None, what: str) -> bytes:
 
 def input_lines() -> Iterator[list[bytes]]:
     """The lines of standard input that arrive together, without their LF or CRLF, and without a byte order mark."""
-    mark = BOM_UTF8
-    for first, *others in _split_input(len(mark) + DATA_LIMIT + len(b"\r")):
-        lines = [line.removesuffix(b"\r") for line in (first.removeprefix(mark), *others)]
-        mark = b""
-        # The other lines are shorter than one read.
+    for batch in _split_input(DATA_LIMIT + len(b"\r")):
+        lines = [line.removesuffix(b"\r") for line in batch]
+        # The other lines are shorter than one part.
         if len(lines[0]) > DATA_LIMIT:
             raise Failure(f"the line is longer than {DATA_LIMIT} bytes, the limit of a publication")
         yield lines
@@ -36,10 +34,12 @@ def input_lines() -> Iterator[list[bytes]]:
 def _split_input(longest: int) -> Iterator[list[bytes]]:
     """Stops reading within a line that is longer than `longest`, because it may never end."""
     rest = b""
-    while len(rest) <= longest and (part := read_some(64 << 10)):
+    for part in input_parts():
         *lines, rest = (rest + part).split(b"\n")
         if lines:
             yield lines
+        if len(rest) > longest:
+            break
     if rest:
         yield [rest]
 
