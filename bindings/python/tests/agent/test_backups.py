@@ -172,3 +172,20 @@ def test_a_dump_needs_little_memory(agent: StartAgent, count: int, size: int) ->
     (process / "clear_refs").write_text("5")
     assert a.tell("map", "--dump").stdout.count("\n") == count
     assert kib("VmHWM") < before * 1.2
+
+
+def test_empty_dumps_keep_the_former_backup(agent: StartAgent, tmp_path: Path) -> None:
+    a, file, previous = keeper(agent), tmp_path / "map.json", tmp_path / "map.json.previous"
+    dump = ("map", "--dump", "--file", str(file))
+    a.tell("map", "--set", "flag", "on")
+    assert a.tell(*dump).returncode == a.tell(*dump).returncode == 0 and not previous.exists()
+    backup = file.read_bytes()
+    a.tell("map", "--delete", "flag")
+
+    previous.mkdir()
+    assert a.tell(*dump).returncode == 1 and file.read_bytes() == backup
+    previous.rmdir()
+    assert previous.name in a.tell(*dump).stderr and file.read_bytes() == b""
+    for blank in (b"", b"\xef\xbb\xbf\r\n"):
+        file.write_bytes(blank)
+        assert a.tell(*dump).returncode == 0 and previous.read_bytes() == backup

@@ -12,6 +12,7 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
+from ..config.files import decode
 from ..dashboard.entries import INCOMPLETE, PAGE_MAX
 from ..output.files import replace_file
 from ..output.table import print_table
@@ -27,6 +28,8 @@ __all__ = ["run"]
 HEAD = ("key", "kind", "writer", "written", "expires", "bytes", "value")
 LIMIT = 1000
 """Rows of a table, unless `--limit` is given."""
+BLANK_MAX = 4096
+"""Bytes above which a former dump is kept without reading it."""
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -88,21 +91,43 @@ def _dump(agent: Agent, arguments: argparse.Namespace) -> int:
     if arguments.file in (None, "-"):
         sys.stdout.writelines(lines)
     else:
-        _save(arguments.file, (line.encode() for line in lines))
+        _save(arguments.file, (line.encode() for line in lines), is_empty=not first)
     return DONE
 
 
-def _save(path: str, lines: Iterable[bytes]) -> None:
+def _save(path: str, lines: Iterable[bytes], *, is_empty: bool) -> None:
     try:
         status = os.stat(path) if os.path.exists(path) else None
         if status is None or stat.S_ISREG(status.st_mode):
             # Write through a symbolic link instead of replacing it.
-            replace_file(Path(os.path.realpath(path)), lines, status)
+            target = Path(os.path.realpath(path))
+            if is_empty and status is not None and not _is_blank(target, status):
+                _keep_previous(target)
+            replace_file(target, lines, status)
         else:
             with open(path, "wb") as file:
                 file.writelines(lines)
     except OSError as error:
         raise Failure(f"{path} cannot be written: {(error.strerror or str(error)).lower()}") from None
+
+
+def _is_blank(file: Path, status: os.stat_result) -> bool:
+    """An editor may have added a line ending or a byte order mark to an empty dump."""
+    try:
+        return status.st_size <= BLANK_MAX and not decode(file.read_bytes(), "replace").strip()
+    except OSError:
+        return status.st_size == 0
+
+
+def _keep_previous(file: Path) -> None:
+    """The map may just have been lost, and this file may be its only backup."""
+    previous = f"{file}.previous"
+    try:
+        os.replace(file, previous)
+    except OSError as error:
+        why = (error.strerror or str(error)).lower()
+        raise Failure(f"{file} was not replaced, because it cannot be renamed to {previous}: {why}") from None
+    complain(f"warning: the former dump is now in {previous}")
 
 
 def _list_whole(agent: Agent, arguments: argparse.Namespace) -> int:
