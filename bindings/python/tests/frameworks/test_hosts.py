@@ -136,3 +136,28 @@ def test_an_empty_value_allows_all_ports(ports: Any) -> None:
 def test_a_wrong_range_is_refused(ports: Any) -> None:
     with pytest.raises(ValueError, match="worker_ports"):
         WorkerSettings({"worker_ports": ports})
+
+
+def test_a_process_that_starts_before_its_dns_record_finds_its_network(site: Site, make_lab: MakeLab) -> None:
+    web1, web2 = two_hosts(site, make_lab(2))
+    program = """
+import asyncio, signal
+from channels.layers import get_channel_layer
+asyncio.run(get_channel_layer().start())
+node = get_channel_layer()._processes.get().node
+node.wait_for_seed_port()
+print("listening")
+node.pool().wait_for(lambda pool: sorted(member.host for member in pool) == ["10.78.0.2"] * 2 + ["10.78.1.2"] * 2)
+print("one network")
+signal.pause()
+"""
+    # Without DNS, a name that the file lacks fails at once.
+    (switch := site.folder / "nsswitch.conf").write_text("hosts: files\n")
+    only_files = ["sh", "-ec", 'mount --bind "$0" /etc/nsswitch.conf; exec "$@"', str(switch)]
+    servers = [site.python("-c", program, inside=host + only_files, seeds="tasks.web") for host in (web1, web2)]
+    for server in servers:
+        server.says("listening")
+    for number in range(2):
+        (site.folder / f"hosts{number}").write_text("10.78.0.2 tasks.web\n")
+
+    assert all(server.says("one network") for server in servers)

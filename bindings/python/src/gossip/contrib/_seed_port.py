@@ -3,7 +3,6 @@
 import errno
 import logging
 from contextlib import suppress
-from ipaddress import ip_address
 from threading import Event, Thread
 
 from .._config import Config
@@ -11,10 +10,12 @@ from .._node import Gossip
 from .._pool import Pool
 from .._signal_mask import with_signals_blocked
 from .._wait import monotonic
-from ..errors import ClosedError
+from ..errors import ClosedError, JoinError
+from ._absent_seeds import tolerate_absent_seeds
 from ._firewall import watch_firewalls
+from ._port_claim import is_claimed
 from ._seed_addresses import is_loopback, is_this_host, resolve, source_towards
-from ._worker_settings import WorkerSettings
+from ._worker_settings import WorkerSettings, bound_addresses
 
 __all__ = ["SeedPort"]
 
@@ -32,7 +33,9 @@ class SeedPort:
     port, and a node can't change its port later.
     """
 
-    def __init__(self, settings: WorkerSettings, worker: Pool, log: logging.Logger) -> None:
+    def __init__(self, settings: WorkerSettings, worker: Pool, log: logging.Logger, is_stand_in: bool = False) -> None:
+        self.is_stand_in = is_stand_in
+        """Whether an agent that starts gets the port."""
         self.name: str | None = None
         """The name of the node, once it has the port."""
         self.tried = Event()
@@ -40,6 +43,7 @@ class SeedPort:
         self._settings, self._worker, self._log = settings, worker, log
         self._aliases: list[str] = []
         self._is_address_a_guess = False
+        self._lacks_dns_record = False
         self._closing = Event()
         self._thread = Thread(target=self._run, name="gossip-seed", daemon=True)
         with_signals_blocked(self._thread.start)
@@ -55,8 +59,9 @@ class SeedPort:
         has_warned = False
         while not self._closing.is_set():
             try:
-                self._hold_port()
-                continue
+                if not (self.is_stand_in and is_claimed(self._settings.seed_port)):
+                    self._hold_port()
+                    continue
             except ClosedError:
                 return
             except Exception as error:
@@ -70,13 +75,15 @@ class SeedPort:
 
     def _look_up_seeds(self) -> None:
         """Debian and Ubuntu resolve a host's own name to 127.0.1.1, which says nothing about its networks."""
-        addresses = resolve(host for host in self._settings.seed_hosts() if not is_loopback(host))
+        hosts = self._settings.seed_hosts()
+        addresses = resolve(host for host in hosts if not is_loopback(host))
         loopback = sorted(filter(is_loopback, addresses))
         config = self._settings.node(0)
-        bound = [ip_address(str(address).strip("[] ")) for address in config.bind_addr]
+        bound = bound_addresses(config)
         if any(address.is_unspecified for address in bound):
             self._is_address_a_guess = not config.advertise_addr and 0 < len(loopback) == len(addresses)
             if not config.advertise_addr:
+                self._lacks_dns_record = not addresses and not any(map(is_loopback, hosts))
                 self._await_choice(addresses.difference(loopback))
         elif not any(address.is_loopback for address in bound):
             # The other processes of this host look for the seed there.
@@ -91,7 +98,9 @@ class SeedPort:
                 return
 
     def _hold_port(self) -> None:
-        """Runs the node until `close`, or until the worker advertises another address."""
+        """Runs the node until `close` or a claim, or until it needs another address."""
+        if self._lacks_dns_record and len(self._worker) == 1:
+            return self._hold_port_apart()
         worker = self._worker.local_node
         with Gossip(self._config(worker.host)) as node:
             self.name = node.node_name
@@ -99,9 +108,31 @@ class SeedPort:
             watch = (pool, self._settings.seed_port, self._closing, self._log)
             Thread(target=watch_firewalls, args=watch, name="gossip-firewall", daemon=True).start()
             self.tried.set()
-            while not self._closing.wait(RETRY) and self._worker.local_node.host == worker.host:
+            while self._keeps_port() and self._worker.local_node.host == worker.host:
                 if self._is_address_a_guess:
                     self._check_address(pool, worker.host)
+
+    def _hold_port_apart(self) -> None:
+        """Runs a node that leaves the worker alone until either of them has met a member.
+
+        A node keeps the address under which it has met its first member. Until a seed resolves, that is only a guess.
+        """
+        config = self._settings.node(self._settings.seed_port)
+        with tolerate_absent_seeds(config.name, self._worker.id), Gossip(config) as node:
+            self.name = node.node_name
+            pool = node.register_pool(self._settings.pool)
+            self.tried.set()
+            while self._keeps_port() and len(self._worker) == 1:
+                if len(pool) > 1:
+                    with suppress(JoinError, TimeoutError):
+                        pool.join([self._worker.local_node.endpoint], timeout=CHOICE_TIMEOUT)
+            self._lacks_dns_record = len(self._worker) == 1
+
+    def _keeps_port(self) -> bool:
+        """Waits for the next check, and returns whether the node stays open."""
+        if self._closing.wait(RETRY):
+            return False
+        return not (self.is_stand_in and is_claimed(self._settings.seed_port, is_holder=True))
 
     def _config(self, address: str) -> Config:
         config = self._settings.node(self._settings.seed_port).replace(advertise_addr=address)

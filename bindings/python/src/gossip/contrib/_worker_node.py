@@ -99,15 +99,17 @@ class WorkerNode:
             self._has_awaited_seeds = True
         return pool
 
-    def offer_seed(self) -> None:
-        """Makes this process the seed of its host whenever no other process is."""
+    def offer_seed(self, *, is_stand_in: bool = False) -> None:
+        """Makes this process the seed of its host whenever no other process is. A stand-in gives way to an agent."""
         with self._lock:
             pool = self._open()
+            if self._seed is not None and not is_stand_in:
+                self._seed.is_stand_in = False
             if self._has_offered_seed or not isinstance(self._source, WorkerSettings):
                 return
             self._has_offered_seed = True
             if self._source.seed_port:
-                self._seed = SeedPort(self._source, pool, self._log)
+                self._seed = SeedPort(self._source, pool, self._log, is_stand_in)
                 self._opened.callback(self._seed.close)
             with_signals_blocked(Thread(target=self._watch_start, args=(pool,), name="gossip-join", daemon=True).start)
 
@@ -123,7 +125,7 @@ class WorkerNode:
         if any(member.port == settings.seed_port for member in self.pool()):
             return
         if any(map(is_this_host, resolve(settings.seed_hosts()))):
-            self.offer_seed()
+            self.offer_seed(is_stand_in=True)
 
     def subscribe(self, subject: str, *, prefix: bool = False) -> Publications:
         """Returns a subscription that ends with `close`.

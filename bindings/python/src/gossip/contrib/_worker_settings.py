@@ -5,13 +5,14 @@ import re
 import secrets
 import socket
 from dataclasses import fields
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
 from .._config import Config, PoolConfig
 from ._seed_addresses import is_loopback
 from ._worker_ports import port_range
 
-__all__ = ["WorkerSettings"]
+__all__ = ["WorkerSettings", "bound_addresses"]
 
 LOOPBACK = "127.0.0.1"
 
@@ -42,7 +43,7 @@ class WorkerSettings:
         if not of_pool.get("seeds"):
             # Without seeds there are no other hosts, so the network gets no access.
             of_node.setdefault("bind_addr", LOOPBACK)
-            address = str(Config(**of_node).bind_addr[0])
+            address = str(bound_addresses(Config(**of_node))[0])
             of_pool["seeds"] = [{"0.0.0.0": LOOPBACK, "::": "::1"}.get(address, address)]
         self._node = Config(**of_node)
         self.seed_port: int = self._node.bind_port
@@ -66,6 +67,11 @@ class WorkerSettings:
     def node(self, port: int) -> Config:
         """Returns the settings of a node with a new name. Containers can share both host name and process id."""
         return self._node.replace(name=f"{self.family()}-{secrets.token_hex(3)}", bind_port=port)
+
+
+def bound_addresses(config: Config) -> list[IPv4Address | IPv6Address]:
+    """Returns the addresses in `bind_addr`. The core has checked it, so all other characters are separators."""
+    return [ip_address(text) for item in config.bind_addr for text in re.findall("[0-9A-Fa-f.:]+", str(item))]
 
 
 def _host(seed: str) -> str:

@@ -42,12 +42,19 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _prepare_signals(is_agent: bool) -> None:
     """Handles signals until the agent has its own handlers, and releases those that `python -m gossip` holds back."""
-    if is_agent:
-        # It stays pending, because the agent may already have read the files that have changed.
-        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGHUP])
-        # There is nothing to leave yet. Without a handler, the first process of a container would miss the signal.
-        signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT, signal.SIGTERM, *([] if is_agent else [signal.SIGHUP])])
+    if not is_agent:
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+        return
+    # It stays pending, because the agent may already have read the files that have changed.
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGHUP])
+    # There is nothing to leave yet. Without a handler, the first process of a container would miss the signal.
+    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+    # asyncio would replace Python's own handler with one that only the main thread may call.
+    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+        signal.signal(signal.SIGINT, lambda number, _: os._exit(128 + number))
+    from ..daemon.exit_guard import GUARD
+
+    GUARD.start()
 
 
 def _run(argv: Sequence[str] | None) -> int:

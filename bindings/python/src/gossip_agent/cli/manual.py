@@ -26,7 +26,10 @@ FILES = {
 EVENTS = {
     "Format": "With --json, gossip agent prints one object per line. All have time (UTC) and event, and most have pool. "
     "The events and their further fields are:",
-    "ready": "name, address, pools, dashboard, control. It is always the first line; the node may not have joined yet",
+    "ready": "name, address, pools, dashboard, control, serving. It is always the first line. If serving is false, "
+    "/readyz does not succeed yet, and the plain output says starting",
+    "serving": "name, address, pools, dashboard, control. An agent that had to wait has become ready, and the plain "
+    "output says ready",
     "join, update, restart, suspect, refuted": "name, endpoint, state, meta, meta_base64, incarnation, protocol, since, "
     "rtt_ms, udp_blocked. Suspicions shorter than 0.1 s may be missed",
     "fail, leave": "the same, without rtt_ms and udp_blocked",
@@ -47,7 +50,8 @@ RESULTS = {
     "gossip call --all": "--json prints one object for each server. Replies beyond 32 MiB in total are left out. The "
     "exit status is the first that applies: 6 if no server has taken the request, 7 if a result is in doubt, 5 if a "
     "handler has failed, 1 if a server has not taken the request or a reply was left out, and otherwise 0.",
-    "gossip publish --lines": "Each line, even an empty one, is a publication without its LF or CRLF. A UTF-8 byte order "
+    "gossip publish --lines": "Each line, even an empty one, is a publication without its LF or CRLF. Text in UTF-16, or "
+    "in UTF-32 with a byte order mark, is published as UTF-8. A byte order "
     "mark before the first line is dropped. --header and --timeout apply to each line. The command stops at the first "
     "line that fails, and gives its number; all earlier lines were published. After a lost connection, some later "
     "lines may have been published too. At the end of the input, --json prints pool, subject, lines and bytes.",
@@ -55,8 +59,7 @@ RESULTS = {
     "data, with escapes for unprintable characters. With --json, each object has time (when the agent read it), pool "
     "and event: publication or publications_lost. A publication also has subject, sender, headers, size, data_base64 "
     "and text (with escapes for bytes that are not UTF-8). If the output is not read, the agent keeps 4 MiB of "
-    "publications, and then replaces them with publications_lost. From its first subscription until it exits, the agent "
-    "receives all publications of the pool.",
+    "publications, and then replaces them with publications_lost.",
     "gossip topics": "It exits with 0 whatever it finds. --json prints one object for each row, with pool, member, "
     "topic, state, troubled and reason; unknown values are null. The fields replied, failed, not_taken and late count "
     "the requests that ended in the period given by seconds, and rate is their sum per second. The fields unfinished, "
@@ -69,7 +72,8 @@ RESULTS = {
 
 SAVED_MAPS = {
     "Format": "gossip map --dump and --json print one object per line, with the fields below. --dump leaves out own "
-    "entries, and fails unless it has every value. A new file has mode 0600.",
+    "entries, and fails unless it has every value. A new file has mode 0600. An empty dump first renames a --file "
+    "that has entries to FILE.previous.",
     "version": "1, the version of this format",
     "pool": "the pool, into which the entry is loaded unless you give --pool",
     "key, value_base64, size": "the key, the whole value, and its length in bytes",

@@ -10,10 +10,17 @@ from ..binding import seconds
 from ..state import View
 from .systemd import extend_start
 
-__all__ = ["wait_until_ready"]
+__all__ = ["is_ready_at_once", "wait_until_ready"]
 
 REPEAT = 1.0
 """Seconds of each further wait of a pool that is incomplete at its deadline."""
+
+
+def is_ready_at_once(pools: Collection[Pool]) -> bool:
+    """Whether no pool has other nodes to wait for."""
+    if any(pool.config.seeds or pool.config.min_members > 1 for pool in pools):
+        return False
+    return all(pool.wait_ready(REPEAT) is not Readiness.INCOMPLETE for pool in pools)
 
 
 async def wait_until_ready(view: View, pools: Collection[Pool], default: float) -> None:

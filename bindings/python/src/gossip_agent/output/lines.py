@@ -50,11 +50,18 @@ def without_text(event: dict[str, Any]) -> dict[str, Any]:
 
 def render(event: dict[str, Any], colour: bool, dated: bool = False) -> str:
     """An event as one line of text. Logs are `dated`, terminals are not."""
-    kind = event["event"]
+    kind = _word(event)
     sign, style = SIGNS.get(kind, ("*", "plain"))
     where = f"pool {event['pool']}" if "pool" in event else ""
     text = f"{clock(event['time'], dated)} {sign} {kind:<12} {where:<8} {clean(_facts(event))}".rstrip()
     return paint(text, style, colour)
+
+
+def _word(event: dict[str, Any]) -> str:
+    """Programs rely on `ready` as the first event. People read that word only once `/readyz` succeeds."""
+    if event.get("serving") is False:
+        return "starting"
+    return "ready" if event["event"] == "serving" else str(event["event"])
 
 
 def clock(time: str, dated: bool) -> str:
@@ -85,8 +92,9 @@ def _facts(event: dict[str, Any]) -> str:
             return f"{event['size']} bytes from {event.get('sender') or event['source']}  {event['text']}{more}"
         case "log":
             return f"{event['level']}: {event['text']}"
-    facts = {key: value for key, value in event.items() if key not in ("time", "event", "pool") and value is not None}
-    return "  ".join(f"{key} {value}" for key, value in facts.items())
+    hidden = ("time", "event", "pool", "serving")
+    facts = "  ".join(f"{key} {value}" for key, value in event.items() if key not in hidden and value is not None)
+    return f"{facts}  (not ready yet)" if event.get("serving") is False else facts
 
 
 class Lines:
