@@ -353,8 +353,12 @@ fn to_stderr(level: LogLevel) -> Dispatch {
 /// False if a daemon has closed stderr, or has visibly reused its number for a file or connection of its own.
 fn has_stderr() -> bool {
     let stderr = io::stderr();
-    let is_network = SockRef::from(&stderr).local_addr().is_ok_and(|addr| !addr.is_unix());
-    !is_network && fcntl_getfd(&stderr).is_ok_and(|flags| !flags.contains(FdFlags::CLOEXEC))
+    // This comes first, so that the thread that creates the node makes the first call.
+    let is_of_node_js = gossip_os::has_stderr_of_node_js();
+    if SockRef::from(&stderr).local_addr().is_ok_and(|addr| !addr.is_unix()) {
+        return false;
+    }
+    is_of_node_js || fcntl_getfd(&stderr).is_ok_and(|flags| !flags.contains(FdFlags::CLOEXEC))
 }
 
 /// Writes one line, unless that would block or raise SIGPIPE.
