@@ -15,6 +15,7 @@
 //!
 //! Only `clock` and `entropy` ask the operating system for the time and for random numbers.
 
+mod access_list;
 pub mod buffers;
 pub mod call;
 mod clock;

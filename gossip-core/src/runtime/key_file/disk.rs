@@ -5,18 +5,16 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{XattrFlags, fremovexattr, fsetxattr, getxattr};
+use rustix::fs::getxattr;
 use zeroize::Zeroizing;
 
+use crate::runtime::access_list::AccessList;
 use crate::runtime::entropy;
 
 const SIZE_MAX: usize = 65_536;
 
 const PRIVATE: u32 = 0o600;
 const OWNER_WRITES: u32 = 0o200;
-
-/// The extended attribute in which Linux keeps the access control list of a file (acl(5)).
-const ACL: &str = "system.posix_acl_access";
 
 /// The content of a file, or `None` if it doesn't exist.
 pub(super) fn read(path: &Path) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
@@ -117,19 +115,8 @@ fn copy_access(from: &Path, old: &Metadata, to: &File) -> io::Result<()> {
     if (old.uid(), old.gid()) != (new.uid(), new.gid()) {
         fchown(to, Some(old.uid()), Some(old.gid()))?;
     }
-    copy_acl(from, to)?;
+    AccessList::read(|name, buffer| getxattr(from, name, buffer)).apply(to)?;
     to.set_permissions(Permissions::from_mode(old.mode() & 0o777))
-}
-
-fn copy_acl(from: &Path, to: &File) -> io::Result<()> {
-    // No attribute is larger (xattr(7)).
-    let mut list = vec![0; 65_536];
-    match getxattr(from, ACL, &mut list[..]) {
-        Ok(len) => fsetxattr(to, ACL, &list[..len], XattrFlags::empty())?,
-        // The new file may have inherited a list from its folder.
-        Err(_) => _ = fremovexattr(to, ACL),
-    }
-    Ok(())
 }
 
 /// One write covers all of the old content, so the file is valid even if the process ends before it is shortened.

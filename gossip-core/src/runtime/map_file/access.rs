@@ -4,10 +4,9 @@ use std::fs::{File, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 
-use rustix::fs::{XattrFlags, fgetxattr, fremovexattr, fsetxattr};
+use rustix::fs::fgetxattr;
 
-/// The extended attribute in which Linux keeps the access control list of a file (acl(5)).
-const ACL: &str = "system.posix_acl_access";
+use crate::runtime::access_list::AccessList;
 
 const GROUP_BITS: u32 = 0o070;
 
@@ -15,15 +14,13 @@ pub(super) struct AccessRights {
     owner: u32,
     group: u32,
     mode: u32,
-    acl: Option<Vec<u8>>,
+    acl: AccessList,
 }
 
 impl AccessRights {
     pub(super) fn of(file: &File) -> io::Result<Self> {
         let metadata = file.metadata()?;
-        // No attribute is larger (xattr(7)).
-        let mut buffer = vec![0; 65_536];
-        let acl = fgetxattr(file, ACL, &mut buffer[..]).ok().map(|len| buffer[..len].to_vec());
+        let acl = AccessList::read(|name, buffer| fgetxattr(file, name, buffer));
         Ok(Self { owner: metadata.uid(), group: metadata.gid(), mode: metadata.mode() & 0o777, acl })
     }
 
@@ -31,11 +28,7 @@ impl AccessRights {
     pub(super) fn apply(&self, file: &File) -> io::Result<()> {
         let new = file.metadata()?;
         let has_group = new.gid() == self.group || fchown(file, None, Some(self.group)).is_ok();
-        let _ = match &self.acl {
-            Some(acl) => fsetxattr(file, ACL, acl, XattrFlags::empty()),
-            // The new file may have inherited a list from its folder.
-            None => fremovexattr(file, ACL),
-        };
+        let _ = self.acl.apply(file);
         // Another group gets no more rights than all users had.
         let mode = if has_group { self.mode } else { self.mode & (!GROUP_BITS | (self.mode << 3)) };
         let _ = file.set_permissions(Permissions::from_mode(mode));
