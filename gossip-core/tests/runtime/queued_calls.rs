@@ -1,6 +1,8 @@
-//! Calls whose results arrive in an event queue.
+//! Calls whose results arrive in an event queue, or in a function.
 
-use gossip_core::{CallResult, Error, Event, Events, Request, Response};
+use std::sync::mpsc;
+
+use gossip_core::{CallResult, Error, Event, Events, PoolConfig, Readiness, Refusal, Request, Response};
 
 use super::support::*;
 
@@ -54,4 +56,59 @@ fn a_leave_is_not_undone_by_an_earlier_join() {
 
         assert_eq!(pool.local_node().unwrap().state, gossip_core::State::Left);
     }
+}
+
+#[test]
+fn a_wait_for_readiness_returns_at_once_and_reports_after_the_join() {
+    // Until its start, the seed leaves connections unanswered.
+    let seed = gossip_core::Gossip::with_sockets(loopback("seed"), bound_sockets()).unwrap();
+    let _seed_pool = seed.register_pool(PoolConfig::lan(1), None).unwrap();
+    let seeds = vec![seed.local_addr().to_string()];
+    let (_a, pool, _) = started_with("a", PoolConfig { seeds, ..PoolConfig::lan(1) });
+    let (done, results) = mpsc::channel();
+
+    let _call = pool.call_wait_ready(PATIENCE, move |result| _ = done.send(result)).unwrap();
+
+    assert!(results.try_recv().is_err());
+    seed.start().unwrap();
+    assert_eq!(results.recv_timeout(PATIENCE).unwrap().unwrap(), Readiness::Joined);
+    assert_eq!(names(&pool), ["a", "seed"]);
+}
+
+#[test]
+fn a_wait_for_readiness_reports_that_the_first_node_is_alone() {
+    let (_a, pool, _) = started("a");
+    let (done, results) = mpsc::channel();
+
+    let _call = pool.call_wait_ready(PATIENCE, move |result| _ = done.send(result)).unwrap();
+
+    assert_eq!(results.recv_timeout(PATIENCE).unwrap().unwrap(), Readiness::Alone);
+}
+
+#[test]
+fn a_request_to_a_list_returns_at_once_and_reports_the_member_that_took_it() {
+    let config = || PoolConfig { suspicion_mult: 100, ..quick(1) };
+    let ((_a, a, _), (b_node, b, _)) = (started_with("a", config()), started_with("b", config()));
+    join(&a, &b_node);
+    let requests = Events::new(1);
+    let _server = b.serve("orders", 8, &requests, 0).unwrap();
+    let begin = |topic| {
+        let (done, results) = mpsc::channel();
+        let call = a.call_request_first(["a", "b"], topic, "tea", PATIENCE, move |end| _ = done.send(end));
+        (call.unwrap(), results)
+    };
+
+    let (_call, results) = begin("orders");
+    let Event::Requested { message, responder, .. } = requests.take_one(Some(PATIENCE)).unwrap() else {
+        panic!("the queue has only requests");
+    };
+    assert_eq!(message.bytes, "tea");
+    responder.reply("served").unwrap();
+    let end = results.recv_timeout(PATIENCE).unwrap().unwrap();
+    assert_eq!(end.result.unwrap(), "served");
+    assert_eq!(end.chosen.unwrap().index, 1);
+
+    let (_call, results) = begin("unknown");
+    let end = results.recv_timeout(PATIENCE).unwrap().unwrap();
+    assert!(matches!(end.result, Err(Error::RequestNotTaken(Refusal::UnknownTopic))), "{end:?}");
 }
