@@ -22,10 +22,9 @@ if(GOSSIP_STATIC)
     get_filename_component(gossip_static_name "${gossip_static}" NAME)
 endif()
 
-# pkg-config: paths as seen from the .pc file, unless the library's folder is not below the prefix. They contain the
-# sysroot then, if there is one. pkg-config 0.29 puts that before each -I and -L again, from where they go up to the
-# root; without a sysroot they stay there.
-set(gossip_pc_root "")
+# pkg-config: paths as seen from the .pc file, unless the library's folder is not below the prefix.
+set(gossip_pc_cflags "-I\${includedir}")
+set(gossip_pc_search "-L\${libdir}")
 string(REPLACE ";" " " gossip_private_libs "${gossip_system_libs}")
 # -lgossip is the static library where the shared one is not installed, or packaged by itself. The linker then
 # needs the system's libraries, which on Linux are all parts of the C library. They are plain -l options, because cgo
@@ -41,7 +40,11 @@ else()
     file(RELATIVE_PATH gossip_up "/${gossip_pkgconfig}" /)
     string(REGEX REPLACE "/$" "" gossip_up "${gossip_up}")
     set(gossip_pc_prefix "\${pcfiledir}/${gossip_up}")
+    # These paths already contain a sysroot, but pkg-config 0.29 puts it before each -I and -L again. So a second flag
+    # goes up to the root first. That one is wrong for a relative PKG_CONFIG_PATH; compilers skip a missing folder.
     string(REPEAT "/.." 16 gossip_pc_root)
+    string(APPEND gossip_pc_cflags " -I${gossip_pc_root}\${includedir}")
+    string(APPEND gossip_pc_search " -L${gossip_pc_root}\${libdir}")
     set(gossip_pc_libdir "\${prefix}/${CMAKE_INSTALL_LIBDIR}")
 endif()
 if(IS_ABSOLUTE "${CMAKE_INSTALL_INCLUDEDIR}")

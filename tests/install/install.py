@@ -230,6 +230,13 @@ class PkgConfig(unittest.TestCase):
             found = {word[:2]: Path(word[2:]).resolve() for word in words if word.startswith(("-I", "-L"))}
             self.assertEqual({"-I": root / "usr/include", "-L": root / "usr/lib"}, found)
 
+    def test_a_relative_search_path_works(self) -> None:
+        where = {"PKG_CONFIG_PATH": f"{self.tree.name}/lib/pkgconfig", "PATH": os.environ["PATH"]}
+        for name in ("gossip", "gossip-static"):
+            words = run(need("pkg-config"), "--cflags", "--libs", name, env=where, cwd=WORK).split()
+            run(need("cc"), CONSUMER / "consumer.c", *words, "-o", "relative", cwd=WORK)
+            self.assertIn("works", run(WORK / "relative", env=loading()))
+
     def test_c_shared(self) -> None:
         program = self.build("cc", CONSUMER / "consumer.c", "-std=c99", *self.shared())
         self.assertIn(SONAME, needed(program))
