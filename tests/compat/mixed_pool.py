@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Processes of the last release and of today's library share an encrypted pool, with calls, publications and the map."""
+"""Processes of the last release and of today's library share an encrypted pool.
+
+The argument LongAbsence runs the test that outwaits the storage of broadcasts instead.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +11,15 @@ import json
 import os
 import random
 import select
+import signal
+import socket
 import subprocess
 import sys
 import tempfile
 import time
 import unittest
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +32,8 @@ KEYS = [f"user:{number}" for number in range(40)]
 LARGE = random.Random(0).randbytes(100_000).hex()
 # The publications of four members fit into a subscription's queue, so a slow machine loses none.
 TEXTS = ["", LARGE, *map(str, range(100))]
+# Members store a broadcast for 60 s.
+LONGER_THAN_STORED = 75
 
 
 class Member:
@@ -41,6 +50,7 @@ class Member:
         )
 
     def ask(self, method: str, *arguments: object) -> Any:
+        assert self.process.poll() is None, f"{self.name} has ended with {self.process.returncode}"
         assert self.process.stdin and self.process.stdout
         print(json.dumps([method, *arguments]), file=self.process.stdin, flush=True)
         assert select.select([self.process.stdout], [], [], PATIENCE)[0], f"{self.name} hangs in {method}"
@@ -55,12 +65,24 @@ class Member:
             assert time.monotonic() < deadline, f"{method} of {self.name}: {result!r:.500} instead of {wanted!r:.500}"
             time.sleep(0.05)
 
+    @contextmanager
+    def absent(self) -> Iterator[None]:
+        """Suspends the process and fills its socket, so that the kernel drops the members' datagrams."""
+        host, port = self.ask("address").split(":")
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitpid(self.process.pid, os.WUNTRACED)
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            for size in [60_000] * 300 + [1] * 300:
+                sender.sendto(bytes(size), (host, int(port)))
+        yield
+        self.process.send_signal(signal.SIGCONT)
+
     def leave(self) -> None:
         self.process.communicate(timeout=PATIENCE)
         assert self.process.returncode == 0, f"{self.name} has failed to leave"
 
 
-class MixedPool(unittest.TestCase):
+class FourMembers(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.members: list[Member] = []
@@ -85,6 +107,8 @@ class MixedPool(unittest.TestCase):
             member.expect(sorted(each.name for each in self.members), "servers")
             member.expect(self.entries, "entries")
 
+
+class MixedPool(FourMembers):
     def check_calls(self) -> None:
         for caller in self.members:
             for server in self.members:
@@ -177,6 +201,29 @@ class MixedPool(unittest.TestCase):
                 publisher.ask("publish", TEXTS)
             self.expect_publications(*self.members[:2])
 
+    def test_each_broadcast_arrives_once_although_its_sender_leaves(self) -> None:
+        texts = {member: [f"{member.name} {number}" for number in range(100)] for member in self.members}
+        for member in self.members:
+            member.ask("broadcast", texts[member])
+        for member in self.members[:2]:
+            member.leave()
+        for reader in self.members[2:]:
+            wanted = [text for sender in self.members if sender is not reader for text in texts[sender]]
+            reader.expect(sorted(wanted), "broadcasts")
+
+    def test_each_version_repairs_the_broadcasts_that_the_other_has_missed(self) -> None:
+        for _ in range(2):
+            self.members.pop().leave()
+        for sender, reader in itertools.permutations(self.members):
+            self.wait_until_agreed()
+            texts = [str(number) for number in range(100)]
+            with reader.absent():
+                sender.ask("broadcast", texts)
+                sender.ask("broadcast", ["replaced", "latest"], "setting")
+                # By then, the sender has stopped repeating its datagrams.
+                sender.expect([sender.name], "servers")
+            reader.expect(sorted([*texts, "latest"]), "broadcasts")
+
     def test_the_survivors_go_on_after_a_crash_of_each_version(self) -> None:
         for _ in range(2):
             self.members.pop(0).process.kill()
@@ -195,6 +242,31 @@ class MixedPool(unittest.TestCase):
             self.assertEqual(self.members[0].ask("entries")["last writer"], "ken")
 
 
+class LongAbsence(FourMembers):
+    def test_only_members_that_have_missed_a_broadcast_report_a_loss(self) -> None:
+        ada, bob, eve, ken = self.members
+        with eve.absent(), ken.absent():
+            for sender in (ada, bob):
+                sender.ask("broadcast", [sender.name])
+            time.sleep(LONGER_THAN_STORED)
+        for reader in (eve, ken):
+            reader.expect(["lost"], "broadcasts")
+
+        # Neither a broadcast from before the join nor a replaced one is a loss.
+        self.start("liz", ada.package)
+        self.start("max", bob.package)
+        newcomers = self.members[-2:]
+        with newcomers[0].absent(), newcomers[1].absent():
+            for sender in (eve, ken):
+                sender.ask("broadcast", ["replaced", "latest"], "setting")
+            eve.expect(["ada", "bob", "eve", "ken"], "servers")
+        time.sleep(LONGER_THAN_STORED)
+        for reader in newcomers:
+            self.assertEqual(reader.ask("broadcasts"), ["latest", "latest"])
+        for reader in (ada, bob):
+            self.assertNotIn("lost", reader.ask("broadcasts"))
+
+
 if __name__ == "__main__":
     released_package()
-    unittest.main()
+    unittest.main(defaultTest="MixedPool")

@@ -60,6 +60,8 @@ class Commands:
         self._name, self._node, self._pool = name, node, pool
         pool.serve(TOPIC, self._echo)
         self._news = pool.subscribe("news:", prefix=True)
+        self._broadcasts = pool.events(gossip.Message, gossip.BroadcastsLost)
+        self._received: list[str] = []
 
     def _echo(self, request: gossip.Message) -> bytes:
         return f"{self._name} to {request.headers['from']}: ".encode() + request.data
@@ -98,6 +100,19 @@ class Commands:
             assert (event.subject, event.headers["from"]) == (f"news:{event.sender}", event.sender), event
             texts.setdefault(event.sender, []).append(event.data.decode())
         return texts
+
+    def broadcast(self, texts: list[str], name: str = "") -> None:
+        for text in texts:
+            self._pool.broadcast(text.encode(), name=name, timeout=TIMEOUT)
+
+    def broadcasts(self) -> list[str]:
+        """Returns all that have arrived, sorted, with one "lost" if losses were reported."""
+        for event in self._broadcasts.drain():
+            if isinstance(event, gossip.Message):
+                self._received.append(event.data.decode())
+            elif "lost" not in self._received:
+                self._received.append("lost")
+        return sorted(self._received)
 
     def put(self, key: str, text: str) -> None:
         self._pool.map[key] = text.encode()

@@ -8,6 +8,7 @@ export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$PWD/target}"
 work=$CARGO_TARGET_DIR/former-interop
 mkdir -p "$work"
 cp Cargo.lock "$work"
+# Cargo fetches the release itself. It would take a copy below this checkout for a part of today's workspace.
 cat >"$work/Cargo.toml" <<END
 [package]
 name = "former-interop"
