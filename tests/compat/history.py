@@ -1,4 +1,10 @@
-"""Gets the files of a release from the project's history."""
+"""Gets the files of a release from the project's history.
+
+    history.py NAME [COMMIT]
+
+prints a folder with the files of COMMIT, by default of the last release. Each NAME has a folder of its own, which later
+calls keep, along with whatever was built there.
+"""
 
 from __future__ import annotations
 
@@ -44,3 +50,18 @@ def link_flags(folder: Path) -> list[str]:
     (soname,) = re.findall(r"SONAME.*\[(.*)\]", subprocess.check_output(["readelf", "-d", library], text=True))
     (folder / soname).symlink_to(library)
     return [str(folder / soname), f"-Wl,-rpath,{folder}", "-pthread"]
+
+
+def main(name: str, commit: str = RELEASE) -> None:
+    try:
+        digest = git("rev-parse", "--quiet", "--verify", f"{commit}^{{commit}}").decode()[:12]
+    except (OSError, subprocess.CalledProcessError):
+        sys.exit(f"the history lacks {commit}; in a shallow git clone, run: git fetch --unshallow")
+    folder = TARGET / "former" / f"{name}-{digest}"
+    if not folder.exists():
+        extract(commit, f"{folder.name}.part").rename(folder)
+    print(folder)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -17,6 +17,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+DECLARATIONS = ROOT / "include/gossip/gossip.cdef.h"
 LIBRARY = Path()
 WORK = Path()
 KOFFI = "koffi@3"
@@ -47,18 +48,6 @@ def need(tool: str) -> str:
     return str(found)
 
 
-def declarations() -> Path:
-    """The header as parsers read it that know no preprocessor: cffi's and LuaJIT's."""
-    text = (ROOT / "include/gossip/gossip.h").read_text(encoding="utf-8")
-    text = re.sub(r"/\*.*?\*/|//[^\n]*", "", text, flags=re.DOTALL)
-    text = re.sub(r"#ifdef __cplusplus.*?#endif", "", text, flags=re.DOTALL)
-    text = re.sub(r"^#.*$", "", text, flags=re.MULTILINE)
-    text = re.sub(r"\b(GOSSIP_API|GOSSIP_NODISCARD)\b", "", text)
-    path = WORK / "gossip.cdef.h"
-    path.write_text(re.sub(r"\n\s*\n+", "\n", text), encoding="utf-8")
-    return path
-
-
 class Smoke(unittest.TestCase):
     """One program each."""
 
@@ -75,10 +64,10 @@ class Smoke(unittest.TestCase):
             except AssertionError as error:
                 skip(f"cffi: {error}")
             (venv / "has-cffi").touch()
-        self.assertIn("works", run(python, HERE / "smoke_cffi.py", LIBRARY, declarations()))
+        self.assertIn("works", run(python, HERE / "smoke_cffi.py", LIBRARY, DECLARATIONS))
 
     def test_luajit(self) -> None:
-        self.assertIn("works", run(need("luajit"), HERE / "smoke.lua", LIBRARY, declarations()))
+        self.assertIn("works", run(need("luajit"), HERE / "smoke.lua", LIBRARY, DECLARATIONS))
 
     def test_go(self) -> None:
         go = need("go")

@@ -1,9 +1,8 @@
 //! Programs that were compiled against the last release run with this library: `abidiff`
-//! compares the header with `tests/abi/libgossip.abi`, what it was then.
+//! compares the header with that of the release, or of the commit in `GOSSIP_TEST_RELEASE`.
 //!
 //! Functions and enumerators may be added, and so may callbacks at the end of the delegate. Any other change needs a
-//! new library: raise the minor version (from 1.0 the major version) and `GOSSIP_ABI_VERSION`, then run `make abi`.
-//! Each release also renews the baseline.
+//! new library: raise the minor version (from 1.0 the major version) and `GOSSIP_ABI_VERSION`.
 //!
 //! That the library is what the header says is shown by `exports.rs` and `layout.rs`.
 
@@ -12,19 +11,39 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{functions_in, has, include_dir, root, run, version};
+use crate::support::{functions_in, has, include_dir, root, run};
 
-fn baseline() -> PathBuf {
-    root().join("tests/abi/libgossip.abi")
+const DELEGATE_END: &str = "\n} gossip_delegate_t;";
+
+fn header() -> String {
+    fs::read_to_string(include_dir().join("gossip/gossip.h")).expect("the header is there")
 }
 
-fn soname() -> String {
-    format!("libgossip.so.{}.{}", version("MAJOR"), version("MINOR"))
+fn released_header() -> Option<String> {
+    let mut history = Command::new("python3");
+    history.arg(root().join("tests/compat/history.py")).arg("abi");
+    let output = history.args(std::env::var_os("GOSSIP_TEST_RELEASE")).output().expect("Python runs");
+    if !output.status.success() {
+        gossip_testing::skip(&format!("the release: {}", String::from_utf8_lossy(&output.stderr).trim_end()));
+        return None;
+    }
+    let tree = PathBuf::from(String::from_utf8_lossy(&output.stdout).trim_end());
+    Some(fs::read_to_string(tree.join("include/gossip/gossip.h")).expect("the release has a header"))
 }
 
-/// What the header at `header` declares, as a library in which no function does anything:
-/// its types are C's alone, while libgossip's own describe all of Rust's. The baseline is older than the
-/// tags of its structs, which are names for the compiler and nothing in a binary.
+/// Whether the versions allow breaking changes, because both the library's name and the ABI's number are new.
+fn is_new_library(former: &str, later: &str) -> bool {
+    let differs = |definition: &str| {
+        let [former, later] = [former, later]
+            .map(|header| header.lines().find(|line| line.contains(definition)).expect("it is defined"));
+        former != later
+    };
+    differs("GOSSIP_ABI_VERSION =")
+        && (differs("#define GOSSIP_VERSION_MAJOR") || differs("#define GOSSIP_VERSION_MINOR"))
+}
+
+/// What `header` declares, as a library in which no function does anything: its types are C's alone, while
+/// libgossip's own describe all of Rust's. The tags of structs are left out, because a binary doesn't contain them.
 fn stub(name: &str, header: &str) -> PathBuf {
     let mut source = String::new();
     for line in header.lines() {
@@ -49,30 +68,29 @@ fn stub(name: &str, header: &str) -> PathBuf {
     fs::write(&path, source).expect("the folder takes a file");
     let mut cc = Command::new("cc");
     cc.args(["-std=c11", "-g", "-gdwarf-4", "-shared", "-fPIC", "-Wno-unused-parameter"]);
-    run(cc.arg(format!("-Wl,-soname,{}", soname())).arg(&path).arg("-o").arg(&library));
+    run(cc.arg(&path).arg("-o").arg(&library));
     library
 }
 
-/// The header without the callbacks that follow the last one in the baseline.
-fn header() -> String {
-    let mut header = fs::read_to_string(include_dir().join("gossip/gossip.h")).expect("the header is there");
-    let known = fs::read_to_string(baseline()).unwrap_or_default();
-    while std::env::var_os("UPDATE_ABI").is_none() {
-        let end = header.find("\n} gossip_delegate_t;").expect("the header has a delegate");
-        let (front, callback) = header[..end].rsplit_once("(*").expect("the baseline has a callback");
-        if known.contains(&format!("name='{}'", callback.split(')').next().unwrap_or_default())) {
-            break;
+/// `later` without the callbacks that follow the last one of `former`.
+fn without_new_callbacks(former: &str, later: &str) -> String {
+    let mut header = later.to_owned();
+    loop {
+        let end = header.find(DELEGATE_END).expect("the header has a delegate");
+        let (front, callback) = header[..end].rsplit_once("(*").expect("the delegate has a callback");
+        if former.contains(&format!("(*{})", callback.split(')').next().unwrap_or_default())) {
+            return header;
         }
         let line = front.rfind('\n').expect("it is not the first line");
         header.replace_range(line..end, "");
     }
-    header
 }
 
-/// What abidiff finds in a library that is not as in the baseline, but for what is new.
-fn differences(library: &Path) -> Option<String> {
+/// The changes between two headers, except for additions. `name` keeps the files of the tests apart.
+fn differences(name: &str, former: &str, later: &str) -> Option<String> {
     let mut abidiff = Command::new("abidiff");
-    abidiff.args(["--no-architecture", "--no-added-syms"]).arg(baseline()).arg(library);
+    abidiff.arg("--no-added-syms").arg(stub(&format!("{name}_former"), former));
+    abidiff.arg(stub(name, &without_new_callbacks(former, later)));
     let told = abidiff.output().expect("it runs");
     let words = String::from_utf8_lossy(&told.stdout).into_owned() + &String::from_utf8_lossy(&told.stderr);
     // Bits: 1 and 2 are errors, 4 a change, 8 one that certainly breaks programs.
@@ -88,19 +106,12 @@ fn a_program_of_the_last_release_runs_with_this_library() {
     if !has("cc", "the binary interface") || !has("abidiff", "the binary interface") {
         return;
     }
-    let library = stub("abi", &header());
-    if std::env::var_os("UPDATE_ABI").is_some() {
-        let mut abidw = Command::new("abidw");
-        abidw.args(["--no-corpus-path", "--no-comp-dir-path", "--no-show-locs", "--no-architecture"]);
-        run(abidw.args(["--short-locs", "--no-parameter-names", "--out-file"]).arg(baseline()).arg(&library));
+    let Some(former) = released_header() else { return };
+    if is_new_library(&former, &header()) {
+        return;
     }
-    let known = fs::read_to_string(baseline()).expect("the baseline is there; make it: make abi");
-    assert!(
-        known.contains(&format!("soname='{}'", soname())),
-        "the baseline is of another version; run: make abi"
-    );
 
-    if let Some(words) = differences(&library) {
+    if let Some(words) = differences("abi", &former, &header()) {
         panic!("programs break; gossip-ffi/tests/tools/abi.rs says what to do\n{words}");
     }
 }
@@ -113,7 +124,7 @@ fn what_breaks_programs_is_found_and_what_does_not_is_allowed() {
     let header = header();
     let breaks = |name: &str, from: &str, to: &str| {
         assert!(header.contains(from), "the header has no {from}");
-        differences(&stub(name, &header.replacen(from, to, 1))).is_some()
+        differences(name, &header, &header.replacen(from, to, 1)).is_some()
     };
 
     assert!(breaks("abi_field", "    size_t struct_size;", "    size_t struct_size;\n    size_t another;"));
@@ -130,6 +141,7 @@ fn what_breaks_programs_is_found_and_what_does_not_is_allowed() {
         "GOSSIP_ERR_NOT_TAKEN = -35,",
         "GOSSIP_ERR_NOT_TAKEN = -35, GOSSIP_ERR_LATER = -36,"
     ));
+    assert!(!breaks("abi_new_callback", DELEGATE_END, &format!("\n    void (*later)(void);{DELEGATE_END}")));
     let later = "void gossip_later(void) {}\n\nGOSSIP_API uint32_t gossip_abi_version(void);";
     assert!(!breaks("abi_new", "GOSSIP_API uint32_t gossip_abi_version(void);", later));
 }
