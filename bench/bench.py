@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares this library with others, which run in turns on the same machine.
 
-    make bench [CASE=codec] [PUBLISH=1] [ROUNDS=5] [SHORT=1]
+    make bench [CASE=crash] [PUBLISH=1] [ROUNDS=5] [SHORT=1]
 
 A run of all cases stores its results in bench/results, and writes bench/results.md and the figures in
 docs/performance.md and README.md. A run of selected cases only prints its tables, unless it is to publish them.

@@ -1,4 +1,4 @@
-"""`make capacity`: writes the tables of what a node needs, in bench/capacity.md.
+"""`bench/capacity.py`: writes the tables of what a node needs, in bench/capacity.md.
 
 Large pools don't fit a small machine, so their traffic and CPU time are simulated, and their memory is that of a real
 node with invented members. The CPU time of a small pool comes from `make bench` alone, so that the manual has one figure.
@@ -89,9 +89,9 @@ def main() -> None:
     PROFILE.release = not short
     gossip_bench()
     tables = {
-        "make capacity": report(short),
-        "make capacity: changes": changes((3, 6) if short else CHANGE_SIZES),
-        "make capacity: churn": churn(5 if short else 24 * 60),
+        "bench/capacity.py": report(short),
+        "bench/capacity.py: changes": changes((3, 6) if short else CHANGE_SIZES),
+        "bench/capacity.py: churn": churn(5 if short else 24 * 60),
     }
     for marker, text in tables.items():
         print(text)

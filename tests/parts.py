@@ -156,8 +156,8 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         yield Job("core", "without-sockets", bare, stage=1, lane="cargo")
     yield Job("c", "rollout", [PYTHON, "tests/rollout/run.py", TARGET / "debug"], stage=1, lane="calm", seconds=30)
     yield Job("compat", "mixed-pool", [PYTHON, "tests/compat/mixed_pool.py"], stage=1, lane="calm", seconds=30)
-    without = {"BENCH_WITHOUT": "foca,al8n,euforia,cmux,nats,redis,zeromq"}
-    short = make("bench", "SHORT=1", "CASE=codec memory idle headers publish rooms subscriptions")
+    without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
+    short = make("bench", "SHORT=1", "CASE=memory idle headers publish rooms subscriptions")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
     yield Job("bench", "faults", make("faults", "SHORT=1"), stage=1, lane="bench")
 

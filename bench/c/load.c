@@ -1,24 +1,19 @@
-/* What bears on a server: the same for all contenders.
+/* load HOST PORT CLIENTS SECONDS
  *
- *   load tcp  HOST PORT FIRST CLIENTS SECONDS     connect, say FIRST, await a byte, end; again and again
- *   load udp  HOST PORT FIRST SIZE RATE SECONDS   datagrams that begin with FIRST; a rate of 0 is as fast as it goes
- *
- * FIRST is in hexadecimal and may be empty (-). Each prints a line of JSON.
+ * Each client connects, sends a request, awaits a byte, and starts again. It prints the counts as a line of JSON.
  */
 #include <arpa/inet.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { LATENCIES_MAX = 4 << 20, BATCH = 64, CLIENTS_MAX = 1024 };
+enum { BATCH = 64, CLIENTS_MAX = 1024 };
 
 static double seconds_now(void)
 {
@@ -34,10 +29,10 @@ static void die(const char *what)
 }
 
 static struct sockaddr_in server;
-static unsigned char first[2048];
-static size_t first_len;
+static const char first[] = "GET / HTTP/1.1";
+static const size_t first_len = sizeof first - 1;
 
-static void target(const char *host, const char *port, const char *hex)
+static void target(const char *host, const char *port)
 {
     server.sin_family = AF_INET;
     server.sin_port = htons((uint16_t)atoi(port));
@@ -45,10 +40,6 @@ static void target(const char *host, const char *port, const char *hex)
         fprintf(stderr, "%s is no IPv4 address\n", host);
         exit(2);
     }
-    if (strcmp(hex, "-") == 0)
-        return;
-    for (unsigned byte; first_len < sizeof first && sscanf(hex, "%2x", &byte) == 1; hex += 2)
-        first[first_len++] = (unsigned char)byte;
 }
 
 /* Sockets of a client */
@@ -60,7 +51,6 @@ struct client {
 };
 
 static int polled;
-static float *latencies;
 static size_t answered;
 static unsigned long failed;
 
@@ -87,8 +77,8 @@ static void end(struct client *client, int good)
 {
     if (!good)
         failed++;
-    else if (answered < LATENCIES_MAX)
-        latencies[answered++] = (float)(seconds_now() - client->begun);
+    else
+        answered++;
     close(client->fd);
     begin(client);
 }
@@ -109,23 +99,11 @@ static void go_on(struct client *client, uint32_t events)
     end(client, recv(client->fd, &answer, 1, 0) == 1);
 }
 
-static int by_size(const void *one, const void *other)
-{
-    float a = *(const float *)one, b = *(const float *)other;
-    return (a > b) - (a < b);
-}
-
-static double share(double part)
-{
-    return answered ? latencies[(size_t)((double)(answered - 1) * part)] * 1e6 : 0;
-}
-
 static void tcp(int clients, double seconds)
 {
     static struct client all[CLIENTS_MAX];
-    latencies = malloc(LATENCIES_MAX * sizeof *latencies);
     polled = epoll_create1(EPOLL_CLOEXEC);
-    if (polled < 0 || !latencies || clients < 1 || clients > CLIENTS_MAX)
+    if (polled < 0 || clients < 1 || clients > CLIENTS_MAX)
         die("tcp");
     for (int i = 0; i < clients; i++)
         begin(&all[i]);
@@ -141,69 +119,16 @@ static void tcp(int clients, double seconds)
             if (now - all[i].begun > 1)
                 end(&all[i], 0);
     }
-    qsort(latencies, answered, sizeof *latencies, by_size);
-    printf("{\"rate\": %.1f, \"p50_us\": %.2f, \"p99_us\": %.2f, \"failed\": %lu}\n",
-           (double)answered / (now - begun), share(0.5), share(0.99), failed);
-}
-
-/* Not with UDP_SEGMENT: few senders use it, and only a receiver with UDP_GRO would gain from it. */
-static long send_batch(int fd, unsigned char *buffer, size_t size, long count)
-{
-    struct mmsghdr messages[BATCH];
-    struct iovec parts[BATCH];
-    if (count > BATCH)
-        count = BATCH;
-    memset(messages, 0, sizeof messages);
-    for (long i = 0; i < count; i++) {
-        parts[i] = (struct iovec){buffer, size};
-        messages[i].msg_hdr.msg_iov = &parts[i];
-        messages[i].msg_hdr.msg_iovlen = 1;
-    }
-    return sendmmsg(fd, messages, (unsigned)count, 0);
-}
-
-static void udp(size_t size, double rate, double seconds)
-{
-    if (size < first_len || size > 60000)
-        die("size");
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&server, sizeof server) < 0)
-        die("udp");
-    unsigned char *buffer = malloc(size);
-    if (!buffer)
-        die("malloc");
-    memset(buffer, 7, size);
-    memcpy(buffer, first, first_len);
-    double begun = seconds_now(), now = begun;
-    long sent = 0;
-    while (now < begun + seconds) {
-        long due = rate == 0 ? BATCH : (long)((now - begun) * rate) - sent;
-        if (due > 0) {
-            long done = send_batch(fd, buffer, size, due);
-            if (done > 0)
-                sent += done;
-            else if (errno != EAGAIN && errno != ENOBUFS && errno != ECONNREFUSED)
-                die("send");
-        } else {
-            struct timespec pause = {0, rate >= 10000 ? 100000 : 1000000};
-            nanosleep(&pause, NULL);
-        }
-        now = seconds_now();
-    }
-    printf("{\"sent\": %ld, \"rate\": %.1f}\n", sent, (double)sent / (now - begun));
+    printf("{\"answered\": %zu, \"failed\": %lu}\n", answered, failed);
 }
 
 int main(int argc, char **argv)
 {
-    if (argc >= 5)
-        target(argv[2], argv[3], argv[4]);
-    if (argc == 7 && strcmp(argv[1], "tcp") == 0)
-        tcp(atoi(argv[5]), atof(argv[6]));
-    else if (argc == 8 && strcmp(argv[1], "udp") == 0)
-        udp((size_t)atol(argv[5]), atof(argv[6]), atof(argv[7]));
-    else {
-        fprintf(stderr, "usage: see the source\n");
+    if (argc != 5) {
+        fprintf(stderr, "usage: load HOST PORT CLIENTS SECONDS\n");
         return 2;
     }
+    target(argv[1], argv[2]);
+    tcp(atoi(argv[3]), atof(argv[4]));
     return 0;
 }

@@ -6,16 +6,12 @@ from harness.builds import build_plain
 from harness.case import Options
 from harness.tables import Table
 
-from .accept import accept
 from .broadcast import broadcast
 from .call import call
 from .channel_layers import build_channels, channels
-from .codec import codec
 from .crash import crash, outage
-from .datagrams import datagrams
 from .dial import dial
 from .distance import distance
-from .flood import flood
 from .headers import headers
 from .idle import idle
 from .join import join
@@ -27,7 +23,6 @@ from .messages import messages
 from .metadata import metadata
 from .process import process
 from .publish import build_publish, publish
-from .push_pull import push_pull
 from .python import python
 from .python_requests import python_requests
 from .requests import build_requests, requests
@@ -43,7 +38,6 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "memory": (memory, 45),
     "join": (join, 80),
     "metadata": (metadata, 55),
-    "pushpull": (push_pull, 20),
     "broadcast": (broadcast, 30),
     "sustained": (sustained, 120),
     "map": (shared_map, 45),
@@ -51,10 +45,6 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "mapread": (map_read, 15),
     "mapjoin": (map_join, 70),
     "dial": (dial, 2),
-    "accept": (accept, 40),
-    "datagrams": (datagrams, 50),
-    "flood": (flood, 27),
-    "codec": (codec, 20),
     "python": (python, 55),
     "pyrequests": (python_requests, 60),
     "requests": (requests, 30),

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from harness.case import Options
 from harness.members import Cluster, wait
-from harness.peers import GO, JGROUPS, erlang
-from harness.programs import Missing, erlang_modules, jgroups_classes
+from harness.peers import GO, erlang
+from harness.programs import Missing, erlang_modules
 from harness.runs import Command, Figures, Samples, attempt, note
 from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, label, ratio, value
 from harness.units import cost, duration
@@ -27,13 +27,10 @@ HOW = ("killed", "silent")
 REST = 1.5
 START_LIMIT = 60.0
 PATIENCE = 170.0
-# Below the ports that the system chooses for outgoing connections. JGroups also listens 100 above a member's port,
-# and a step of 7 keeps that port free.
-PORTS = count(22_000, 7)
+# Below the ports that the system chooses for outgoing connections.
+PORTS = count(22_000)
 # The default settings that decide how long a peer needs.
 GO_TIMEOUTS = "`ProbeInterval` 1 s, `SuspicionMult` 4"
-JGROUPS_CHECK = "`VERIFY_SUSPECT2` 1.5 s"
-JGROUPS_TIMEOUTS = f"`FD_ALL3` 40 s, {JGROUPS_CHECK}"
 ERLANG_TIMEOUT = "`net_ticktime` 60 s"
 
 
@@ -68,22 +65,12 @@ def outage(table: Table, options: Options) -> None:
     members, times = options.count(MEMBERS, 3), options.rounds(SAMPLES)
     many, survivors = options.count(MANY, 4), options.count(SURVIVORS, 2)
     one, most = Samples(), Samples()
-    for name in ("gossip", JGROUPS):
-        attempt(one, name, partial(kill_in_turn, name, members, times, options))
-    timeouts = {} if options.short else {JGROUPS: JGROUPS_TIMEOUTS, erlang(): ERLANG_TIMEOUT}
+    timeouts = {} if options.short else {erlang(): ERLANG_TIMEOUT}
     failures = [Failure(one, name, "silent", members, 1) for name in ("gossip", *timeouts)]
     failures += [Failure(most, name, how, many, many - survivors) for name in (GO, "gossip") for how in HOW]
     side_by_side(failures * times, options)
 
     add = partial(table.add, limit=PATIENCE)
-    add(
-        f"1 of {members} processes is killed: time until all know",
-        duration(),
-        one,
-        "killed",
-        JGROUPS,
-        settings=JGROUPS_CHECK,
-    )
     for peer, settings in timeouts.items():
         add(f"1 of {members} goes silent: time until all know", duration(), one, "silent", peer, settings=settings)
     where = f"{many - survivors} of {many}"
@@ -91,10 +78,7 @@ def outage(table: Table, options: Options) -> None:
         add(f"{where} {words}: time until all know", duration(), most, how, GO, value(goal), settings=GO_TIMEOUTS)
     table.add(f"{where} fail: survivors declared dead", cost(), most, "false", GO, value(0))
     explain(table)
-    table.note(
-        "JGroups runs its stack `tcp.xml` with a fixed seed. `jgroups/loopback.xml` replaces all of its transport settings "
-        "(`tcp-default.xml`). The rows of JGroups and Erlang mostly show their default timeouts, which users can shorten."
-    )
+    table.note("The row of Erlang mostly shows its default timeout, which users can shorten.")
 
 
 def explain(table: Table) -> None:
@@ -110,7 +94,7 @@ def explain(table: Table) -> None:
     )
     table.note(
         "Erlang runs plain distribution without a port mapper. It treats any broken connection as a death, whereas "
-        "JGroups and this library check first."
+        "this library checks first."
     )
 
 
@@ -166,7 +150,6 @@ class Local:
     """A cluster on loopback."""
 
     def __init__(self, contender: str) -> None:
-        self.contender = contender
         self.command = command_of(contender)
         self.cluster = Cluster()
         self.seed = ""
@@ -180,10 +163,7 @@ class Local:
             name = f"member{port}"
             self.cluster.start(name, [*self.command, name, address, self.seed])
             # One by one, so that a crowd of starting processes doesn't disturb the other clusters.
-            if address == self.seed and self.contender == JGROUPS:
-                # The seed listens before it has founded the cluster. A member that came then would found its own.
-                self.wait_until(lambda cluster: bool(cluster.listing_themselves))
-            elif address == self.seed:
+            if address == self.seed:
                 self.wait_until(lambda _: is_listening(self.seed))
             else:
                 self.wait_until(partial(has_joined, name))
@@ -229,10 +209,6 @@ def running(name: str, members: int) -> Iterator[Local]:
 
 def command_of(name: str) -> Command:
     """The program of a member, without its arguments."""
-    if name == JGROUPS:
-        # The options only shorten the start.
-        options = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
-        return ["java", *options, "-Djava.net.preferIPv4Stack=true", "-cp", jgroups_classes(), "Member"]
     if name == erlang():
         alone = ["-start_epmd", "false", "-epmd_module", "member", "-kernel", "inet_dist_use_interface", "{127,0,0,1}"]
         return ["erl", "-noshell", "-pa", erlang_modules(), *alone, "-setcookie", token_hex(), "-run", "member", "main"]
@@ -256,6 +232,6 @@ def free_port() -> int:
     while True:
         port = next(PORTS)
         with suppress(OSError), ExitStack() as sockets:
-            for kind, offset in ((socket.SOCK_DGRAM, 0), (socket.SOCK_STREAM, 0), (socket.SOCK_STREAM, 100)):
-                sockets.enter_context(socket.socket(type=kind)).bind(("127.0.0.1", port + offset))
+            for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
+                sockets.enter_context(socket.socket(type=kind)).bind(("127.0.0.1", port))
             return port

@@ -2,17 +2,30 @@
 
 from contextlib import ExitStack
 from functools import partial
+from statistics import median
 
 from harness.builds import MODULE, PLAIN, Build, each_build, python_with_library
 from harness.case import Options
-from harness.runs import SERVER, Command, Figures, Samples, interleaved, lines, serving
+from harness.programs import Broken, c
+from harness.runs import LOAD, SERVER, Command, Figures, Samples, Server, interleaved, lines, serving
 from harness.tables import SAMPLES, Table, value
 from harness.units import cost, duration, rate
 
-from .accept import take_turns
-from .servers import HELLO
-
 SOCKET = "socket.accept"
+CLIENTS = 16
+# The servers get the load in short turns, so that changes in the speed of the machine affect them equally.
+TURN_SECONDS, TURNS = 0.2, 5
+
+
+def cpu_per_connection(server: Server) -> float:
+    """In microseconds, for one turn."""
+    load: Command = [c("load"), server.host, server.port, str(CLIENTS)]
+    lines([*load, str(TURN_SECONDS / 5)], LOAD)  # warms the server up
+    before = server.cpu()
+    answered = lines([*load, str(TURN_SECONDS)], LOAD)[0]["answered"]
+    if not answered:
+        raise Broken("a server did not answer any client")
+    return (server.cpu() - before) / answered * 1e6
 
 
 def accepting(table: Table, options: Options) -> None:
@@ -24,9 +37,14 @@ def accepting(table: Table, options: Options) -> None:
     commands = each_build("gossip", partial(command, "gossip"), MODULE) | {SOCKET: partial(command, "socket", PLAIN)}
     samples = Samples()
     for _ in range(options.rounds(SAMPLES)):
-        with ExitStack() as servers:
-            asked = {name: (servers.enter_context(serving(each(), SERVER)), HELLO) for name, each in commands.items()}
-            take_turns(samples, asked, options)
+        with ExitStack() as stack:
+            servers = {name: stack.enter_context(serving(each(), SERVER)) for name, each in commands.items()}
+            turns = [
+                {name: cpu_per_connection(server) for name, server in servers.items()}
+                for _ in range(options.count(TURNS, 2))
+            ]
+        for name in commands:
+            samples.rounds[name].append({"cpu_us": median(turn[name] for turn in turns)})
     table.add("Python: CPU time per accepted connection", cost("µs"), samples, "cpu_us", SOCKET)
 
 

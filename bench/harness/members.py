@@ -38,7 +38,6 @@ class Cluster:
         self.views: dict[str, set[str]] = {}
         """For each member that is meant to run, the others that it lists."""
         self.reports: list[Report] = []
-        self.listing_themselves: set[str] = set()
         self._folder = tempfile.TemporaryDirectory()
         self._read: dict[str, int] = {}
         self._commands: dict[str, str] = {}
@@ -89,9 +88,7 @@ class Cluster:
             for line in whole.decode(errors="replace").splitlines():
                 words = line.split()
                 # Some libraries log to the same file.
-                if words[1:] == ["join", name]:
-                    self.listing_themselves.add(name)
-                elif len(words) == 3 and words[1] in WHAT and words[2] != name:
+                if len(words) == 3 and words[1] in WHAT and words[2] != name:
                     self._take(Report(float(words[0]), name, words[1], words[2]))
 
     def _take(self, report: Report) -> None:

@@ -5,7 +5,7 @@ import re
 import shutil
 from functools import cache
 
-from .programs import BENCH, C_PEERS, JGROUPS_VERSION, ROOT, run
+from .programs import BENCH, C_PEERS, ROOT, run
 
 
 def locked(file: str, pattern: str) -> str:
@@ -24,13 +24,10 @@ def crate(folder: str, name: str) -> str:
 
 
 GO = f"Go memberlist {module('memberlist', 'hashicorp/memberlist')}"
-CMUX = f"cmux {module('cmux', 'soheilhy/cmux')}"
-EUFORIA = f"euforia/gossip {module('euforia', 'euforia/gossip')}"
 FOCA = f"foca {crate('foca', 'foca')}"
 AL8N = f"al8n memberlist {crate('al8n', 'memberlist')}"
 """memberlist's port to Rust, with a wire format of its own."""
 CHITCHAT = f"chitchat {crate('chitchat', 'chitchat')}"
-JGROUPS = f"JGroups {JGROUPS_VERSION}"
 FORMER_COMMIT = os.environ.get("BENCH_FORMER", "").strip()
 FORMER = f"this library at {FORMER_COMMIT}"
 OWN = ("gossip", FORMER) if FORMER_COMMIT else ("gossip",)

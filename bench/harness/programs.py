@@ -14,7 +14,6 @@ BENCH = ROOT / "bench"
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 OUT = TARGET / "bench"
 CARGO = os.environ.get("CARGO", "cargo")
-JGROUPS_VERSION = "5.5.7"
 C_PEERS = {
     "zeromq": ("libzmq", "libzmq3-dev"),
     "grpc": ("grpc++", "libgrpc++-dev"),
@@ -193,9 +192,7 @@ class Peer:
 
 def check_wanted(name: str, *tools: str) -> None:
     """Raises `Missing` if a peer is left out, or if a tool that it needs isn't installed."""
-    # BENCH_WITHOUT also accepts "seed" for euforia/gossip.
-    left_out = os.environ.get("BENCH_WITHOUT", "").split(",")
-    if name in left_out or (name == "euforia" and "seed" in left_out):
+    if name in os.environ.get("BENCH_WITHOUT", "").split(","):
         raise Missing("left out by BENCH_WITHOUT")
     for tool in tools:
         if not shutil.which(tool):
@@ -204,7 +201,7 @@ def check_wanted(name: str, *tools: str) -> None:
 
 def peers() -> None:
     """Builds all of them, so that no case waits for it. A case that lacks one still runs."""
-    builds: dict[str, Callable[[], object]] = {"jgroups": jgroups_classes, "erlang": erlang_modules}
+    builds: dict[str, Callable[[], object]] = {"erlang": erlang_modules}
     for folder in [*BENCH.glob("go/*/go.mod"), *BENCH.glob("peers/*/Cargo.toml")]:
         builds[folder.parent.name] = Peer(folder.parent.name).path
     builds |= {name: partial(c_peer, name) for name in ("zeromq", "grpc")}
@@ -219,24 +216,6 @@ def build_available(builds: Mapping[str, Callable[[], object]]) -> None:
             build()
         except (Missing, Broken) as why:
             print(f"{name} is not available: {why}", flush=True)
-
-
-@cache
-def jgroups_classes() -> str:
-    """The class path of bench/jgroups."""
-    check_wanted("jgroups", "java", "javac", "mvn")
-    folder = OUT / "jgroups"
-    folder.mkdir(parents=True, exist_ok=True)
-    jar = folder / f"jgroups-{JGROUPS_VERSION}.Final.jar"
-    if not jar.exists():
-        artifact = f"-Dartifact=org.jgroups:jgroups:{JGROUPS_VERSION}.Final"
-        fetched = run(["mvn", "--quiet", "-B", "dependency:copy", artifact, f"-DoutputDirectory={folder}"], folder)
-        if fetched.returncode != 0:
-            raise Missing("its jar could not be fetched: " + fetched.stdout.strip().partition("\n")[0])
-    built = run(["javac", "-cp", jar, "-d", folder, BENCH / "jgroups" / "Member.java"], folder)
-    if built.returncode != 0:
-        raise Broken(f"bench/jgroups does not build:\n{built.stderr}")
-    return f"{jar}:{folder}:{BENCH / 'jgroups'}"
 
 
 @cache

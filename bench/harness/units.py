@@ -46,11 +46,6 @@ def cost(name: str = "", scale: float = 1.0) -> Unit:
     return Unit(name, scale, "less", "more", higher_is_better=False)
 
 
-def share() -> Unit:
-    """The part that has succeeded, from 0 to 1."""
-    return Unit("%", 100.0, "more", "less", higher_is_better=True)
-
-
 def number(value: float) -> str:
     """The value with about three significant digits."""
     if value == 0 or not value < float("inf"):

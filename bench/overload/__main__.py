@@ -16,8 +16,7 @@ from .loads import rows
 from .play import Load, play
 
 PAGE = BENCH / "overload.md"
-CURRENT = BENCH / "results" / "overload.json"
-FORMER = BENCH / "results" / "overload-0.1.2.json"
+RESULTS = BENCH / "results" / "overload.json"
 
 
 class Result(NamedTuple):
@@ -51,16 +50,12 @@ def parse(text: str) -> dict[str, Result]:
 
 
 def write_page() -> None:
-    """Each row appears once: among those that got worse, or in its section."""
-    former = parse(FORMER.read_text())
     sections: dict[str, list[list[str]]] = {}
-    for name, now in parse(CURRENT.read_text()).items():
-        old = former.get(name)
-        is_worse = old is not None and (now.replies < old.replies or now.in_doubt > old.in_doubt)
-        section, label = ("worse", name) if is_worse else name.split(": ")
-        sections.setdefault(section, []).append([label, str(now), str(old or "not run")])
-    for section in "worse", "healthy", "trouble", "visible", "hidden":
-        table = markdown(["load", "this version", "0.1.2"], sections.get(section, []))
+    for name, result in parse(RESULTS.read_text()).items():
+        section, label = name.split(": ")
+        sections.setdefault(section, []).append([label, str(result)])
+    for section, lines in sections.items():
+        table = markdown(["load", "result"], lines)
         pages.fill(PAGE, f"make overload-table: {section}", table)
 
 
@@ -68,15 +63,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("words", nargs="*", help="parts of the names of rows; by default all")
     parser.add_argument("--publish", action="store_true", help="store the results, and write bench/overload.md")
-    parser.add_argument("--former", action="store_true", help="the package on the path is version 0.1.2")
     arguments = parser.parse_args()
     chosen = {name: loads for name, loads in rows().items() if any(word in name for word in arguments.words or [""])}
     if not chosen:
         parser.error("no row has such a name")
     logging.disable(logging.CRITICAL)
 
-    path = FORMER if arguments.former else CURRENT
-    results, regressions = parse(path.read_text()), []
+    results, regressions = parse(RESULTS.read_text()), []
     for name, loads in chosen.items():
         result = measure(loads)
         print(f"{name:54}{result}", flush=True)
@@ -85,7 +78,7 @@ def main() -> None:
         results[name] = result
     if arguments.publish:
         lines = ",\n".join(f" {json.dumps(name)}: {json.dumps(result)}" for name, result in results.items())
-        path.write_text(f"{{\n{lines}\n}}\n")
+        RESULTS.write_text(f"{{\n{lines}\n}}\n")
         write_page()
     if regressions:
         sys.exit("\n".join(["these rows are worse than published:", *regressions]))

@@ -12,7 +12,6 @@ import (
 func main() {
 	log.SetFlags(0)
 	cases := map[string]func([]string){
-		"codec":     func([]string) { codec() },
 		"member":    member,
 		"messages":  messages,
 		"idle":      idle,
@@ -38,4 +37,15 @@ func tell(figure string, values fields) {
 		line[name] = value
 	}
 	fmt.Println(string(must(json.Marshal(line))))
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
 }

@@ -6,16 +6,16 @@ import (
 	"io"
 	"log"
 	"os"
+	"reflect"
 	"runtime"
-	"strconv"
 	"time"
+	"unsafe"
 
 	"github.com/hashicorp/memberlist"
 )
 
 // quiet is a node that may come to know thousands. Of its own accord it does nothing, or
-// gossips only. It prints where it serves, and answers each line of its input. If the line
-// is a number, the answer waits until it lists so many members.
+// gossips only. It prints where it serves, and answers each line of its input.
 func quiet(arguments []string) {
 	config := memberlist.DefaultLANConfig()
 	config.Name = "bench"
@@ -27,19 +27,18 @@ func quiet(arguments []string) {
 	list := must(memberlist.Create(config))
 	fmt.Printf("{\"addr\": \"%s\"}\n", list.LocalNode().FullAddress().Addr)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		if members, err := strconv.Atoi(lines.Text()); err == nil {
-			for list.NumMembers() < members {
-				time.Sleep(time.Millisecond)
-			}
-			fmt.Printf("{\"members\": %d}\n", list.NumMembers())
-			continue
-		}
 		runtime.GC()
 		var memory runtime.MemStats
 		runtime.ReadMemStats(&memory)
 		fmt.Printf("{\"members\": %d, \"queued\": %d, \"held\": %d}\n",
 			list.NumMembers(), broadcastsOf(list).NumQueued(), memory.HeapAlloc)
 	}
+}
+
+// broadcastsOf returns a node's queue of updates, which memberlist doesn't export.
+func broadcastsOf(list *memberlist.Memberlist) *memberlist.TransmitLimitedQueue {
+	field := reflect.ValueOf(list).Elem().FieldByName("broadcasts")
+	return *(**memberlist.TransmitLimitedQueue)(unsafe.Pointer(field.UnsafeAddr()))
 }
 
 // idle measures so many clusters of three members, and reports the cost of one member of each.

@@ -4,7 +4,6 @@
 
 mod churn;
 mod cluster;
-mod codec;
 mod dial;
 mod idle;
 mod listener;
@@ -23,13 +22,12 @@ use std::time::Duration;
 
 fn main() -> ExitCode {
     let args: Vec<_> = std::env::args().skip(1).collect();
-    if args.first().is_some_and(|case| !["port", "quiet"].contains(&case.as_str())) {
+    if args.first().is_some_and(|case| case != "quiet") {
         measure::stop_counting();
     }
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["change", kind, count] => churn::change(kind, number(count)),
         ["churn", ending, minutes] => churn::aftermath(ending, number(minutes)),
-        ["codec"] => codec::run(),
         ["listener", name] => listener::run(name),
         ["sustained", count] => cluster::sustained::run(number(count)),
         ["member", name, addr, seed] => member::run(name, number(addr), seed),
@@ -42,13 +40,10 @@ fn main() -> ExitCode {
         }
         ["map-seed", entries] => map::seed(number(entries)),
         ["map-join", seed, entries] => map::join(seed, number(entries)),
-        ["port"] => serve::port(),
         ["quiet", gossip] => serve::quiet_pool(span(gossip)),
         ["push-pull", to, count] => push_pull::run(to, number(count)),
         ["idle", pools, rest, seconds] => idle::pools(number(pools), span(rest), span(seconds)),
         ["simulated", count, preset, keys] => simulated::run(number(count), preset, keys == "encrypted"),
-        ["tokio-tcp"] => serve::tokio_tcp(),
-        ["tokio-udp"] => serve::tokio_udp(),
         ["dial", way, times] => dial::run(way == "shared", number(times)),
         _ => {
             eprintln!(

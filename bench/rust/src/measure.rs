@@ -9,26 +9,6 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// How long a loop runs before its time is believed.
-const ENOUGH: Duration = Duration::from_millis(150);
-
-/// Nanoseconds of one call of `work`, which is called as often as makes the clock exact.
-pub(crate) fn nanoseconds(mut work: impl FnMut()) -> f64 {
-    let mut count = 1_u32;
-    loop {
-        let begun = Instant::now();
-        for _ in 0..count {
-            work();
-        }
-        let took = begun.elapsed();
-        if took >= ENOUGH {
-            return took.as_nanos() as f64 / f64::from(count);
-        }
-        let wanted = f64::from(count) * 1.2 * ENOUGH.as_secs_f64() / took.as_secs_f64().max(1e-9);
-        count = wanted.min(f64::from(count) * 100.0) as u32 + 1;
-    }
-}
-
 /// Prints what was measured.
 pub(crate) fn tell(figure: &str, values: &[(&str, f64)]) {
     let mut line = format!("{{\"figure\": \"{figure}\"");
@@ -79,16 +59,10 @@ pub(crate) fn resident() -> f64 {
 
 static IS_COUNTING: AtomicBool = AtomicBool::new(true);
 static HELD: AtomicUsize = AtomicUsize::new(0);
-static COUNT: AtomicUsize = AtomicUsize::new(0);
 
 /// Bytes that are allocated at this moment.
 pub(crate) fn held() -> usize {
     HELD.load(Relaxed)
-}
-
-/// Allocations made so far.
-pub(crate) fn allocations() -> usize {
-    COUNT.load(Relaxed)
 }
 
 /// For the cases that don't report allocations: the shared counters cost time that other libraries don't pay.
@@ -96,9 +70,8 @@ pub(crate) fn stop_counting() {
     IS_COUNTING.store(false, Relaxed);
 }
 
-fn count(allocations: usize, allocated: usize, freed: usize) {
+fn count(allocated: usize, freed: usize) {
     if IS_COUNTING.load(Relaxed) {
-        COUNT.fetch_add(allocations, Relaxed);
         HELD.fetch_add(allocated.wrapping_sub(freed), Relaxed);
     }
 }
@@ -108,27 +81,27 @@ struct Counting;
 // SAFETY: every call goes to the system's allocator unchanged.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        count(1, layout.size(), 0);
+        count(layout.size(), 0);
         // SAFETY: the caller keeps the contract of `alloc`.
         unsafe { System.alloc(layout) }
     }
 
     // Without this, every page of a zeroed buffer would be written to, and so become resident.
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        count(1, layout.size(), 0);
+        count(layout.size(), 0);
         // SAFETY: the caller keeps the contract of `alloc_zeroed`.
         unsafe { System.alloc_zeroed(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        count(0, 0, layout.size());
+        count(0, layout.size());
         // SAFETY: the caller keeps the contract of `dealloc`.
         unsafe { System.dealloc(pointer, layout) }
     }
 
     // Without this, each list that grows would be copied.
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        count(1, size, layout.size());
+        count(size, layout.size());
         // SAFETY: the caller keeps the contract of `realloc`.
         unsafe { System.realloc(pointer, layout, size) }
     }

@@ -1,17 +1,13 @@
-//! A memberlist node as far as a push/pull needs one: it tells a server of many members and
-//! hears as many, while another thread pings the server. The same for every contender.
-
-#![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
+//! A client that reports many invented members to a server in a push/pull. It is the same for every contender.
 
 use std::io::{Read, Write, stdin};
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use gossip_core::wire::encode::encode;
-use gossip_core::wire::message::{Ack, Message, Ping};
+use gossip_core::wire::message::{Ack, Message};
 use gossip_core::wire::nonce::Nonces;
 use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
@@ -22,28 +18,22 @@ use crate::records::state;
 use crate::span;
 
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Between a ping's answer and the next ping.
-const PAUSE: Duration = Duration::from_millis(1);
 /// The port of all invented members. It is fixed, so that later runs report the same members, and lies below the
 /// ports that the system chooses.
 const PORT: u16 = 21_946;
 
-/// For each line of the input, tells the server at `to` of `count` members. The line gives the seconds for which the
-/// pings go on afterwards, because a server may still be busy with the members after it has responded.
+/// For each line of the input, tells the server at `to` of `count` members. The line gives the seconds to wait
+/// afterwards, because a server may still be busy with the members after it has responded.
 pub(crate) fn run(to: &str, count: u32) {
-    let udp = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
     answer_pings();
     let mut nonces = Nonces::from_os(|_| unreachable!("nothing is encrypted"));
     let request = frame(&Wire::plain(), &mut nonces, true, &state(true, count, PORT, ip_of)).into();
-    println!("{{\"addr\": \"{}\"}}", udp.local_addr().expect("it is bound"));
+    println!("{{\"addr\": \"{}:{PORT}\"}}", ip_of(0));
 
     for seconds in stdin().lines().map_while(Result::ok) {
-        let (took, slowest) = pinging(&udp, to, || {
-            let took = exchange(to, &request);
-            thread::sleep(span(&seconds));
-            took
-        });
-        tell("push/pull", &[("seconds", took.as_secs_f64()), ("ack_ms", slowest)]);
+        exchange(to, &request);
+        thread::sleep(span(&seconds));
+        tell("push/pull", &[]);
     }
 }
 
@@ -73,9 +63,7 @@ fn answer_pings() {
     });
 }
 
-/// How long the answer takes to come, to its last byte: what is made of it here is not the server's.
-fn exchange(to: &str, request: &Arc<[u8]>) -> Duration {
-    let begun = Instant::now();
+fn exchange(to: &str, request: &Arc<[u8]>) {
     let mut stream = TcpStream::connect(to).expect("it listens");
     stream.set_read_timeout(Some(PATIENCE)).expect("it is a socket");
     // The server may answer before it has read all, or only after; both at once never blocks.
@@ -84,57 +72,12 @@ fn exchange(to: &str, request: &Arc<[u8]>) -> Duration {
     let writer = thread::spawn(move || writing.write_all(&request));
     let mut reader = FrameReader::response(Arc::new(Wire::plain()));
     let mut chunk = vec![0; 256 * 1024];
-    let took = loop {
+    loop {
         let len = stream.read(&mut chunk).expect("it answers");
-        let took = begun.elapsed();
         assert!(len > 0, "it ends before it has answered");
         if reader.push(&chunk[..len]).expect("it speaks memberlist").is_some() {
-            break took;
-        }
-    };
-    writer.join().expect("no panic").expect("it takes all");
-    took
-}
-
-/// What comes of `work`, and the slowest ack meanwhile, in milliseconds.
-fn pinging<T>(udp: &UdpSocket, to: &str, work: impl FnOnce() -> T) -> (T, f64) {
-    udp.set_read_timeout(Some(PATIENCE)).expect("it is a socket");
-    let done = AtomicBool::new(false);
-    thread::scope(|scope| {
-        let acks = scope.spawn(|| {
-            let mut slowest = Duration::ZERO;
-            // One after the work, too: what is digested then may be in its way.
-            let mut last = false;
-            for seq in 1.. {
-                slowest = slowest.max(ping(udp, to, seq));
-                if last {
-                    break;
-                }
-                last = done.load(Relaxed);
-                thread::sleep(PAUSE);
-            }
-            slowest
-        });
-        let made = work();
-        done.store(true, Relaxed);
-        (made, acks.join().expect("no panic").as_secs_f64() * 1e3)
-    })
-}
-
-fn ping(udp: &UdpSocket, to: &str, seq: u32) -> Duration {
-    let mut ping = Vec::new();
-    encode(&Message::Ping(Ping { seq, node: b"bench".as_slice().into(), ..Ping::default() }), &mut ping);
-    let begun = Instant::now();
-    udp.send_to(&ping, to).expect("loopback");
-    let (mut buffer, mut scratch) = ([0; 2048], Scratch::default());
-    loop {
-        let (len, _) = udp.recv_from(&mut buffer).expect("it answers within the patience");
-        let mut answered = false;
-        let opened = packet::open(&Wire::plain(), &mut scratch, &mut buffer[..len], &mut |message| {
-            answered |= matches!(message, Ok(Message::Ack(ack)) if ack.seq == seq);
-        });
-        if opened.is_ok() && answered {
-            return begun.elapsed();
+            break;
         }
     }
+    writer.join().expect("no panic").expect("it takes all");
 }

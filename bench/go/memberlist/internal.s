@@ -1,1 +1,0 @@
-// Empty: with a file of assembly in the package, Go functions need no body.
