@@ -12,6 +12,17 @@ CARGO  ?= cargo
 # With it, a script can't import the modules beside it.
 unexport PYTHONSAFEPATH
 
+# The crate ring compiles C with these flags, so each change would build the core again. They apply to the program of make run,
+# and to what is installed or packaged.
+PROGRAM_FLAGS = CPPFLAGS CFLAGS CXXFLAGS LDFLAGS LDLIBS
+ifeq ($(filter library install wheel dist,$(MAKECMDGOALS)),)
+unexport $(PROGRAM_FLAGS)
+endif
+# The same for make run CC=clang. A compiler from the environment may be the only one that works here, so cargo gets that.
+ifeq ($(filter run,$(MAKECMDGOALS)) $(origin CC),run command line)
+unexport CC
+endif
+
 # Paths may contain spaces, which $(abspath) and the names of targets can't handle.
 BUILD   = $(or $(CARGO_TARGET_DIR),target)
 ABSOLUTE_BUILD = $(if $(filter /%,$(firstword $(BUILD))),,$(CURDIR)/)$(BUILD)
@@ -29,7 +40,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
 .PHONY: wheel dist test-dist version former seeds promises publications planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
-.PHONY: function-order header abi calls-table overload-table lifeguard test-compat test-upgrade test-scale crowd capacity licences docs lint lint-rust clean
+.PHONY: function-order header abi calls-table overload-table lifeguard test-compat test-upgrade test-scale licences docs lint lint-rust clean
 
 demo: demo-node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py "$(OUT)/demo_node" tests/demo/demo_node.py "$(BUILD)/debug/demo_node"
@@ -37,12 +48,14 @@ demo: demo-node
 # These use the demo's build: make run FILE=hello.c ARGS="ada 'two words'", or make gossip ARGS="demo --nodes 8".
 # Only the shell reads ARGS. Exporting it, or omitting $(value), would let make expand its dollar signs first.
 unexport FILE ARGS
-QUOTED_FILE = '$(subst ','\'',$(value FILE))'
+quoted = '$(subst ','\'',$(1))'
+QUOTED_FILE = $(call quoted,$(value FILE))
+RUN_SETTINGS = $(foreach name,CC CXX PYTHON $(PROGRAM_FLAGS),$(if $($(name)),$(name)=$(call quoted,$($(name)))))
 # The program replaces the shell, so that it gets the signals that make passes on.
 START = unset MAKEFLAGS MAKELEVEL; exec env $(PYPATH)"$${PYTHONPATH:+:$$PYTHONPATH}"
 .PHONY: run file-to-run gossip
 run: file-to-run linkable
-	@$(START) CC="$(CC)" CXX="$(CXX)" PYTHON="$(PYTHON)" sh tests/demo/run.sh "$(ABSOLUTE_BUILD)" $(QUOTED_FILE) $(value ARGS)
+	@$(START) $(RUN_SETTINGS) sh tests/demo/run.sh "$(ABSOLUTE_BUILD)" $(QUOTED_FILE) $(value ARGS)
 
 file-to-run:
 	@sh tests/demo/run.sh --check $(QUOTED_FILE)
@@ -78,7 +91,7 @@ A release
   make dist              the packages, in target/dist
   make test-release      all seeds and fresh ones, other versions of Python and memberlist, and the following:
   make test-platforms    ARM and musl under emulation, and a compile check for macOS
-  make test-compat       programs and nodes of the former RELEASE
+  make test-compat       programs and nodes of the former RELEASE; make abi compares only the binary interface
   make test-upgrade      rolling updates under load, also from the former RELEASE
   make test-dist         the packages in clean systems
   make test-ffi          other languages that call the C interface
@@ -93,7 +106,6 @@ Generated files
   make header            gossip.h
   make docs              the manual's tables
   make licences          THIRD_PARTY.md
-  make abi               the binary interface that later versions are compared with
   make function-order    the functions that a release build places together
   make python-reference  web pages for the Python package
 
@@ -103,7 +115,7 @@ Measurements
   make faults            real processes on hosts with faults; needs root
   make calls-table       real requests beside a bad member, and under overload
   make overload-table    simulated healthy loads and overloads of one topic
-  make capacity          a table from the simulator; also lifeguard and relay-table
+  make lifeguard         a table from the simulator; also relay-table
 endef
 help:
 	@: $(info $(HELP))
@@ -239,20 +251,22 @@ version:
 # The tag or commit of the last release. tests/compat reads this line too.
 RELEASE ?= 092b60b3
 
+# Compares the binary interface with that of RELEASE.
+abi:
+	GOSSIP_TEST_RELEASE=$(RELEASE) $(CARGO) test --locked -p gossip-ffi --test tools abi::
+
 # Checks that programs and nodes of a release work with the current library.
-test-compat former: built
-	sh tests/abi/former.sh $(RELEASE)
+test-compat former: built abi
 	$(PYTHON) tests/compat/former.py c --all --release $(RELEASE)
+	$(PYTHON) tests/compat/mixed_pool.py LongAbsence
 	sh tests/interop/former/run.sh $(RELEASE)
 
 # Rolling updates of real servers under load, including one from RELEASE to the current library.
-FORMER = $(abspath $(BUILD))/former/release-$(RELEASE)
 test-upgrade: built
-	mkdir -p $(FORMER)
-	git archive $(RELEASE) | tar -x -C $(FORMER)
-	cd $(FORMER) && export CARGO_TARGET_DIR=$(FORMER)/target && \
-		$(CARGO) build --locked --lib $(TOGETHER) && $(PYTHON) bindings/python/dev_build.py
-	$(PYTHON) tests/rollout/run.py $(BUILD)/debug --full --former $(FORMER)
+	former=$$($(PYTHON) tests/compat/history.py upgrade $(RELEASE)) && \
+		(cd "$$former" && export CARGO_TARGET_DIR="$$former/target" && \
+		$(CARGO) build --locked --lib $(TOGETHER) && $(PYTHON) bindings/python/dev_build.py) && \
+		$(PYTHON) tests/rollout/run.py $(BUILD)/debug --full --former "$$former"
 
 # Checks the manual's guarantees in simulated deployments. It uses the build of the tests, which has the debug assertions.
 # Measure a failure rate on fresh seeds:
@@ -289,12 +303,8 @@ seeds: promises
 # Simulates a pool of thousands, whose members join, crash and restart. 3000 members take some minutes and 1.1 GB, and 10,000
 # take half an hour and 13 GB. The glibc setting returns freed memory to the system.
 MEMBERS ?= 3000
-test-scale crowd:
+test-scale:
 	GLIBC_TUNABLES=glibc.malloc.mmap_threshold=65536 GOSSIP_CROWD=$(MEMBERS) $(CARGO) test --release --locked -p gossip-core --test sim -- crowd::thousands crashes::thousands map::scale --include-ignored --nocapture
-
-# Writes the table of a node's resource use in bench/capacity.md. The pool of 10,000 takes about 7 GB.
-capacity:
-	CARGO=$(CARGO) $(PYTHON) bench/capacity.py $(if $(SHORT),--short)
 
 # Requests beside a bad member and under overload, for bench/reliability.md. The timeouts and the sleeping handler decide
 # its figures, so it uses the build of the tests.
@@ -317,7 +327,7 @@ relay-table:
 	CARGO=$(CARGO) $(PYTHON) bench/relay.py $(RELAY_NODES) $(RELAY_LOSS)
 
 # Compares the library with others, in about 35 minutes, and writes bench/results.md, docs/performance.md and the README's table.
-# A single case only prints its figures, unless PUBLISH is set: make bench CASE=codec ROUNDS=9 PUBLISH=1
+# A single case only prints its figures, unless PUBLISH is set: make bench CASE=crash ROUNDS=9 PUBLISH=1
 MODE = $(if $(SHORT),--short) $(if $(PUBLISH),--publish)
 bench:
 	CARGO=$(CARGO) CC=$(CC) $(PYTHON) bench/bench.py $(if $(ROUNDS),--rounds $(ROUNDS)) $(MODE) $(CASE)
@@ -369,11 +379,6 @@ loom:
 # one of them is stale.
 header:
 	UPDATE_HEADER=1 $(CARGO) test --locked --config=profile.dev.opt-level=0 --config=profile.dev.debug=0 -p gossip-header
-
-# Records the current ABI as the baseline for later changes. Run it for a release, and after raising the soname
-# (libgossip.so.0.1).
-abi:
-	UPDATE_ABI=1 $(CARGO) test --locked -p gossip-ffi --test tools abi::
 
 # Rewrites gossip-order/functions.txt. It needs valgrind and llvm-profdata. A stale list costs memory, and fails make test-extra.
 function-order:

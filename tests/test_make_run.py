@@ -108,6 +108,21 @@ class Commands(unittest.TestCase):
         text = "#include <gossip/gossip.hpp>\n#include <cstdio>\nint main() { gossip::config c; std::putchar(LETTER); }"
         self.assertEqual(self.output_of(self.start("run", self.save("a.cc", text), "CXXFLAGS=-DLETTER=65")), "A")
 
+    def test_flags_mean_what_they_mean_to_the_rules_of_make(self) -> None:
+        self.save("my headers/a.h", "#include <stdio.h>")
+        file = self.save("a.c", '#include <a.h>\nint main(void) { printf("%s|%s|%d", ONE, TWO, THREE); return 0; }')
+        self.variables["CPPFLAGS"] = '-I"my headers" -DTHREE=`echo 3`'
+        flags = [r"""CFLAGS=-DONE='"a,  $$b *"' -DTWO=\"$(WORD)\" $$UNSET""", "WORD=c", "LDFLAGS=-L'my headers'"]
+        self.output_of(self.start("a", *flags))
+        self.assertEqual(subprocess.check_output(self.clone / "a", text=True), "a,  $b *|c|3")
+        self.assertEqual(self.output_of(self.start("run", file, *flags)), "a,  $b *|c|3")
+
+    def test_the_users_flags_do_not_reach_the_build_of_the_library(self) -> None:
+        self.variables |= {"CARGO": "echo cargo gets [$$CC$$CFLAGS$$CPPFLAGS] >&2; false", "CPPFLAGS": "-DDEBUG"}
+        self.variables.pop("CC", None)
+        for words in (["run", self.save("a.c", ""), "CFLAGS=-Werror", "CC=clang"], ["demo"], ["gossip"]):
+            self.assertIn("cargo gets []", self.errors_of(self.start(*words, is_built=False)))
+
     def test_arguments_input_and_failure_are_passed_on(self) -> None:
         for name, text in ECHOES.items():
             make = self.start("run", self.save(name, text), "ARGS=--one 'two words' '' '$(x #'")

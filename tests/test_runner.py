@@ -90,7 +90,7 @@ class Running(unittest.TestCase):
         self.assertEqual(together([sim, port], later), [port, *later])
 
     def test_an_ignored_test_runs_in_ci_unless_it_names_a_target(self) -> None:
-        reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: make crowd"]
+        reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: make test-scale"]
         self.assertEqual([tier_of(reason) for reason in reasons], ["ci", "ci", "ci", "release", None])
 
     def test_a_prefix_sets_the_conditions_of_a_job(self) -> None:

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Runs a user's program for `make run`, which also sets CC, CXX and PYTHON.
+# Runs a user's program for `make run`, which also sets CC, CXX, PYTHON and the flags.
 #
 #     run.sh --check FILE              only checks the file's name, so that a mistake doesn't wait for the build
 #     run.sh BUILD FILE ARGUMENT...    compiles the file if it is C or C++, and runs it with the library in BUILD/debug
 #
-# The names of the tools and their flags are lists of words, as in make.
-# shellcheck disable=SC2086
-set -eu
+# The tools and their flags are text for the shell, as in make's own rules, so they may contain quotes.
+# shellcheck disable=SC2016
+set -e
 build=$1 file=$2
 shift 2
 
@@ -33,15 +33,15 @@ esac
 [ "$build" != --check ] || exit 0
 
 # With exec, signals from make reach the program itself.
-[ -n "$compiler" ] || exec ${PYTHON:-python3} "$file" "$@"
+[ -n "$compiler" ] || eval "exec ${PYTHON:-python3}" '"$file" "$@"'
 
 # Files of the same name get different folders.
 folder=$build/run/$(printf %s "$file" | cksum | cut -d ' ' -f 1)
 program=$folder/$(basename "${file%.*}")
 mkdir -p "$folder"
 # Another terminal may be compiling or starting the same program, so it is replaced in one step.
-$compiler "$file" -o "$program.$$" -L"$build/debug" -Xlinker -rpath -Xlinker "$build/debug" \
-    ${LDFLAGS:-} -lgossip ${LDLIBS:-} -pthread -lm
+eval "$compiler" '"$file" -o "$program.$$" -L"$build/debug" -Xlinker -rpath -Xlinker "$build/debug"' \
+    "${LDFLAGS:-} -lgossip ${LDLIBS:-} -pthread -lm"
 mv -f "$program.$$" "$program"
 
 # This variable outranks the run path (ld.so(8)), and may lead to an installed library.
