@@ -21,7 +21,8 @@
 //! A test is one call of [`seed::for_each_seed`], which passes it a [`world::World`]. Its functions are in five groups:
 //!
 //! - **Setup**: `spawn`, `spawn_with` (an [`app::Script`] for the application), `spawn_beside` (several pools on one
-//!   port), `spawn_crowd` (thousands of hosts), `set_dns`, `set_quality` ([`link::Quality`]), `rule` (a
+//!   port), `spawn_crowd` (thousands of hosts), `spawn_workers`, `set_dns`, `set_balancer`,
+//!   `set_quality` ([`link::Quality`]), `rule` (a
 //!   [`fabric::Rule`], until its guard is dropped) and `after` (schedules an action).
 //! - **Commands**: `join`, `add_seeds`, `leave`, `update`, `send`, `broadcast` and `broadcast_within` (which waits for
 //!   room). `command` and `task` run any other command of the machine.
@@ -82,6 +83,7 @@ pub use crate::pool::api::request::{Callee, IncomingRequest, Rejection, RequestE
 pub use crate::pool::core::BroadcastId;
 pub use host::Disk;
 pub use host::publications::{Received, SubscriptionCounts};
+pub use network::balancer::Balancing;
 pub use network::ports::HostId;
 pub use network::{fabric, link};
 pub use seed::for_each_seed;

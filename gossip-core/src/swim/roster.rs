@@ -141,6 +141,10 @@ impl Record {
         self.history.as_ref().map_or(Time::ZERO, |history| history.suspected)
     }
 
+    pub(crate) fn last_heard(&self) -> Time {
+        self.heard
+    }
+
     pub(crate) fn last_acked(&self) -> Time {
         self.acked
     }

@@ -34,7 +34,7 @@ fn check_part(file: &str, begin: &str, end: &str, generated: &str) {
 /// The settings of a pool by subject, the usual ones first. Each row has the beginnings of their names.
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Usual settings", &["seeds", "key_file", "meta", "framing", "label", "map_", "name"]),
-    ("Readiness and calls by topic", &["ready_", "min_members", "sticky_", "prefer_"]),
+    ("Readiness and calls by topic", &["ready_", "min_", "sticky_", "prefer_"]),
     ("Failure detection", &["crash_", "probe_", "indirect_", "disable_tcp", "awareness_", "suspicion_"]),
     ("Security", &["gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"]),
     (

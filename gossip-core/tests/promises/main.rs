@@ -5,7 +5,7 @@
 //! Each seed picks a `mix` of settings, `traffic`, `episodes` and `troubles`, and leaves the others out altogether, so
 //! that rare combinations become common. A `run` plays the mix: its `programs` make the calls, and the `checks` look at
 //! each promise at the moment when it applies. `findings` decides how many seeds may fail.
-//! `scenarios` are scripted runs under the same checks.
+//! `scenarios` are scripted runs under the same checks. `starts` adds load balancers and workers to each seed.
 //!
 //! `campaign` runs the seeds, and lists the variables that select them.
 
@@ -25,21 +25,34 @@ mod programs;
 mod run;
 mod scenarios;
 mod services;
+mod starts;
 mod table;
 mod traffic;
 mod troubles;
 
 use std::sync::Mutex;
 
-use crate::findings::Totals;
+use crate::findings::{Findings, Totals};
 use crate::table::Promise;
 
 #[test]
 fn deployments_keep_the_promises() {
+    check_seeds(Promise::ALL, |seed, is_replay| run::play(seed, is_replay, episodes::plan));
+}
+
+/// These parts of a seed are cheap, so many more can be played without the rest.
+#[test]
+#[ignore = "make test-release"]
+fn balancers_and_workers_keep_the_promises() {
+    check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() });
+}
+
+fn check_seeds(armed: &[Promise], play: fn(u64, bool) -> Findings) {
     let totals = Mutex::new(Totals::default());
 
-    campaign::run(Promise::ALL.iter().copied(), |seed, is_replay| {
-        let findings = run::play(seed, is_replay, episodes::plan);
+    campaign::run(armed.iter().copied(), |seed, is_replay| {
+        let mut findings = play(seed, is_replay);
+        starts::play(&mut findings, is_replay);
         totals.lock().unwrap().add(&findings);
         findings.outcome()
     });

@@ -73,6 +73,12 @@ promises! {
     IsolatedWhenAlone: Eventually, "rule 13", "isolated comes when the last other member is gone", "at the events left and isolated";
     HealedFollows: Eventually, "rule 13", "healed comes within 10 s of a member's return", "after that time";
 
+    ReplicasFormOnePool: Timeliness, "rule 20", "replicas behind a load balancer are one ready pool within seconds", "after their start";
+    BalancerBringsTheMap: Safety, "rule 20", "a new replica behind a load balancer has the map", "when it becomes ready";
+    WorkersFormOnePool: Eventually, "rule 21", "workers become one ready pool, in whichever order they start and end", "once all hosts run";
+    DeadWorkersAreForgotten: Eventually, "rule 22", "a dead worker causes no lasting alert", "once all hosts run";
+    ReadyHostIsCurrent: Safety, "rule 23", "no ready node under min_hosts has an outdated map", "when it becomes ready";
+
     AcknowledgedHasArrived: Safety, "messages.md", "an acknowledged message has been accepted", "when the call returns";
     RefusedNeverArrives: Safety, "messages.md", "after not taken or no connection, nothing is delivered", "at return and delivery";
     ReliableArrivesOnce: Safety, "messages.md", "a reliable message is delivered once, to one process", "at each delivery";
@@ -139,6 +145,7 @@ impl Promise {
                 | Self::LeaveKeepsHandlersWrites
                 | Self::OwnEntriesPrecedeTheLeave
                 | Self::EntriesSurvive
+| Self::ReadyHostIsCurrent
                 // A handler runs twice, or after a refusal.
                 | Self::ReliableArrivesOnce
                 | Self::BroadcastArrivesOnce
@@ -146,6 +153,7 @@ impl Promise {
                 | Self::WaitingBroadcastEnds
                 // Members disagree for good.
                 | Self::MembersAgree
+| Self::WorkersFormOnePool
                 | Self::MapsAgree
                 | Self::ServersAgree
                 | Self::OwnEntriesEndWithTheirProcess

@@ -1,6 +1,8 @@
 //! Scenarios in the simulator. They are one program, because linking one for each file takes longer than running them.
 
 mod calls;
+#[path = "../pair/capture.rs"]
+mod capture;
 mod changes;
 mod chaos;
 mod come_back;
@@ -41,6 +43,7 @@ mod services;
 mod sites;
 mod slow;
 mod takeover;
+mod workers;
 
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::host::HostId;

@@ -1,5 +1,6 @@
 //! Waiting until a node has joined and loaded the map.
 
+mod balancers;
 mod evidence;
 mod names;
 mod parts;

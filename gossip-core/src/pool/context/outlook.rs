@@ -17,4 +17,12 @@ pub(crate) struct Outlook {
     pub(crate) has_doubts: bool,
     /// This node has begun a pool: it has no seeds, or has stopped waiting for them.
     pub(crate) is_founder: bool,
+    /// A new worker hasn't joined all of its neighbours.
+    pub(crate) awaits_neighbours: bool,
+    /// A worker's only doubts are about silent seeds, which its neighbours try themselves.
+    pub(crate) has_shared_doubts: bool,
+    /// The map isn't complete even if a ready member has supplied it: `min_hosts` isn't met, or a neighbour refuses.
+    pub(crate) withholds_map: bool,
+    /// The node isn't ready, and that may depend on whose maps it has merged.
+    pub(crate) needs_witnesses: bool,
 }

@@ -367,7 +367,8 @@ impl Machine {
             *count += 1;
         }
         debug!(?purpose, %peer, %error, "stream failed");
-        let is_join = purpose == Purpose::Join;
+        // Other programs may use ports in the range of workers.
+        let is_join = purpose == Purpose::Join && !self.rejoin.is_neighbour(peer);
         if is_join && matches!(error, ExchangeError::Foreign(_)) {
             warn_limited!(limiter, now, "another protocol answers at a seed's address", hint: "check its port", addr = %peer, %error);
         }

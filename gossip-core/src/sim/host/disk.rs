@@ -32,6 +32,7 @@ pub enum Disk {
 pub(crate) struct HostDisk {
     state: Disk,
     pub(crate) file: Option<Vec<u8>>,
+    pub(crate) saved_at: Option<Time>,
     /// The save that is running.
     writing: Option<MapSnapshot>,
     /// It would have ended if the disk didn't hang.
@@ -43,10 +44,11 @@ impl HostDisk {
         (self.writing, self.is_stuck) = (None, false);
     }
 
-    fn write(&mut self, snapshot: &MapSnapshot) -> Result<u64, String> {
+    fn write(&mut self, now: Time, snapshot: &MapSnapshot) -> Result<u64, String> {
         if self.state != Disk::Working {
             return Err("the simulated disk is full".to_owned());
         }
+        self.saved_at = Some(now);
         let file = self.file.insert(Vec::new());
         snapshot.write_to(file).map_err(|error| error.to_string())?;
         Ok(file.len() as u64)
@@ -90,7 +92,7 @@ impl Host {
     pub(super) fn end_save(&mut self, now: Time) {
         self.disk.is_stuck = self.disk.state == Disk::Hanging;
         let Some(snapshot) = self.disk.writing.take_if(|_| !self.disk.is_stuck) else { return };
-        let saved = self.disk.write(&snapshot);
+        let saved = self.disk.write(now, &snapshot);
         if let Some(machine) = self.machine_mut() {
             machine.end_map_save(now, saved);
         }
@@ -100,7 +102,7 @@ impl Host {
     pub(crate) fn save_at_end(&mut self, now: Time) {
         let clock = self.clock(now);
         if let Some(snapshot) = self.machine_mut().and_then(|machine| machine.last_map_save(now, clock)) {
-            let _ = self.disk.write(&snapshot);
+            let _ = self.disk.write(now, &snapshot);
         }
     }
 

@@ -32,7 +32,7 @@ use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::core::{BroadcastId, PoolCore};
 use crate::pool::exchange::Exchange;
 use crate::pool::machine::links::LinkLimits;
-use crate::pool::machine::{Identity, Machine, Received};
+use crate::pool::machine::{Identity, Machine, Received, Worker};
 use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
 use crate::sim::checks::members::Observer;
@@ -54,6 +54,7 @@ pub(crate) struct Host {
     pub(crate) identity: Identity,
     pub(crate) pool: CheckedPool,
     pub(crate) script: Script,
+    pub(crate) worker: Option<Worker>,
     /// The events that its guest receives.
     pub(crate) wants: EventKinds,
     /// An application that is called directly. It replaces the script.
@@ -142,6 +143,7 @@ impl Host {
             id,
             identity,
             program: None,
+            worker: None,
             pool,
             app: App::default(),
             script,
@@ -209,6 +211,9 @@ impl Host {
                     machine.use_links(self.link_limits);
                 }
                 machine.detect_crashes(self.watcher());
+                if let Some(worker) = &self.worker {
+                    machine.set_worker(worker.clone());
+                }
                 self.core = Some(PoolCore::new(Box::new(machine)));
             }
             Err(error) => self.fail_invariant(format!("the machine was not made: {error}")),

@@ -11,15 +11,20 @@ use crate::sim::network::event_queue::{HostReply, SeedAttempt};
 use crate::sim::network::fabric::Fabric;
 
 impl Host {
+    /// The port of seeds that name none.
+    fn seed_port(&self) -> u16 {
+        self.worker.as_ref().map_or(self.identity.addr.port, |worker| worker.seed_port)
+    }
+
     /// Resolves the seeds. The result arrives after a short delay.
     pub(super) fn look_up_seeds(&mut self, fabric: &mut Fabric) {
         let Some(machine) = self.machine() else { return };
-        let (targets, unresolved) = dns::resolve(fabric, &machine.config().seeds, self.identity.addr.port);
+        let (targets, unresolved) = dns::resolve(fabric, &machine.config().seeds, self.seed_port());
         self.answer(fabric, LOOKUP, HostReply::Seeds { targets, unresolved: unresolved.len() });
     }
 
     pub(crate) fn look_up_added_seeds(&mut self, fabric: &mut Fabric, seeds: Vec<String>, leaves: usize) {
-        let (targets, unresolved) = dns::resolve(fabric, &seeds, self.identity.addr.port);
+        let (targets, unresolved) = dns::resolve(fabric, &seeds, self.seed_port());
         let attempt = Box::new(SeedAttempt { seeds, leaves, unresolved });
         self.answer(fabric, LOOKUP, HostReply::AddedSeeds(attempt, targets));
     }

@@ -14,6 +14,7 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::machine::crashes::WatchTable;
 use crate::sim::app::{GuestEvent, Readable};
+use crate::sim::network::balancer::SimBalancer;
 use crate::sim::network::event_queue::{EventQueue, HostInput, SimEvent};
 use crate::sim::network::link::{Link, Quality};
 use crate::sim::network::ports::{HostId, Ports};
@@ -134,6 +135,7 @@ pub(crate) struct Fabric {
     /// Each with its guard.
     rules: Vec<(Weak<()>, Box<dyn Rule>)>,
     pub(crate) ports: Ports,
+    pub(crate) balancers: BTreeMap<SocketAddr, SimBalancer>,
     /// The addresses of host names.
     pub(crate) dns: BTreeMap<String, Vec<SocketAddr>>,
     /// The events that guests must handle before time advances.

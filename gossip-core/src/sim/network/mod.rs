@@ -1,5 +1,6 @@
 //! The simulated network: links, virtual TCP, ports, name servers, and the queue of future events.
 
+pub(crate) mod balancer;
 pub(crate) mod dns;
 pub(crate) mod event_queue;
 pub mod fabric;

@@ -17,6 +17,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::ids::ExchangeId;
+use crate::sim::network::balancer::SimBalancer;
 use crate::sim::network::event_queue::{HostInput, SimEvent};
 use crate::sim::network::fabric::{Carrier, Fabric, Packet};
 use crate::sim::network::ports::HostId;
@@ -36,6 +37,7 @@ impl Fabric {
         self.streams_dialed += 1;
         self.traffic[host.index()].streams += 1;
         let id = StreamId(self.streams_dialed);
+        let to = self.balancers.get_mut(&to).and_then(SimBalancer::choose).unwrap_or(to);
         let Some(acceptor) = self.ports.at(to) else { return id };
         let port = EPHEMERAL + u16::try_from(id.0 % 20_000).unwrap_or_default();
         let ends = [

@@ -87,6 +87,7 @@ impl World {
             self.settle(id, false);
             self.report.detections.push(Detection { host: id, at: now, after: Vec::new() });
         }
+        self.offer_seed_port(host);
     }
 
     /// Like [`crash`](Self::crash), but its pools first try to save their maps, as in a shutdown.
@@ -189,6 +190,7 @@ impl World {
     pub fn resume(&mut self, host: HostId) {
         if self.is_paused(host) {
             self.fabric.note_suspension(host);
+            self.offer_seed_port(host);
         }
         for host in self.process(host) {
             self.hosts[host.index()].resume(&mut self.fabric);

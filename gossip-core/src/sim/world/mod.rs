@@ -8,6 +8,7 @@ mod map;
 mod publications;
 mod queries;
 mod requests;
+mod workers;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -38,6 +39,7 @@ use crate::sim::app::Script;
 use crate::sim::bounds;
 use crate::sim::checks::members::GroundTruth;
 use crate::sim::host::Host;
+use crate::sim::network::balancer::{Balancing, SimBalancer};
 use crate::sim::network::event_queue::SimEvent;
 use crate::sim::network::fabric::{Fabric, Rule, RuleGuard};
 use crate::sim::network::link::Quality;
@@ -143,6 +145,15 @@ impl World {
     pub fn set_dns(&mut self, name: &str, hosts: &[HostId]) {
         let addrs = hosts.iter().map(|&host| self.addr(host)).collect();
         self.fabric.dns.insert(name.to_owned(), addrs);
+    }
+
+    /// Makes `addr` a load balancer for the current addresses of `hosts`, whether they run or not. With no hosts, it is
+    /// silent.
+    pub fn set_balancer(&mut self, addr: SocketAddr, balancing: Balancing, hosts: &[HostId]) {
+        let backends = hosts.iter().map(|&host| self.addr(host)).collect();
+        let mut rng = Rng::from_seed(self.rng.child_seed());
+        let turn = rng.below(hosts.len());
+        self.fabric.balancers.insert(addr, SimBalancer { balancing, backends, turn, rng });
     }
 
     /// Sets the latency and loss of all links.

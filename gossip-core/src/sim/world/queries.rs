@@ -96,6 +96,11 @@ impl World {
         self.others(subject).all(|host| self.state(host.id, subject).is_none())
     }
 
+    /// Whether a running host is ready, or has been reported alone.
+    pub fn is_ready(&self, host: HostId) -> bool {
+        self.machine(host).may_serve()
+    }
+
     /// Whether each host lists as live exactly the hosts of its pool that are running and have not left.
     pub fn converged(&self) -> bool {
         self.compare(Summary::names_as)

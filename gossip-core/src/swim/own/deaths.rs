@@ -9,6 +9,7 @@ use crate::base::time::Time;
 use crate::swim::boot_ids::Process;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::Effect;
+use crate::swim::node::State;
 use crate::swim::pings::{Notification, Subject};
 use crate::swim::swim::Swim;
 use crate::wire::message::{Alive, Dead};
@@ -76,7 +77,11 @@ impl Swim {
             process => process == Process::Same,
         };
         let (incarnation, boot_id) = (record.incarnation, record.boot_id);
-        (is_same && record.death()? != Death::Isolation).then(|| Notification {
+        // A frozen worker is forgotten, and then listed as left.
+        let forgotten =
+            record.history.as_ref().filter(|it| record.state == State::Left && it.declared_dead_by.is_some());
+        let death = record.death().or_else(|| forgotten.map(|history| history.death))?;
+        (is_same && death != Death::Isolation).then(|| Notification {
             incarnation,
             boot_id,
             ..Notification::new(&record.node, Subject::Death)

@@ -198,6 +198,8 @@ impl Swim {
         if record.state == State::Dead {
             record.history_mut().declared_dead_by = Some(from);
             record.history_mut().death = Death::Silence;
+        } else if let Some(history) = &mut record.history {
+            history.declared_dead_by = None;
         }
         record.since = now;
         self.emit(Effect::Left, &dead.node);

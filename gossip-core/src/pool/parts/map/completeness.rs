@@ -14,6 +14,8 @@
 //! A node whose only seed is `b` never meets `a`, so doubts are passed on. They carry a *level*, which begins at
 //! three and falls by one with each node that passes them on. Otherwise two nodes would keep each other's doubts alive
 //! after the cause has gone.
+//!
+//! With `min_hosts`, the map also stays incomplete until enough [witnesses](super::witnesses) have supplied theirs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,11 +25,16 @@ use super::comparison::{Compared, Comparison};
 use super::format::Standing;
 use super::join_state::{Doubter, MapLoaded};
 use super::loading::{Load, boot_id_of};
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Outlook, TaskKind};
+use crate::swim::roster::Record;
 
 /// The level of a node's own doubts, and so the number of steps that they travel.
 const OWN_DOUBTS: u64 = 3;
+
+/// The level of a worker's doubts about silent seeds. Its neighbours ignore it, or each new worker would prolong their wait.
+const SHARED_DOUBTS: u64 = 2;
 
 /// How often a member that has doubts is asked again.
 const ASK_AGAIN: Duration = Duration::from_millis(250);
@@ -35,12 +42,37 @@ const ASK_AGAIN: Duration = Duration::from_millis(250);
 impl SharedMap {
     pub(crate) fn on_outlook(&mut self, context: &Context, outlook: Outlook) {
         self.must_advance |= std::mem::replace(&mut self.joining.outlook, outlook) != outlook;
+        if !outlook.needs_witnesses {
+            self.joining.witnesses.clear();
+        }
         self.update_completeness(context);
     }
 
     /// Whether the map is complete, and no seed is adding to it.
     pub(crate) fn is_loaded(&self) -> bool {
         self.view().is_complete() && self.load.is_none()
+    }
+
+    pub(crate) fn is_loading(&self) -> bool {
+        self.load.is_some()
+    }
+
+    /// Forgets that a load has failed. Returns whether one had.
+    pub(crate) fn start_afresh(&mut self) -> bool {
+        let has_failed = self.has_part() && self.load.is_none() && self.overflow.is_none();
+        if has_failed {
+            self.joining.loaded = MapLoaded::No;
+            self.must_advance = true;
+        }
+        has_failed
+    }
+
+    /// A worker is ready without a join. Workers that join it later don't make its map incomplete again.
+    pub(crate) fn on_first_worker(&mut self, context: &Context) {
+        if !self.joining.outlook.has_others {
+            self.joining.loaded = MapLoaded::Yes;
+        }
+        self.update_completeness(context);
     }
 
     pub(crate) fn lacks_room(&self) -> bool {
@@ -54,15 +86,18 @@ impl SharedMap {
 
     /// Whether a load has failed, and no member is left whose checksum would lead to another comparison.
     pub(crate) fn needs_join(&self, context: &Context) -> bool {
-        let mut others = context.swim.roster().iter().filter(|it| it.node.name != *context.swim.name());
-        self.has_part() && self.load.is_none() && !others.any(|it| it.state.is_live() && it.has_map())
+        self.has_part() && self.load.is_none() && other_holder(context).is_none()
     }
 
     /// What this node says about itself.
     pub(super) fn standing(&self) -> Standing {
         let joining = &self.joining;
-        if joining.loaded == MapLoaded::Yes || joining.outlook.is_founder {
+        if joining.outlook.withholds_map {
+            Standing::New { doubts: OWN_DOUBTS }
+        } else if joining.loaded == MapLoaded::Yes || joining.outlook.is_founder {
             Standing::Ready
+        } else if joining.outlook.has_shared_doubts {
+            Standing::New { doubts: SHARED_DOUBTS }
         } else if joining.outlook.has_doubts {
             Standing::New { doubts: OWN_DOUBTS }
         } else {
@@ -71,17 +106,18 @@ impl SharedMap {
     }
 
     /// Notes what a peer has said about itself in a comparison that has ended.
-    pub(super) fn note_standing(&mut self, now: Time, ended: &Comparison) {
+    pub(super) fn note_standing(&mut self, context: &Context, ended: &Comparison) {
         let doubter = &mut self.joining.doubter;
         if let Some(standing) = ended.standing {
             doubter.take_if(|doubter| doubter.name == ended.peer);
             if let Standing::New { doubts } = standing
+                && heeds_doubts(context, &ended.peer, doubts)
                 && doubts > doubter.as_ref().map_or(0, |doubter| doubter.level)
             {
                 *doubter = Some(Doubter {
                     name: ended.peer.clone(),
                     level: doubts.min(OWN_DOUBTS),
-                    ask_at: now + ASK_AGAIN,
+                    ask_at: context.now() + ASK_AGAIN,
                 });
             }
         }
@@ -99,7 +135,8 @@ impl SharedMap {
     }
 
     fn on_loaded(&mut self, is_confirmed: bool) {
-        let is_complete = is_confirmed || self.standing() == Standing::Ready;
+        let is_complete =
+            is_confirmed || self.joining.loaded == MapLoaded::Yes || self.joining.outlook.is_founder;
         self.joining.loaded = if is_complete { MapLoaded::Yes } else { MapLoaded::Unconfirmed };
     }
 
@@ -107,6 +144,13 @@ impl SharedMap {
     pub(super) fn update_completeness(&mut self, context: &Context) {
         let joining = &mut self.joining;
         let is_over = joining.loaded == MapLoaded::Yes || context.swim.has_left();
+        // The other workers probably share the doubts of one that has gone.
+        if let Some(doubter) = joining.doubter.as_mut().filter(|_| context.is_worker())
+            && boot_id_of(context, doubter.name.as_bytes()).is_none()
+            && let Some(other) = other_holder(context)
+        {
+            doubter.name = other.node.name.clone();
+        }
         joining.doubter.take_if(|doubter| is_over || boot_id_of(context, doubter.name.as_bytes()).is_none());
         let is_first_node = joining.loaded == MapLoaded::No && !joining.outlook.has_others;
         // A first node that still waits joins its first member, which may know of more seeds.
@@ -116,11 +160,13 @@ impl SharedMap {
         let is_undoubted = joining.loaded == MapLoaded::Unconfirmed
             && !joining.outlook.has_doubts
             && joining.doubter.is_none();
-        if self.load.is_none() && (stays_first || is_undoubted) {
+        // The first worker is already serving when its neighbours join it.
+        let is_first_worker = stays_first && context.is_worker() && joining.outlook.is_founder;
+        if is_first_worker || self.load.is_none() && (stays_first || is_undoubted) {
             joining.loaded = MapLoaded::Yes;
         }
         let is_whole = joining.loaded == MapLoaded::Yes || is_first_node && self.load.is_none();
-        self.table.view.set_whole(is_whole && self.overflow.is_none());
+        self.table.view.set_whole(is_whole && self.overflow.is_none() && !joining.outlook.withholds_map);
     }
 
     /// Asks the member that has doubts again, if they are all that this node waits for.
@@ -137,4 +183,20 @@ impl SharedMap {
             self.checksums.propose(now, Arc::clone(&record.node), None);
         }
     }
+}
+
+/// Any other member that has a map.
+fn other_holder(context: &Context) -> Option<&Record> {
+    context
+        .swim
+        .roster()
+        .iter()
+        .find(|it| it.node.name != *context.swim.name() && it.state.is_live() && it.has_map())
+}
+
+/// A node with `min_hosts` has evidence of its own. A script that waits for more hosts must not hold it up.
+fn heeds_doubts(context: &Context, peer: &NodeName, level: u64) -> bool {
+    let host = context.swim.roster().get(peer.as_bytes()).map(|record| record.node.addr.socket_addr().ip());
+    let is_shared = context.is_worker() && host == Some(context.own_host()) && level <= SHARED_DOUBTS;
+    !is_shared && context.config.min_hosts <= 1
 }

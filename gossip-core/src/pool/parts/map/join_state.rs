@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::witnesses::Witnesses;
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -19,6 +20,7 @@ pub(super) struct Joining {
     pub(super) loaded: MapLoaded,
     pub(super) outlook: Outlook,
     pub(super) doubter: Option<Doubter>,
+    pub(super) witnesses: Witnesses,
     /// Since the node last joined without having members: when it met another node, when a seed first responded, and
     /// whether a member that had loaded the map has sent its retired tombstones.
     pub(super) met: Option<Time>,
@@ -62,9 +64,12 @@ impl Joining {
             self.first_called = context.tasks.of(|kind| kind == TaskKind::Join).first().copied();
         }
         match self.first_called {
+            _ if self.outlook.withholds_map => false,
+            None if context.is_worker() && (self.loaded == MapLoaded::Yes || self.outlook.is_founder) => true,
             _ if self.end_of_seeds_wait().is_some_and(|end| end <= context.now()) => true,
             Some(task) if context.tasks.kind(task).is_some() => false,
             Some(_) if context.swim.has_peers() => true,
+            _ if self.outlook.awaits_neighbours => false,
             _ if context.config.seeds.is_empty() => self.is_active,
             _ => self.outlook.has_tried,
         }

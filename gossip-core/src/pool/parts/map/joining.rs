@@ -90,9 +90,17 @@ impl SharedMap {
     pub(super) fn load_state(&self, context: &Context) -> (LoadState, Vec<u64>) {
         let now = context.now();
         let awaits_seeds = || {
+            // Workers have the same seeds, so a silent one must not delay each of them.
+            let is_confirmed = self.joining.loaded == MapLoaded::Yes
+                || self.joining.outlook.is_founder
+                || self.load.as_ref().is_some_and(|load| load.is_confirmed);
+            if context.is_worker() && is_confirmed && !context.tasks.has(TaskKind::Join) {
+                return false;
+            }
             let is_joining = context.tasks.has(TaskKind::Join) || context.tasks.has(TaskKind::Rejoin);
             is_joining && self.joining.responded.is_none()
                 || self.joining.outlook.awaits_lookup
+                || self.joining.outlook.awaits_neighbours
                 || context.streams.values().any(|stream| stream.purpose == Purpose::Join)
         };
         // A node that reconnects by itself has a map to offer. Its attempts must not delay the joins of others.
@@ -131,7 +139,8 @@ impl SharedMap {
     /// that may be because the nodes that have them were out of reach.
     pub(super) fn wants_old_tombstones(&self, peer: &NodeName, state: LoadState, bytes: Option<u64>) -> bool {
         let is_late_seed = self.joining.late_seed.as_ref() == Some(peer);
-        let is_new_source = self.load.is_some() && !self.joining.tombstone_sources.contains(peer);
+        let is_collecting = self.load.is_some() || self.joining.outlook.needs_witnesses;
+        let is_new_source = is_collecting && !self.joining.tombstone_sources.contains(peer);
         let Some(bytes) = bytes else {
             // Only a file gives it some that its own sources lack. A load asks it again until its first pass is over.
             return self.table.file.is_some()

@@ -30,6 +30,7 @@ mod streams;
 mod table;
 #[cfg(test)]
 mod tests;
+mod witnesses;
 mod writes;
 
 use std::collections::{BTreeSet, VecDeque};

@@ -240,7 +240,8 @@ impl SharedMap {
 
     fn end_comparison(&mut self, context: &mut Context, ended: Comparison) {
         debug!(member = %ended.peer, result = ?ended.result, "maps compared");
-        self.note_standing(context.now(), &ended);
+        self.note_standing(context, &ended);
+        self.note_witness(context, &ended);
         match ended.result {
             Compared::Whole => {
                 self.overflow = None;
@@ -284,7 +285,14 @@ impl SharedMap {
             }
             Some(MapMessage::Sums(sums)) => {
                 self.sync_boot_ids(context);
-                let (load_state, mut details) = self.load_state(context);
+                let (mut load_state, mut details) = self.load_state(context);
+                // Only a whole map comes with doubts. A peer that went on to the named sources might hear of none.
+                if self.joining.outlook.withholds_map
+                    && load_state == LoadState::Loading
+                    && !details.is_empty()
+                {
+                    load_state = LoadState::Whole;
+                }
                 if matches!(load_state, LoadState::Whole | LoadState::Leaving) {
                     details = self.standing().details(self.table.old_tombstones.bytes() as u64);
                 }

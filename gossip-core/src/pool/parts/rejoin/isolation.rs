@@ -8,6 +8,8 @@ use crate::base::limit::warn_limited;
 use crate::base::time::Time;
 use crate::pool::api::action::Notice;
 use crate::pool::context::{Context, Timer};
+use crate::swim::diagnosis::evidence::Death;
+use crate::swim::node::{Member, State};
 
 /// Members that return within this time of each other are reported together, ...
 const SETTLE: Duration = Duration::from_secs(2);
@@ -19,6 +21,8 @@ pub(super) struct Isolation {
     /// There has been another member, or all seeds have been tried. From now on isolation is reported.
     has_begun: bool,
     is_isolated: bool,
+    /// The member that went last has left, and didn't fail.
+    has_last_left: bool,
     /// The number of lost members that have returned since the last event.
     returned: usize,
     /// When the first of them returned.
@@ -42,18 +46,38 @@ impl Isolation {
         }
     }
 
-    /// The pool has no other member, but seeds or `lost` members to try.
-    pub(super) fn on_alone(&mut self, context: &mut Context, lost: usize) {
+    pub(super) fn on_gone(&mut self, member: &Member) {
+        self.has_last_left = member.state == State::Left;
+    }
+
+    /// The pool has no other member. `deaths` are those of the lost members.
+    pub(super) fn on_alone(
+        &mut self,
+        context: &mut Context,
+        has_seeds: bool,
+        deaths: impl Iterator<Item = Death>,
+    ) {
         if self.is_isolated || !self.has_begun {
+            return;
+        }
+        // An earlier crash doesn't turn a clean stop of the other members into a failure.
+        let deaths: Vec<_> = deaths.filter(|death| *death != Death::Crash || !self.has_last_left).collect();
+        let lost = deaths.len();
+        if lost == 0 && !has_seeds {
             return;
         }
         self.is_isolated = true;
         let seeds = context.config.seeds.len();
         // A node without lost members is probably the first to start. Its seeds have their own warning.
         if lost > 0 {
+            let hint = if deaths.iter().all(|death| *death == Death::Crash) {
+                "start the other members again; their processes have ended"
+            } else {
+                "check the network of this host, and its seeds; the node keeps trying until one responds"
+            };
             warn_limited!(
                 context.limiter, context.now(), "no other member is reachable",
-                hint: "check the network of this host, and its seeds; the node keeps trying until one responds", seeds, lost
+                hint: hint, seeds, lost
             );
         }
         context.notify(Notice::Isolated);

@@ -14,7 +14,7 @@ use crate::pool::context::{Context, SILENT_SEED_WAIT, TaskKind, target};
 use crate::swim::node::State;
 
 /// The longest wait of a node that has no member, or isn't ready.
-const EAGER_WAIT: Duration = Duration::from_secs(1);
+pub(super) const EAGER_WAIT: Duration = Duration::from_secs(1);
 
 /// A pool in which no seed is a member is that eager too, for the time that the restart of a host may take. New nodes
 /// would join the restarted seed, and miss the pool.
@@ -24,7 +24,7 @@ const RESTART_TIME: Duration = Duration::from_secs(300);
 const QUIET_INTERVALS: u32 = 10;
 
 /// About so many members make each attempt at a seed, so that it never depends on one.
-const SHARERS: f64 = 3.0;
+pub(super) const SHARERS: f64 = 3.0;
 
 /// The most seeds that are tried together, and the most responses that a new node collects.
 pub(super) const SEEDS_AT_ONCE: usize = 16;
@@ -132,7 +132,9 @@ impl Rejoin {
             is_alone,
             is_starting: is_starting || is_awaited,
             wants_members: self.wants_responses(),
-            has_no_seed: !kept.any(|seed| seed.is_own_address(context) || seed.is_member(context)),
+            has_no_seed: !kept.any(|seed| {
+                seed.is_own_address(context) || seed.is_own_seed_port(context) || seed.is_member(context)
+            }),
             fallback_at: first_family.map(fails_at).min().unwrap_or(Time::ZERO),
             longest,
         }
@@ -157,6 +159,13 @@ impl Rejoin {
             } else {
                 Time::FAR
             }
+        } else if context.is_seed_port(addr.port())
+            && !context.is_in_worker_range(0)
+            && seed.balancer.is_none()
+            && (is_itself || seed.is_member(context))
+        {
+            // A worker holds the seed port until it ends. Only one without a range may yield it to another node.
+            Time::FAR
         } else if seed.is_member(context) || is_itself && !urgency.is_alone {
             seed.backoff.every(interval * QUIET_INTERVALS)
         } else if is_itself && !context.tasks.has(TaskKind::Ready) {
@@ -175,7 +184,7 @@ impl Rejoin {
     }
 
     /// When the attempts in progress allow another one at `addr`.
-    fn free_at(&self, addr: SocketAddr) -> Time {
+    pub(super) fn free_at(&self, addr: SocketAddr) -> Time {
         let mut running = self.running.values().filter(|(other, _)| *other == addr);
         match (running.next(), running.next()) {
             (None, _) => Time::ZERO,

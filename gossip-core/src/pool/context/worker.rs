@@ -1,0 +1,51 @@
+//! What a pool knows of the identical processes on its host.
+
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
+
+use super::Context;
+
+/// The ports of a node with `worker_ports`.
+#[derive(Debug, Clone)]
+pub(crate) struct Worker {
+    /// `0..=0` if workers take any free port.
+    pub(crate) ports: RangeInclusive<u16>,
+    /// Any worker of a host may answer on this port, and advertises its own.
+    pub(crate) seed_port: u16,
+    /// The ports of the range that were in use on this host just after the node had bound its own.
+    pub(crate) neighbours: Vec<SocketAddr>,
+}
+
+impl Context {
+    pub(crate) fn is_worker(&self) -> bool {
+        self.worker.is_some()
+    }
+
+    pub(crate) fn neighbours(&self) -> &[SocketAddr] {
+        self.worker.as_ref().map_or(&[], |worker| &worker.neighbours)
+    }
+
+    /// Hosts are told apart by the addresses that their members advertise.
+    pub(crate) fn own_host(&self) -> IpAddr {
+        self.swim.addr().socket_addr().ip()
+    }
+
+    /// Whether `ip` is known to lead to this host. Members with different loopback addresses count as different hosts.
+    pub(crate) fn is_own_host(&self, ip: IpAddr) -> bool {
+        let own = self.own_host();
+        ip == own || ip.is_loopback() && (!own.is_loopback() || own.is_ipv4() != ip.is_ipv4())
+    }
+
+    pub(crate) fn is_seed_port(&self, port: u16) -> bool {
+        self.worker.as_ref().is_some_and(|worker| worker.seed_port == port)
+    }
+
+    pub(crate) fn is_in_worker_range(&self, port: u16) -> bool {
+        self.worker.as_ref().is_some_and(|worker| worker.ports.contains(&port))
+    }
+
+    /// Whether this node is a worker, and a member with this port may be one too.
+    pub(crate) fn may_be_worker(&self, port: u16) -> bool {
+        self.is_in_worker_range(port) || self.is_in_worker_range(0) && !self.is_seed_port(port)
+    }
+}

@@ -1,0 +1,147 @@
+//! Counts the members and hosts that `min_members` and `min_hosts` demand of a node that isn't ready.
+//!
+//! A member counts while it is listed and, if both have a map, once this node has merged that map. A host counts once this
+//! node has merged the map of a seed there. Other members don't make it count, because a script has no file.
+//!
+//! A ready member on this node's own host *vouches* for it, so that the last host can replace its workers. One on another
+//! host doesn't, because it may have become ready alone.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use tracing::info;
+
+use crate::pool::api::config::PoolConfig;
+use crate::pool::machine::Machine;
+use crate::swim::roster::Record;
+
+/// The most seeds that a message names.
+const NAMED_MAX: usize = 8;
+
+/// The node itself isn't counted yet, so the first count is a change, which is logged.
+pub(super) fn missing_at_start(config: &PoolConfig) -> usize {
+    if config.min_members > 1 { config.min_members } else { 0 }
+}
+
+fn host_of(record: &Record) -> IpAddr {
+    record.node.addr.socket_addr().ip()
+}
+
+impl Machine {
+    /// Counts again, and asks for the maps that are missing.
+    pub(super) fn count_minimums(&mut self) {
+        if !self.rejoin.outlook().needs_witnesses || self.rejoin.is_ready() || self.context.swim.has_left() {
+            return;
+        }
+        self.count_listed_members();
+        self.count_hosts();
+        self.serve_rejoin();
+        self.serve_map();
+
+        let lacks_maps = self.members_missing == 0 && self.lacks_members();
+        let outlook = self.rejoin.outlook();
+        // An older worker stops waiting for silent seeds earlier, and then has a complete map.
+        let is_incomplete = self.map.as_ref().is_some_and(|map| !map.is_loaded());
+        let needs_ready_member = self.context.is_worker() && outlook.has_doubts && is_incomplete;
+        let is_wanted = |record: &&Record| {
+            let host = host_of(record);
+            let may_complete =
+                if outlook.withholds_map { self.may_vouch(record) } else { needs_ready_member };
+            let may_add_host = self.rejoin.lacks_hosts()
+                && !self.counted_hosts.contains(&host)
+                && self.rejoin.speaks_for_seed(&self.context, &record.node);
+            record.has_map() && (may_complete || may_add_host || lacks_maps && !self.counts_as_member(record))
+        };
+        let wanted: Vec<_> =
+            self.live_peers().filter(is_wanted).map(|record| Arc::clone(&record.node)).collect();
+        self.with_map(|map, context| map.ask_witnesses(context, &wanted));
+    }
+
+    pub(super) fn live_peers(&self) -> impl Iterator<Item = &Record> {
+        let swim = &self.context.swim;
+        swim.roster().iter().filter(|record| record.state.is_live() && record.node.name != *swim.name())
+    }
+
+    fn count_listed_members(&mut self) {
+        let min_members = self.context.config.min_members;
+        let missing = min_members.saturating_sub(self.context.swim.live());
+        if std::mem::replace(&mut self.members_missing, missing) != missing && missing > 0 {
+            info!(missing, min_members, "this node waits for more members before it is ready");
+        }
+    }
+
+    fn counts_as_member(&self, record: &Record) -> bool {
+        !record.has_map() || self.map.as_ref().is_none_or(|map| map.has_map_of(&record.node.name))
+    }
+
+    pub(super) fn lacks_members(&self) -> bool {
+        let others = self.context.config.min_members.saturating_sub(1);
+        self.live_peers().filter(|record| self.counts_as_member(record)).take(others).count() < others
+    }
+
+    fn is_vouched_for(&self) -> bool {
+        // Only comparisons of the map say whether a member is ready.
+        let Some(map) = &self.map else { return self.rejoin.has_joined_neighbour() };
+        self.context
+            .swim
+            .roster()
+            .iter()
+            .any(|record| self.may_vouch(record) && map.has_complete_map_of(&record.node.name))
+    }
+
+    /// A command or script beside workers has settings of its own, and may have become ready without `min_hosts`.
+    fn may_vouch(&self, record: &Record) -> bool {
+        let context = &self.context;
+        let port = record.node.addr.port;
+        let is_alike = !context.is_worker() || context.may_be_worker(port) || context.is_seed_port(port);
+        is_alike && host_of(record) == context.own_host()
+    }
+
+    fn count_hosts(&mut self) {
+        let is_vouched_for = self.is_vouched_for();
+        if is_vouched_for {
+            self.rejoin.on_vouched_for();
+        }
+        if !self.rejoin.lacks_hosts() {
+            return;
+        }
+        for record in self.context.swim.roster().iter() {
+            let name = &record.node.name;
+            let is_merged = self.map.as_ref().map_or(record.state.is_live(), |map| map.has_map_of(name));
+            if name != self.context.swim.name()
+                && is_merged
+                && self.rejoin.speaks_for_seed(&self.context, &record.node)
+            {
+                self.counted_hosts.insert(host_of(record));
+            }
+        }
+        if self.hosts().len() >= self.context.config.min_hosts || is_vouched_for && self.map.is_some() {
+            self.rejoin.on_enough_hosts();
+        }
+    }
+
+    /// The hosts that count. This node's own isn't stored, because its address may still change.
+    fn hosts(&self) -> BTreeSet<IpAddr> {
+        let own =
+            self.context.swim.local().filter(|own| self.rejoin.speaks_for_seed(&self.context, &own.node));
+        self.counted_hosts.iter().copied().chain(own.map(host_of)).collect()
+    }
+
+    /// Says for which hosts the node waits.
+    pub(super) fn describe_missing_hosts(&self) -> String {
+        let hosts = self.hosts();
+        let config = &self.context.config;
+        let needs = format!("min_hosts needs {} more", config.min_hosts.saturating_sub(hosts.len()));
+        let missing = self.rejoin.missing_seeds(&self.context).filter(|addr| !hosts.contains(&addr.ip()));
+        let missing: Vec<_> = missing.take(NAMED_MAX).map(|addr| addr.to_string()).collect();
+        if !missing.is_empty() {
+            return format!("{needs}; it waits for the seeds at {}", missing.join(", "));
+        }
+        if config.seeds.is_empty() {
+            return format!("{needs}, but it has no seeds");
+        }
+        let seeds: Vec<_> = config.seeds.iter().take(NAMED_MAX).map(String::as_str).collect();
+        format!("{needs}; it waits for the map of another host among its seeds ({})", seeds.join(", "))
+    }
+}

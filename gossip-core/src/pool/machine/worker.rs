@@ -1,0 +1,72 @@
+//! How the readiness of a worker differs from that of other nodes.
+//!
+//! A worker knows all nodes on its host, so it needs no timeout to be the first there. Any request handler may wait for
+//! it, so only `ready_timeout` decides when it gives up the other hosts. Once it is alone, it is ready for good.
+
+use std::net::SocketAddr;
+
+use crate::pool::context::TaskKind;
+#[cfg(any(feature = "net", feature = "sim"))]
+use crate::pool::context::Worker;
+use crate::pool::machine::Machine;
+
+impl Machine {
+    /// Makes this node a worker. Call it before any input.
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(crate) fn set_worker(&mut self, worker: Worker) {
+        self.context.worker = Some(worker);
+        self.begin_own_wait();
+        self.rejoin.on_worker(&self.context);
+        let outlook = self.rejoin.outlook();
+        self.with_map(|map, context| map.on_outlook(context, outlook));
+    }
+
+    /// A port of this worker's range that belongs to another application: the node there keeps refusing this one, and no
+    /// ready neighbour has accepted it.
+    pub(crate) fn other_application(&self) -> Option<SocketAddr> {
+        let (addr, _) = self.rejoin.neighbour_refusal()?;
+        self.map.as_ref().is_none_or(|map| !map.is_loading()).then_some(addr)
+    }
+
+    /// Ends the waits of a worker that isn't ready, if it has nothing to wait for.
+    pub(super) fn check_worker(&mut self) {
+        if self.other_application().is_some() {
+            for id in self.context.tasks.of(|kind| kind == TaskKind::Ready) {
+                if self.context.own_wait != Some(id) {
+                    self.end_wait(id);
+                }
+            }
+            return;
+        }
+        // The rest of the map has ended with that neighbour, and a restart of this worker would find no more.
+        if self.rejoin.has_outlived_neighbour() && self.map.as_mut().is_some_and(|map| map.start_afresh()) {
+            self.rejoin.join_again();
+            self.serve_rejoin();
+            self.serve_map();
+        }
+        // Until its program waits, a worker without seeds may still be given some.
+        let has_begun = self.rejoin.has_seeds(&self.context) || self.context.tasks.has(TaskKind::Ready);
+        if has_begun && self.is_first_worker() {
+            self.begin_pool();
+        }
+    }
+
+    fn is_first_worker(&self) -> bool {
+        let expects_others = self.rejoin.outlook().has_others
+            || self.rejoin.is_trying_seeds(&self.context)
+            || self.context.tasks.has(TaskKind::Join);
+        if expects_others || self.rejoin.lacks_hosts() || self.lacks_members() || self.namesake.is_some() {
+            return false;
+        }
+        self.map.as_ref().is_none_or(|map| map.is_loaded())
+    }
+
+    /// The worker is ready, although it has joined no other node.
+    pub(super) fn begin_pool(&mut self) {
+        self.rejoin.on_first_worker();
+        self.services.on_reported_alone();
+        self.with_map(|map, context| map.on_first_worker(context));
+        self.become_ready();
+        self.serve_map();
+    }
+}

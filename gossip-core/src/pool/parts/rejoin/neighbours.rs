@@ -1,0 +1,176 @@
+//! A new worker joins its *neighbours*: the ports of its range that were in use on its host when it had bound its own.
+//!
+//! Of two workers, at least one sees the other, so they can't miss each other. Unlike a silent seed, a silent neighbour is
+//! known to run, and may have the only copy of the map. So no timeout ends the wait for it.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::Rejoin;
+use super::schedule::EAGER_WAIT;
+use crate::base::addr::Target;
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::pool::context::Context;
+use crate::pool::exchange::ExchangeError;
+use crate::swim::node::{Member, State};
+use crate::wire::push_pull::RemoteState;
+
+/// The shortest pause between two attempts. A neighbour closes connections until it has registered its pool.
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+
+/// A neighbour that has refused this node for so long is neither starting nor stopping.
+const REFUSAL_LASTS: Duration = Duration::from_secs(1);
+
+/// The longest wait for the seeds' addresses. They decide which address a node advertises, until it has a member.
+const LOOKUP_WAIT: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Neighbours {
+    /// Those that haven't sent their state, or were declared dead before this node was ready.
+    awaited: BTreeMap<SocketAddr, Neighbour>,
+    /// The others, until this node is ready.
+    joined: BTreeMap<NodeName, SocketAddr>,
+    /// The port of one has been found closed.
+    has_ended: bool,
+}
+
+#[derive(Debug)]
+struct Neighbour {
+    since: Time,
+    last_attempt: Option<Time>,
+    refusal: Option<NeighbourRefusal>,
+}
+
+#[derive(Debug)]
+struct NeighbourRefusal {
+    since: Time,
+    is_lasting: bool,
+    error: ExchangeError,
+}
+
+impl Neighbour {
+    fn due(&self, longest: Duration) -> Time {
+        let Some(last) = self.last_attempt else { return self.since };
+        last + last.since(self.since).clamp(FIRST_PAUSE, longest)
+    }
+}
+
+impl Neighbours {
+    pub(super) fn add(&mut self, now: Time, addr: SocketAddr) {
+        self.awaited.insert(addr, Neighbour { since: now, last_attempt: None, refusal: None });
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.awaited.is_empty() && self.joined.is_empty()
+    }
+
+    pub(super) fn on_state(&mut self, addr: SocketAddr, state: &RemoteState) {
+        if self.awaited.remove(&addr).is_some()
+            && let Some(sender) = state.sender()
+            && State::from_wire(sender.state) != Some(State::Left)
+        {
+            self.joined.insert(sender.name.as_ref().into(), addr);
+        }
+    }
+
+    pub(super) fn on_failed(&mut self, now: Time, addr: SocketAddr, error: &ExchangeError) {
+        let Some(neighbour) = self.awaited.get_mut(&addr) else { return };
+        let is_closed = matches!(error, ExchangeError::Connect(broken) if broken.is_refusal());
+        if is_closed || matches!(error, ExchangeError::Foreign(_)) {
+            self.awaited.remove(&addr);
+            self.has_ended |= is_closed;
+        } else if error.is_contact() || error.is_hangup() {
+            let since = neighbour.refusal.as_ref().map_or(now, |refusal| refusal.since);
+            let is_lasting = now.since(since) >= REFUSAL_LASTS;
+            neighbour.refusal = Some(NeighbourRefusal { since, is_lasting, error: error.clone() });
+        }
+    }
+
+    /// Only its port shows whether a dead neighbour has ended or is frozen.
+    pub(super) fn on_gone(&mut self, now: Time, member: &Member) {
+        if let Some(addr) = self.joined.remove(member.name())
+            && member.state == State::Dead
+        {
+            self.add(now, addr);
+        }
+    }
+}
+
+impl Rejoin {
+    /// Queues the attempts that are due. Returns when to call it again.
+    pub(super) fn try_neighbours(&mut self, context: &mut Context) -> Time {
+        let now = context.now();
+        let mut longest = EAGER_WAIT;
+        if self.is_ready {
+            // A frozen neighbour is still tried, because all members that it knows may be gone when it continues.
+            self.neighbours
+                .awaited
+                .retain(|addr, it| it.refusal.is_none() && context.peer_at(*addr).is_none());
+            self.neighbours.joined.clear();
+            longest = longest.max(context.config.reconnect_interval);
+        }
+        let awaits_lookup =
+            self.is_resolving && self.seeds.unresolved.is_none() && self.seeds.table.is_empty();
+        let earliest = if awaits_lookup { self.started + LOOKUP_WAIT } else { Time::ZERO };
+        let mut next = Time::FAR;
+        let mut round = Vec::new();
+        for (addr, neighbour) in &mut self.neighbours.awaited {
+            if self.running.values().any(|(other, _)| other == addr) {
+                continue;
+            }
+            let due = neighbour.due(longest).max(earliest);
+            if due <= now {
+                neighbour.last_attempt = Some(now);
+                round.push(Target { name: None, addr: *addr });
+            } else {
+                next = next.min(due);
+            }
+        }
+        for target in round {
+            self.attempt(context, target);
+        }
+        next
+    }
+
+    pub(crate) fn is_neighbour(&self, addr: SocketAddr) -> bool {
+        self.neighbours.awaited.contains_key(&addr)
+    }
+
+    /// A neighbour that may have the map, and that this node hasn't joined. `None` once the node is ready.
+    pub(crate) fn awaited_neighbour(&self) -> Option<SocketAddr> {
+        self.neighbours.awaited.keys().next().copied().filter(|_| !self.is_ready)
+    }
+
+    pub(crate) fn has_joined_neighbour(&self) -> bool {
+        !self.neighbours.joined.is_empty()
+    }
+
+    /// Whether a neighbour has ended during this node's start, and no absent node may bring back what it had.
+    pub(crate) fn has_outlived_neighbour(&self) -> bool {
+        self.neighbours.has_ended && self.neighbours.awaited.is_empty() && self.lost.is_empty()
+    }
+
+    /// Whether a neighbour has refused this node, and no ready one has shown that the ports belong to this pool.
+    pub(crate) fn is_refused_by_neighbour(&self) -> bool {
+        !self.is_ready
+            && !self.is_vouched_for
+            && self.neighbours.awaited.values().any(|it| it.refusal.is_some())
+    }
+
+    /// A neighbour that keeps refusing this node, and its error. `None` while a silent one may still accept it.
+    pub(crate) fn neighbour_refusal(&self) -> Option<(SocketAddr, &ExchangeError)> {
+        let awaited = &self.neighbours.awaited;
+        if !self.is_refused_by_neighbour() || awaited.values().any(|it| it.refusal.is_none()) {
+            return None;
+        }
+        awaited.iter().find_map(|(addr, neighbour)| {
+            neighbour
+                .refusal
+                .as_ref()
+                .filter(|refusal| refusal.is_lasting)
+                .map(|refusal| (*addr, &refusal.error))
+        })
+    }
+}

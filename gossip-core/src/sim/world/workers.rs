@@ -1,0 +1,81 @@
+//! Workers: identical processes that share an IP address, a seed port and a map file.
+//!
+//! Each is a host of its own, so faults affect one at a time. The file is only imitated: a new worker restores the latest
+//! save at its address, and saves aren't merged.
+
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use crate::pool::api::config::PoolConfig;
+use crate::pool::machine::Worker;
+use crate::sim::app::Script;
+use crate::sim::host::Host;
+use crate::sim::network::ports::HostId;
+use crate::sim::world::World;
+
+const SEED_PORT: u16 = 7946;
+const WORKER_PORTS: RangeInclusive<u16> = 7947..=7999;
+
+/// The seed port stays closed for this long after its holder has ended.
+const VACANCY: Duration = Duration::from_millis(200);
+
+impl World {
+    /// Starts `count` workers at `ip`, on the lowest free ports from 7947. One worker there also answers on port 7946. All
+    /// bind their ports before any looks for its neighbours. To replace a worker, spawn another instead of restarting it.
+    pub fn spawn_workers(&mut self, ip: IpAddr, count: usize, config: &PoolConfig) -> Vec<HostId> {
+        let pool = self.checked(config);
+        let mut bound: Vec<_> = self.hosts_at(ip).filter(|host| host.is_up()).map(Host::addr).collect();
+        bound.retain(|addr| WORKER_PORTS.contains(&addr.port()));
+        let range = WORKER_PORTS.map(|port| SocketAddr::new(ip, port));
+        let free: Vec<_> = range.filter(|addr| !bound.contains(addr)).take(count).collect();
+        if free.len() < count {
+            self.fail(&format!("{ip} has only {} free ports for workers", free.len()));
+        }
+        bound.extend(&free);
+        let saver =
+            self.hosts_at(ip).filter(|host| host.worker.is_some()).max_by_key(|host| host.disk.saved_at);
+        let file = saver.and_then(|host| host.disk.file.clone());
+
+        let mut workers = Vec::new();
+        for addr in free {
+            let id = self.add_stopped(None, None, pool.clone(), Script::default());
+            let host = &mut self.hosts[id.index()];
+            let neighbours = bound.iter().copied().filter(|other| *other != addr).collect();
+            host.worker = Some(Worker { ports: WORKER_PORTS, seed_port: SEED_PORT, neighbours });
+            host.identity.addr = addr.into();
+            host.disk.file.clone_from(&file);
+            self.also_reach_at(id, addr);
+            workers.push(id);
+        }
+        for &id in &workers {
+            self.start(id);
+        }
+        self.fill_seed_port(ip);
+        workers
+    }
+
+    fn hosts_at(&self, ip: IpAddr) -> impl Iterator<Item = &Host> {
+        self.hosts.iter().filter(move |host| host.addr().ip() == ip)
+    }
+
+    /// A process has ended or resumed, so a worker may find the seed port free.
+    pub(super) fn offer_seed_port(&mut self, host: HostId) {
+        if self.hosts[host.index()].worker.is_some() {
+            let ip = self.addr(host).ip();
+            self.after(VACANCY, move |world| world.fill_seed_port(ip));
+        }
+    }
+
+    fn fill_seed_port(&mut self, ip: IpAddr) {
+        let addr = SocketAddr::new(ip, SEED_PORT);
+        if self.fabric.ports.at(addr).is_some_and(|holder| self.is_up(holder)) {
+            return;
+        }
+        let running =
+            self.hosts_at(ip).find(|host| host.worker.is_some() && host.is_up() && !host.is_paused());
+        if let Some(id) = running.map(|host| host.id) {
+            self.also_reach_at(id, addr);
+        }
+    }
+}

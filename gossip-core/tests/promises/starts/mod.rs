@@ -1,0 +1,109 @@
+//! Deployments in which an address isn't one process: replicas behind a load balancer, and hosts with several workers.
+//!
+//! The other checks identify a process by its host, so each seed plays these two in worlds of their own.
+
+mod balancer;
+mod workers;
+
+use std::time::Duration;
+
+use gossip_core::sim::guest::Failure;
+use gossip_core::sim::{HostId, World};
+
+use crate::findings::Findings;
+use crate::table::Promise;
+
+pub fn play(findings: &mut Findings, is_replay: bool) {
+    for script in [balancer::play, workers::play] {
+        let world = World::new(findings.seed).quiet();
+        let mut stage = Stage { world, findings: &mut *findings, is_replay, starting: Vec::new() };
+        let result = Failure::catch(|| script(&mut stage));
+        stage.check(Promise::SimulatorInvariants, result.is_ok(), |_| result.unwrap_err().what);
+        let report = stage.world.report();
+        findings.events += report.events;
+        findings.fingerprint ^= report.fingerprint;
+    }
+}
+
+struct Stage<'a> {
+    world: World,
+    findings: &'a mut Findings,
+    is_replay: bool,
+    starting: Vec<Starting>,
+}
+
+/// A node that isn't ready yet, and the version of the map that it must have by then.
+struct Starting {
+    node: HostId,
+    version: u32,
+    promise: Promise,
+}
+
+impl Stage<'_> {
+    fn step(&mut self, what: &str) {
+        self.findings.steps += 1;
+        if self.is_replay {
+            println!("{:?} {what}", self.world.now());
+        }
+    }
+
+    fn check(&mut self, promise: Promise, is_kept: bool, describe: impl FnOnce(&World) -> String) {
+        *self.findings.armed.entry(promise).or_default() += 1;
+        if !is_kept {
+            let what = format!("at {:?}: {}", self.world.now(), describe(&self.world));
+            self.findings.broken.entry((promise, promise.kind())).or_insert(what);
+        }
+    }
+
+    /// Each version of the map has its number as its only key. So an outdated map lacks a write or a deletion.
+    fn write(&mut self, node: HostId, version: u32) {
+        self.world.put(node, &version.to_string(), b"", gossip_core::Put::default()).unwrap();
+        self.world.remove(node, &(version - 1).to_string(), false).unwrap();
+    }
+
+    /// Lets time pass, and checks each node in the event that makes it ready.
+    fn pass(&mut self, time: Duration) {
+        let end = self.world.now() + time;
+        let mut is_over = false;
+        while !is_over {
+            is_over = self.world.run_some(end, if self.starting.is_empty() { usize::MAX } else { 1 });
+            let world = &self.world;
+            self.starting.retain(|it| world.is_up(it.node));
+            let ready: Vec<_> = self.starting.extract_if(.., |it| world.is_ready(it.node)).collect();
+            for Starting { node, version, promise } in ready {
+                self.step(&format!("{} is ready", self.world.name(node)));
+                if version > 0 {
+                    self.check(promise, has_version(&self.world, node, version), |world| {
+                        format!("{} is ready without version {version} of the map", world.name(node))
+                    });
+                }
+            }
+        }
+    }
+
+    /// Returns whether the condition has been met within `limit`.
+    fn pass_until(&mut self, limit: Duration, condition: impl Fn(&Self) -> bool) -> bool {
+        let end = self.world.now() + limit;
+        while !condition(self) && self.world.now() < end {
+            self.pass(Duration::from_millis(100));
+        }
+        condition(self)
+    }
+
+    fn expect_one_ready_pool(&mut self, promise: Promise, limit: Duration) {
+        let is_kept = self.pass_until(limit, |stage| stage.starting.is_empty() && stage.world.converged());
+        let unready = self.starting.first().map(|it| it.node);
+        self.check(promise, is_kept, |world| match unready {
+            Some(node) => {
+                format!("{} is not ready: {:?}", world.name(node), world.machine(node).why_not_ready())
+            }
+            None => world.describe(),
+        });
+    }
+}
+
+/// Whether the node has this version or a later one.
+fn has_version(world: &World, node: HostId, version: u32) -> bool {
+    let map = world.machine(node).map().unwrap();
+    !map.is_empty() && (1..version).all(|older| map.get(&older.to_string()).is_none())
+}
