@@ -45,7 +45,8 @@ impl Bound {
         }
     }
 
-    fn try_bind(addrs: &[SocketAddr]) -> Result<Self, NetError> {
+    /// Makes a single attempt.
+    pub(super) fn try_bind(addrs: &[SocketAddr]) -> Result<Self, NetError> {
         let mut bound = Self { addrs: Vec::new(), tcp: Vec::new(), udp: Vec::new() };
         for &addr in addrs {
             let mut addr = unmapped(addr);
@@ -153,6 +154,15 @@ fn bind_udp(addr: SocketAddr) -> io::Result<Own<UdpSocket>> {
         join(&socket);
         Ok(socket.into())
     })
+}
+
+/// Finds that out by binding the address for a moment. TCP wouldn't do, because outgoing connections use ports too.
+pub(crate) fn is_udp_in_use(addr: SocketAddr) -> Result<bool, NetError> {
+    match bind_udp(addr) {
+        Ok(_) => Ok(false),
+        Err(reason) if reason.kind() == io::ErrorKind::AddrInUse => Ok(true),
+        Err(reason) => Err(NetError::Bind { protocol: "udp", addr, reason }),
+    }
 }
 
 fn bind(socket: &Socket, addr: SocketAddr) -> io::Result<()> {

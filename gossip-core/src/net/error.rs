@@ -127,6 +127,14 @@ pub enum NetError {
     /// The datagram begins with `0xFE`, which is reserved for pools. It was not sent.
     #[error("datagram begins with 0xfe, which is reserved for pools")]
     ReservedByte,
+    /// All `worker_ports` are in use, or another application uses them.
+    #[error("{text}")]
+    WorkerPorts {
+        /// The cause, and the setting to change.
+        text: String,
+        /// `EADDRINUSE`.
+        reason: io::Error,
+    },
 }
 
 impl NetError {
@@ -135,6 +143,7 @@ impl NetError {
         match self {
             Self::Bind { reason, .. }
             | Self::Adopt { reason, .. }
+            | Self::WorkerPorts { reason, .. }
             | Self::Register(reason)
             | Self::Resolve { reason, .. }
             | Self::Dial { reason, .. }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
-use gossip_os::{SocketId, defer_accept, use_linux};
+use gossip_os::{SocketId, use_linux};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
+use tokio::task::{JoinHandle, JoinSet};
 use tracing::warn;
 
 use crate::base::ids::PoolId;
@@ -20,17 +20,18 @@ use crate::net::bind::Bound;
 use crate::net::error::NetError;
 use crate::net::inbound::InboundStream;
 use crate::net::inherited::Sockets;
+use crate::net::loops::Loops;
 use crate::net::port_routes::{PoolInbox, PortRoutes};
 use crate::net::scope::Scope;
+use crate::net::seed_port::SeedPort;
 use crate::net::stats::{Counters, PoolCounters, PoolPortStats, PortStats};
-use crate::net::tcp::accept_loop::{AcceptLoop, AcceptSocket, Spare};
 use crate::net::tcp::connection_limit::ConnectionLimit;
 use crate::net::tcp::listener::{ListenOptions, Listener};
 use crate::net::tcp::sniff::Sniffer;
 use crate::net::udp::buffers::Buffers;
 use crate::net::udp::packets::Packets;
 use crate::net::udp::pool_inbox::{InboxReceiver, pool_inbox};
-use crate::net::udp::{PacketLoop, UdpSender, fixed_destinations, scratch};
+use crate::net::udp::{UdpSender, fixed_destinations};
 use crate::net::wait::clock::TimeSource;
 use crate::net::wait::queue::QueueStats;
 
@@ -89,6 +90,10 @@ pub struct Port {
     sniffing: Arc<ConnectionLimit>,
     counters: Arc<Counters>,
     sender: UdpSender,
+    /// The addresses at which a worker wants its seed port.
+    seed_addrs: Option<watch::Sender<Vec<SocketAddr>>>,
+    /// It has sockets while this node has the seed port.
+    seed_sender: UdpSender,
     destinations: Vec<Option<IpAddr>>,
     scope: Scope,
     /// The smallest receive buffer of a UDP socket.
@@ -154,6 +159,13 @@ impl Port {
         Self::over(bound, config)
     }
 
+    /// Like `bind`, but a forked child doesn't wait for its parent to release the port.
+    pub(crate) fn try_bind(config: PortConfig) -> Result<Self, NetError> {
+        let bound = Bound::try_bind(&config.bind)?;
+        bound.set_recv_buffers(config.udp_recv_buffer);
+        Self::over(bound, config)
+    }
+
     /// Uses `sockets` instead of `config.bind`. On an error they are closed, and their duplicates are unchanged.
     pub fn adopt(sockets: Sockets, config: PortConfig) -> Result<Self, NetError> {
         let bound = Bound::adopt(sockets)?;
@@ -167,6 +179,7 @@ impl Port {
         let counters = Arc::new(Counters::default());
         let failed = |reason| NetError::Bind { protocol: "udp", addr: bound.addrs[0], reason };
         let sender = UdpSender::new(&bound.udp, Arc::clone(&counters)).map_err(failed)?;
+        let seed_sender = UdpSender::new(&[], Arc::clone(&counters)).map_err(failed)?;
         let destinations = fixed_destinations(&bound.udp).map_err(failed)?;
         bound.prepare(config.udp_recv_buffer)?;
         let (ending, ended) = bounded(0);
@@ -178,6 +191,8 @@ impl Port {
             buffers: Buffers::new(),
             counters,
             sender,
+            seed_addrs: None,
+            seed_sender,
             destinations,
             scope: Scope::default(),
             recv_buffer: bound.recv_buffer(),
@@ -191,6 +206,25 @@ impl Port {
     pub fn logging_to(mut self, scope: Scope) -> Self {
         self.scope = scope;
         self
+    }
+
+    /// Also serves this port on the same addresses, whenever it is free.
+    pub(crate) fn with_seed_port(mut self, port: u16) -> Self {
+        let addrs = self.local_addrs().iter().map(|addr| SocketAddr::new(addr.ip(), port));
+        self.seed_addrs = Some(watch::Sender::new(addrs.collect()));
+        self
+    }
+
+    /// Moves the seed port to other addresses. An empty list releases it.
+    pub(crate) fn set_seed_addrs(&self, addrs: &[SocketAddr]) {
+        if let Some(wanted) = &self.seed_addrs {
+            wanted.send_if_modified(|wanted| std::mem::replace(wanted, addrs.to_vec()) != addrs);
+        }
+    }
+
+    /// Sends datagrams from the seed port.
+    pub(crate) fn seed_sender(&self) -> &UdpSender {
+        &self.seed_sender
     }
 
     /// The smallest receive buffer that the kernel has granted, in bytes.
@@ -216,9 +250,15 @@ impl Port {
             PortState::Bound(bound, ending) => {
                 let _runtime = handle.enter();
                 let (accepts, accepting) = watch::channel(());
-                let loops = self.loops(bound, &clock, &accepting).inspect_err(|_| self.release())?;
+                let loops = self.loops(clock, accepting);
+                let running = loops.spawn(bound, &self.destinations).inspect_err(|_| self.release())?;
+                let seed_port = self.seed_addrs.as_ref().map(|wanted| {
+                    let loops = Loops { is_seed_port: true, ..loops };
+                    let port = SeedPort::new(loops, wanted.subscribe(), self.seed_sender.clone());
+                    handle.spawn(self.scope.clone().run(port.run()))
+                });
                 let (stop, stopped) = watch::channel(());
-                handle.spawn(run(loops, stopped, ending));
+                handle.spawn(run(running, seed_port, stopped, ending));
                 *state = PortState::Running { _stop: stop, accepts: Some(accepts), kept: None };
                 Ok(())
             }
@@ -387,15 +427,10 @@ impl Port {
     fn release(&self) {
         self.port_routes.close();
         self.sender.close();
+        self.seed_sender.close();
     }
 
-    /// Creates the loops for the sockets of `bound`. It must be called inside the runtime.
-    fn loops(
-        &self,
-        bound: Bound,
-        clock: &TimeSource,
-        accepts: &watch::Receiver<()>,
-    ) -> Result<JoinSet<()>, NetError> {
+    fn loops(&self, clock: TimeSource, accepts: watch::Receiver<()>) -> Loops {
         let sniff_timeout = self.config.sniff_timeout;
         let deferred = if use_linux() && sniff_timeout >= 2 * DEFERRED { DEFERRED } else { Duration::ZERO };
         let sniffer = Arc::new(Sniffer {
@@ -403,37 +438,19 @@ impl Port {
             counters: Arc::clone(&self.counters),
             sniff_timeout,
             deferred,
-            clock: clock.clone(),
+            clock,
             limiter: Mutex::default(),
             silent: Mutex::default(),
             next_proxied: Mutex::default(),
         });
-        let mut loops = JoinSet::new();
-        for tcp in bound.tcp {
-            let adopted = self.adopted.map(|_| SocketId::of(&tcp));
-            defer_accept(&tcp, deferred);
-            let socket = AcceptSocket::new(tcp, adopted.is_some()).map_err(NetError::Register)?;
-            let accept_loop = AcceptLoop {
-                sniffer: Arc::clone(&sniffer),
-                limit: Arc::clone(&self.sniffing),
-                spare: Spare::new(),
-                scope: self.scope.clone(),
-                accepts: accepts.clone(),
-            };
-            loops.spawn(self.scope.clone().run(accept_loop.run(socket, adopted)));
+        Loops {
+            sniffer,
+            sniffing: Arc::clone(&self.sniffing),
+            scope: self.scope.clone(),
+            accepts,
+            is_inherited: self.adopted.is_some(),
+            is_seed_port: false,
         }
-        for (udp, &destination) in bound.udp.into_iter().zip(&self.destinations) {
-            let scratch = scratch().map_err(NetError::Register)?;
-            let packet_loop = PacketLoop {
-                port_routes: Arc::clone(&self.port_routes),
-                counters: Arc::clone(&self.counters),
-                clock: clock.clone(),
-                destination,
-                limiter: Mutex::default(),
-            };
-            loops.spawn(self.scope.clone().run(packet_loop.run(Arc::new(udp), scratch)));
-        }
-        Ok(loops)
     }
 }
 
@@ -444,8 +461,16 @@ impl Drop for Port {
 }
 
 /// Lets `loops` run until the port is closed, then ends them and waits for their end.
-async fn run(mut loops: JoinSet<()>, mut stopped: watch::Receiver<()>, ending: Sender<()>) {
+async fn run(
+    mut loops: JoinSet<()>,
+    seed_port: Option<JoinHandle<()>>,
+    mut stopped: watch::Receiver<()>,
+    ending: Sender<()>,
+) {
     while stopped.changed().await.is_ok() {}
     loops.shutdown().await;
+    if let Some(task) = seed_port {
+        let _ = task.await;
+    }
     drop(ending);
 }

@@ -90,6 +90,9 @@ pub enum Error {
     /// A bug in the library. Please report it.
     #[error("internal error: {0}")]
     Internal(String),
+    /// [`connect`](crate::connect) has timed out, for this reason. Nothing stays open.
+    #[error("this worker is not ready: {0}")]
+    NotReady(String),
 }
 
 impl Error {

@@ -5,6 +5,7 @@
 //! | folder | contents |
 //! | --- | --- |
 //! | `handles` | the public types: `Gossip`, `Pool` and their async forms |
+//! | `connect` | the defaults and environment variables with which one call opens a worker |
 //! | `node` | the state behind the handles, from start to shutdown |
 //! | `driver` | the task that owns a pool's machine, and the tasks for its TCP connections |
 //! | `events` | event queues, delegates and callbacks |
@@ -20,6 +21,7 @@ pub mod buffers;
 pub mod call;
 mod clock;
 pub mod config;
+pub mod connect;
 mod driver;
 mod entropy;
 pub mod error;

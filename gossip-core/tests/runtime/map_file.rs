@@ -11,16 +11,16 @@ use gossip_core::{Delegate, Error, Gossip, MapChange, Pool, PoolConfig, PoolId, 
 
 use super::support::*;
 
-struct Folder(PathBuf);
+pub(crate) struct Folder(pub(crate) PathBuf);
 
 impl Folder {
-    fn new(test: &str) -> Self {
+    pub(crate) fn new(test: &str) -> Self {
         let path = std::env::temp_dir().join(format!("gossip map {test} {}", std::process::id()));
         fs::create_dir_all(&path).unwrap();
         Self(path)
     }
 
-    fn names(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         let entries = fs::read_dir(&self.0).unwrap();
         let mut names: Vec<_> =
             entries.map(|it| it.unwrap().file_name().to_string_lossy().into_owned()).collect();
@@ -35,11 +35,11 @@ impl Drop for Folder {
     }
 }
 
-fn with_file(path: &Path) -> PoolConfig {
+pub(crate) fn with_file(path: &Path) -> PoolConfig {
     PoolConfig { map_size: 1 << 20, map_file: path.to_str().unwrap().into(), ..quick(1) }
 }
 
-fn start(path: &Path) -> (Gossip, Pool) {
+pub(crate) fn start(path: &Path) -> (Gossip, Pool) {
     let gossip = node("a");
     let pool = gossip.register_pool(with_file(path), None).unwrap();
     gossip.start().unwrap();
@@ -53,7 +53,7 @@ fn save(path: &Path, keys: &[&str]) {
     gossip.shutdown(PATIENCE).unwrap();
 }
 
-fn keys(pool: &Pool) -> Vec<String> {
+pub(crate) fn keys(pool: &Pool) -> Vec<String> {
     pool.entries("").unwrap().iter().map(|entry| entry.key().to_owned()).collect()
 }
 
@@ -130,6 +130,38 @@ fn a_huge_file_is_refused_before_it_is_read() {
     File::options().write(true).open(&path).unwrap().set_len(1 << 40).unwrap();
 
     assert!(refusal(with_file(&path)).contains("has 1099511627776 bytes, far more than map_size allows"));
+}
+
+/// What this thread has read so far (proc_pid_io(5)), if the system counts that.
+fn bytes_read() -> Option<u64> {
+    fs::read_to_string("/proc/thread-self/io").ok()?.lines().next()?.strip_prefix("rchar: ")?.parse().ok()
+}
+
+#[test]
+fn a_file_that_is_too_large_for_map_size_is_refused_by_its_beginning_unless_its_entries_have_expired() {
+    let folder = Folder::new("too large");
+    let [padded, full, expired] = ["padded", "full", "expired"].map(|name| folder.0.join(name));
+    save(&padded, &["flag"]);
+    File::options().write(true).open(&padded).unwrap().set_len(1 << 30).unwrap();
+    let (gossip, pool, _) = started_with("a", PoolConfig { map_size: 64 << 20, ..with_file(&full) });
+    for key in 0..20 {
+        let put = Put { ttl: Some(Duration::from_secs(3600)), ..Put::default() };
+        pool.put(&key.to_string(), &vec![7; 1 << 20], put).unwrap();
+    }
+    gossip.shutdown(PATIENCE).unwrap();
+    // The same file, saved in 1970.
+    let mut content = fs::read(&full).unwrap();
+    content[14..22].fill(0);
+    let (entries, checksum) = content.split_last_chunk_mut().unwrap();
+    *checksum = crc32fast::hash(entries).to_be_bytes();
+    fs::write(&expired, content).unwrap();
+    let before = bytes_read();
+
+    assert!(refusal(with_file(&padded)).contains("far more than map_size allows, and is damaged"));
+    assert!(refusal(with_file(&full)).contains("far more than map_size allows; set map_size"));
+
+    assert!(bytes_read() <= before.map(|bytes| bytes + (10 << 20)));
+    assert!(keys(&start(&expired).1).is_empty());
 }
 
 #[test]

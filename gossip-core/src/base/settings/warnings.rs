@@ -6,13 +6,18 @@ use tracing::warn;
 #[derive(Debug, Clone, Default)]
 pub struct Warnings(Vec<(&'static str, Warning)>);
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) enum Warning {
     /// Usually from an unset variable in a start script.
     EmptyKeyFile,
     EmptyMapFile,
     /// Milliseconds, which the agent and Python would read as seconds.
     NoUnit(u64),
+    /// Without its value, which may be a secret.
+    IgnoredVariable {
+        name: String,
+        advice: String,
+    },
 }
 
 impl Warnings {
@@ -20,6 +25,24 @@ impl Warnings {
     pub(super) fn replace(&mut self, key: &'static str, warning: Option<Warning>) {
         self.0.retain(|(other, _)| *other != key);
         self.0.extend(warning.map(|warning| (key, warning)));
+    }
+
+    pub(crate) fn ignore_variable(&mut self, name: &str, advice: String) {
+        self.0.push(("", Warning::IgnoredVariable { name: name.escape_debug().to_string(), advice }));
+    }
+
+    /// The warnings that environment variables can cause, for a binding that logs them itself.
+    pub fn about_variables(&self) -> Vec<String> {
+        let line = |(_, warning): &(_, Warning)| match warning {
+            Warning::IgnoredVariable { name, advice } => {
+                Some(format!("the variable {name} is ignored; {advice}"))
+            }
+            Warning::EmptyMapFile => {
+                Some("map_file is empty, so the map is not saved; set it to a path, or leave it out".into())
+            }
+            Warning::EmptyKeyFile | Warning::NoUnit(_) => None,
+        };
+        self.0.iter().filter_map(line).collect()
     }
 
     pub(crate) fn log(&self) {
@@ -33,6 +56,9 @@ impl Warnings {
                     hint = "set map_file to a path on a lasting volume, or leave it out; without a file, the map is not saved",
                     "map_file is empty"
                 ),
+                Warning::IgnoredVariable { name, advice } => {
+                    warn!(variable = %name, hint = advice, "an environment variable is ignored");
+                }
                 Warning::NoUnit(value) => warn!(
                     %key,
                     value,

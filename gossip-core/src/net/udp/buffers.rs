@@ -140,7 +140,7 @@ impl Account {
             slot.extend_from_slice(bytes);
             slot
         };
-        Some(PacketBuf { storage, asked: None, account: Arc::clone(self) })
+        Some(PacketBuf { storage, asked: None, is_at_seed_port: false, account: Arc::clone(self) })
     }
 }
 
@@ -149,6 +149,8 @@ pub struct PacketBuf {
     storage: Vec<u8>,
     /// The address of this host that the datagram was sent to, where there are several.
     pub(in crate::net) asked: Option<IpAddr>,
+    /// It has arrived at the seed port of a worker.
+    pub(crate) is_at_seed_port: bool,
     account: Arc<Account>,
 }
 

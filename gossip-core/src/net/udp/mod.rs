@@ -85,6 +85,7 @@ pub(super) struct PacketLoop {
     pub(super) counters: Arc<Counters>,
     pub(super) clock: TimeSource,
     pub(super) destination: Option<IpAddr>,
+    pub(super) is_seed_port: bool,
     /// For warnings that concern no pool.
     pub(super) limiter: Mutex<Limiter>,
 }
@@ -255,7 +256,7 @@ impl PacketLoop {
             self.counters.packets_no_buffer.raise();
             return None;
         };
-        copy.asked = asked;
+        (copy.asked, copy.is_at_seed_port) = (asked, self.is_seed_port);
         match packets.put(Datagram { from, received, bytes: copy }) {
             Ok(waker) => {
                 counters.packets_received.raise();
@@ -319,6 +320,16 @@ struct Outgoing {
 impl UdpSender {
     /// Duplicates `sockets`.
     pub(super) fn new(sockets: &[Own<UdpSocket>], counters: Arc<Counters>) -> std::io::Result<Self> {
+        let sender = Self { sockets: Arc::default(), counters };
+        sender.replace_sockets(sockets)?;
+        Ok(sender)
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        !self.sockets.load().is_empty()
+    }
+
+    pub(super) fn replace_sockets(&self, sockets: &[Own<UdpSocket>]) -> std::io::Result<()> {
         let mut outgoing = Vec::new();
         for socket in sockets {
             let addrs = addrs_of(&SockRef::from(socket))?;
@@ -330,7 +341,8 @@ impl UdpSender {
                 socket: Arc::clone(&socket),
             }));
         }
-        Ok(Self { sockets: Arc::new(ArcSwap::from_pointee(outgoing)), counters })
+        self.sockets.store(Arc::new(outgoing));
+        Ok(())
     }
 
     /// Sends from the best socket for `to`. If the send buffer is full, the datagram is dropped and counted.

@@ -6,10 +6,14 @@ use std::time::{Duration, SystemTime};
 
 use crate::base::limit::warn_limited;
 use crate::base::time::Time;
+use crate::pool::api::map_entry::MapEntry;
 use crate::pool::machine::Machine;
+pub(crate) use crate::pool::parts::map::SaveEnd;
 #[cfg(feature = "net")]
 pub(crate) use crate::pool::parts::map::file::{HEADER_LEN, MAGIC};
 pub use crate::pool::parts::map::file::{MapFileError, MapSnapshot, RestoredMap};
+#[cfg(feature = "net")]
+pub(crate) use crate::pool::parts::map::file_merge::FileDifference;
 
 impl Machine {
     /// Starts with the entries of a file. Call it before any input.
@@ -23,7 +27,7 @@ impl Machine {
     pub fn poll_map_save(&mut self, now: Time, clock: impl FnOnce() -> SystemTime) -> Option<MapSnapshot> {
         self.map.as_ref().filter(|map| map.is_save_due(now))?;
         self.at(now);
-        self.map.as_mut()?.begin_save(&self.context, clock)
+        Some(self.map.as_mut()?.begin_save(&self.context, clock))
     }
 
     /// The snapshot is on the disk, or could not be written for this reason.
@@ -33,6 +37,11 @@ impl Machine {
 
     /// The same with the number of bytes that were written.
     pub(crate) fn end_map_save(&mut self, now: Time, result: Result<u64, String>) {
+        self.handle_save_end(now, result.map(SaveEnd::written));
+    }
+
+    /// The same for a host whose file may be shared with other workers.
+    pub(crate) fn handle_save_end(&mut self, now: Time, result: Result<SaveEnd, String>) {
         self.at(now);
         self.with_map(|map, context| map.end_save(context, result));
     }
@@ -47,7 +56,30 @@ impl Machine {
     #[cfg(feature = "net")]
     pub(crate) fn end_map_check(&mut self, now: Time, is_there: bool) {
         self.at(now);
-        self.with_map(|map, context| map.end_check(context.now(), is_there));
+        self.with_map(|map, _| map.end_check(is_there));
+    }
+
+    /// Other workers save in the same file, so the node isn't ready before the host has read it a second time.
+    pub(crate) fn share_map_file(&mut self) {
+        self.with_map(|map, _| map.plan_second_read());
+    }
+
+    /// The snapshot with which the host is to compare the file now, if that read is due.
+    pub(crate) fn poll_map_reread(
+        &mut self,
+        now: Time,
+        clock: impl FnOnce() -> SystemTime,
+    ) -> Option<MapSnapshot> {
+        if !self.map.as_mut()?.begin_second_read() {
+            return None;
+        }
+        self.at(now);
+        Some(self.map.as_ref()?.snapshot(&self.context, clock()))
+    }
+
+    pub(crate) fn end_map_reread(&mut self, now: Time, newer: Vec<MapEntry>) {
+        self.at(now);
+        self.with_map(|map, context| map.end_second_read(context.now(), newer));
     }
 
     /// What to save when the pool ends, unless the file is known to have it.

@@ -44,11 +44,20 @@ impl Machine {
             self.serve_rejoin();
             self.serve_map();
         }
+        // With no neighbour left, the file is final, and can be read while the seeds are tried.
+        if self.rejoin.awaited_neighbour().is_none() && !self.rejoin.has_joined_neighbour() {
+            self.has_current_file();
+        }
         // Until its program waits, a worker without seeds may still be given some.
         let has_begun = self.rejoin.has_seeds(&self.context) || self.context.tasks.has(TaskKind::Ready);
-        if has_begun && self.is_first_worker() {
+        if has_begun && self.is_first_worker() && self.has_current_file() {
             self.begin_pool();
         }
+    }
+
+    /// The last condition of readiness. The first call makes the host read a shared file again.
+    pub(super) fn has_current_file(&mut self) -> bool {
+        self.map.as_mut().is_none_or(|map| map.has_had_second_read())
     }
 
     fn is_first_worker(&self) -> bool {

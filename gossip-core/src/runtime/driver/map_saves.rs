@@ -10,7 +10,7 @@ use tracing::warn;
 use crate::base::lock::lock;
 use crate::base::time::Time;
 use crate::net::scope::Scope;
-use crate::pool::machine::map_file::MapSnapshot;
+use crate::pool::machine::map_file::{MapSnapshot, SaveEnd};
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::Input;
@@ -80,7 +80,7 @@ impl SharedFile {
 }
 
 /// This also frees the entries that have been replaced since the snapshot, for which the driver has no time.
-fn save(file: &mut MapFile, snapshot: MapSnapshot) -> Result<u64, String> {
+fn save(file: &mut MapFile, snapshot: MapSnapshot) -> Result<SaveEnd, String> {
     file.save(&snapshot).map_err(|error| error.to_string())
 }
 
@@ -88,11 +88,23 @@ impl Driver {
     pub(super) fn save_map(&mut self, now: Time) {
         // A pool that stops has its last save.
         let Some(saver) = self.map_saver.as_mut().filter(|_| !self.stopping) else { return };
+        if let Some(snapshot) = self.core.machine.poll_map_reread(now, Clock::wall) {
+            let inputs = self.shared.resources.inputs.clone();
+            let report = move |newer| _ = inputs.send(Input::MapReread(newer));
+            if saver
+                .file
+                .clone()
+                .on_thread(move |file| file.newer_entries(&snapshot), report.clone())
+                .is_err()
+            {
+                report(Vec::new());
+            }
+        }
         let Some(snapshot) = self.core.machine.poll_map_save(now, Clock::wall) else { return };
         let (inputs, (ended, has_succeeded)) = (self.shared.resources.inputs.clone(), oneshot::channel());
         saver.latest = Some((now, has_succeeded));
-        let report = move |saved: Result<u64, String>| {
-            let _ = ended.send(saved.is_ok());
+        let report = move |saved: Result<SaveEnd, String>| {
+            let _ = ended.send(matches!(saved, Ok(SaveEnd::Saved { .. })));
             let _ = inputs.send(Input::MapSaved(saved));
         };
         if let Err(error) = saver.file.clone().on_thread(|file| save(file, snapshot), report) {

@@ -38,7 +38,12 @@ impl Driver {
             Some((peer, asked)) if peer == to => Some(asked),
             _ => self.address.source(to),
         };
-        let Err(error) = self.sender.try_send_from(source, &self.datagram, to) else {
+        let sender = if self.seed_port_peer == Some(to) {
+            self.shared.resources.port.seed_sender()
+        } else {
+            &self.sender
+        };
+        let Err(error) = sender.try_send_from(source, &self.datagram, to) else {
             return trace!(target: LOG, %to, bytes = self.datagram.len(), "datagram sent");
         };
         trace!(target: LOG, %to, %error, "datagram not sent");

@@ -49,6 +49,8 @@ impl Driver {
         }
         if self.calls.are_done() {
             self.shared.leave_confirmed.store(self.core.machine.leave_confirmed(), Relaxed);
+            self.shared.leave_kept_map.store(self.core.machine.leave_kept_map(), Relaxed);
+            self.shared.has_written_map.store(self.core.machine.has_written_map(), Relaxed);
             self.calls.send_outcomes();
         }
         if self.pending_notices.capacity() > PENDING_KEPT && count < self.pending_notices.capacity() / 4 {

@@ -20,6 +20,7 @@ use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
+use crate::runtime::node::worker;
 use crate::runtime::threads::callers::ShutdownWait;
 
 interruptible!(
@@ -63,6 +64,8 @@ interruptible!(
     /// With [`min_members`](crate::PoolConfig::min_members), the result is [`Readiness::Incomplete`] until the node has
     /// listed that many members, even without seeds.
     ///
+    /// A [worker](crate::Config::worker_ports) fails with [`Error::Net`] if another application has its ports.
+    ///
     /// Like [`join`](Self::join), it also waits for [`merge_remote_state`](crate::Delegate::merge_remote_state).
     pub async fn wait_ready(&self, timeout: Duration) -> Result<Readiness, Error> {
         let deadline = self.0.resources.clock.now() + timeout;
@@ -75,6 +78,11 @@ interruptible!(
         let readiness = Readiness::of(&self.0.request(command).await??).ok_or(Error::Cancelled)?;
         if readiness == Readiness::Joined {
             self.await_merges(deadline).await;
+        }
+        if readiness == Readiness::Incomplete
+            && let Ok(Some(addr)) = self.0.with_machine(|machine, _| Ok(machine.other_application())).await
+        {
+            return Err(worker::other_application(addr).into());
         }
         Ok(readiness)
     }
@@ -96,6 +104,21 @@ immediate!(
     /// It is false before a leave, and again after a join. You can still read it after the shutdown.
     pub fn leave_confirmed(&self) -> bool {
         self.0.leave_confirmed.load(Relaxed)
+    }
+
+    /// Whether the map outlives the latest [`leave`](Self::leave): a member that stays has confirmed its shared entries and
+    /// deletions, or they are saved in the `map_file`, or there are none. Unlike
+    /// [`leave_confirmed`](Self::leave_confirmed), it is false for the last member of a pool without a file.
+    ///
+    /// It is false before a leave, and again after a join. You can still read it after the shutdown.
+    pub fn leave_kept_map(&self) -> bool {
+        self.0.leave_kept_map.load(Relaxed)
+    }
+
+    /// For bindings: whether this node had written or deleted a shared entry when its latest leave ended.
+    #[doc(hidden)]
+    pub fn has_written_map(&self) -> bool {
+        self.0.has_written_map.load(Relaxed)
     }
 
     /// Adds up to 64 seeds, in the format of [`join`](Self::join), and returns at once. Like the configured seeds, they

@@ -3,7 +3,7 @@
 //! The file's folder stays open. So a later mount, rename or `chroot` can't lead a save to another folder's file.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, BufReader, ErrorKind, Read, Seek, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{self, Path, PathBuf};
@@ -13,9 +13,12 @@ use rustix::fs::{AtFlags, CWD, FlockOperation, Mode, OFlags, flock, openat, rena
 use rustix::io::Errno;
 
 use super::access::AccessRights;
-use crate::pool::machine::map_file::{HEADER_LEN, MAGIC};
+use crate::pool::api::config::PoolConfig;
+use crate::pool::machine::map_file::{HEADER_LEN, MAGIC, MapFileError, RestoredMap};
+use crate::runtime::clock::Clock;
 
 pub(super) const LOCK: &str = ".lock";
+pub(super) const SAVER: &str = ".saver";
 pub(super) const TEMPORARY: &str = ".tmp";
 
 const NEW_FILE: OFlags = OFlags::RDWR.union(OFlags::CREATE).union(OFlags::EXCL);
@@ -44,19 +47,32 @@ pub(super) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 }
 
 /// Opens a file without waiting for the other end of a pipe (fifo(7)). A new file is private.
-fn open(folder: impl AsFd, name: &Path, flags: OFlags) -> io::Result<Own<File>> {
+pub(super) fn open(folder: impl AsFd, name: &Path, flags: OFlags) -> io::Result<Own<File>> {
     let file = openat(folder, name, flags | OFlags::CLOEXEC | OFlags::NONBLOCK, Mode::RUSR | Mode::WUSR)?;
     // It is opened first, because forks wait for this call, and the disk may hang.
     Own::open(|| Ok(file.into()))
 }
 
-/// An exclusive lock, which ends with the process. A forked child doesn't keep it.
+/// The content of a map's file, unless its beginning or its size rules it out.
+pub(super) fn read_map(config: &PoolConfig, mut file: &File) -> io::Result<Result<Vec<u8>, MapFileError>> {
+    let len = file.metadata()?.len();
+    if let Err(error) = RestoredMap::check_size(config, &mut BufReader::new(file), len, Clock::wall())? {
+        return Ok(Err(error));
+    }
+    let mut content = Vec::new();
+    content.try_reserve_exact(usize::try_from(len).unwrap_or(usize::MAX))?;
+    file.rewind()?;
+    file.take(len).read_to_end(&mut content)?;
+    Ok(Ok(content))
+}
+
+/// A lock, which ends with the process. A forked child doesn't keep it.
 ///
 /// Its file is never deleted: a process that had opened the old file and one that creates a new one could both lock.
-struct Lock(Own<File>, Origin);
+pub(super) struct Lock(Own<File>, Origin);
 
 impl Lock {
-    fn take(folder: &File, name: &Path, rights: Option<&AccessRights>) -> io::Result<Self> {
+    fn take(folder: &File, name: &Path, rights: Option<&AccessRights>, is_shared: bool) -> io::Result<Self> {
         // After one start as root, the owner of the map must still be able to lock it.
         if let (Ok(created), Some(rights)) = (open(folder, name, NEW_FILE), rights) {
             rights.apply_owner(&created)?;
@@ -65,8 +81,19 @@ impl Lock {
         // that name from blocking the call (fifo(7)).
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::CLOEXEC;
         let file = Own::open(|| Ok(File::from(openat(folder, name, flags, Mode::RUSR | Mode::WUSR)?)))?;
-        flock(&file, FlockOperation::NonBlockingLockExclusive)?;
+        flock(
+            &file,
+            if is_shared {
+                FlockOperation::NonBlockingLockShared
+            } else {
+                FlockOperation::NonBlockingLockExclusive
+            },
+        )?;
         Ok(Self(file, Origin::here()))
+    }
+
+    pub(super) fn file(&self) -> &File {
+        &self.0
     }
 }
 
@@ -81,9 +108,9 @@ impl Drop for Lock {
 
 /// Identifies a save by the time in its header. Some file systems have no lasting inode numbers.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct SaveMark {
+pub(super) struct SaveMark {
     header: [u8; HEADER_LEN],
-    len: u64,
+    pub(super) len: u64,
 }
 
 impl SaveMark {
@@ -94,32 +121,65 @@ impl SaveMark {
     }
 }
 
-/// A file that only this pool may replace. It need not exist.
+/// A file that only this pool, or the workers of its host, may replace. It need not exist.
 pub(super) struct LockedFile {
     /// Absolute, because the program may change its working directory.
     pub(super) path: PathBuf,
-    name: PathBuf,
-    folder: Own<File>,
+    pub(super) name: PathBuf,
+    pub(super) folder: Own<File>,
     /// Those that the file had last, in case it is removed.
     rights: Option<AccessRights>,
     /// What this pool has restored or saved last, and what it has tried to save since. On NFS, a rename that has
     /// failed may still have happened (rename(2)).
     saved: Option<SaveMark>,
     attempted: Option<SaveMark>,
+    is_shared: bool,
     _lock: Lock,
 }
 
 impl LockedFile {
-    /// Fails with `WouldBlock` if the lock is held, also by this process.
-    pub(super) fn lock(path: &Path) -> io::Result<Self> {
+    /// Fails with `WouldBlock` if the lock is held, also by this process. Workers share the lock with each other.
+    pub(super) fn lock(path: &Path, is_shared: bool) -> io::Result<Self> {
         let folder = open(CWD, folder_of(path), OFlags::DIRECTORY)?;
         let name = PathBuf::from(path.file_name().unwrap_or_default());
         let rights = open(&folder, &name, OFlags::NOFOLLOW).and_then(|file| AccessRights::of(&file)).ok();
-        let lock = Lock::take(&folder, &with_suffix(&name, LOCK), rights.as_ref())?;
-        Ok(Self { path: path.to_owned(), name, folder, rights, saved: None, attempted: None, _lock: lock })
+        let lock = Lock::take(&folder, &with_suffix(&name, LOCK), rights.as_ref(), is_shared)?;
+        Ok(Self {
+            path: path.to_owned(),
+            name,
+            folder,
+            rights,
+            saved: None,
+            attempted: None,
+            is_shared,
+            _lock: lock,
+        })
     }
 
-    fn open(&self) -> io::Result<Own<File>> {
+    pub(super) fn lock_as_saver(&self) -> io::Result<Lock> {
+        Lock::take(&self.folder, &with_suffix(&self.name, SAVER), self.rights.as_ref(), false)
+    }
+
+    pub(super) fn open_beside(&self, suffix: &str) -> io::Result<Own<File>> {
+        open(&self.folder, &with_suffix(&self.name, suffix), OFlags::NOFOLLOW)
+    }
+
+    pub(super) fn present_mark(&self) -> Option<SaveMark> {
+        self.open().and_then(|file| SaveMark::of(&file)).ok()
+    }
+
+    pub(super) fn forget_last_save(&mut self) {
+        self.saved = None;
+    }
+
+    /// Notes the access rights of the present file, for the next one.
+    pub(super) fn note_rights(&mut self) {
+        if let Ok(rights) = self.open().and_then(|file| AccessRights::of(&file)) {
+            self.rights = Some(rights);
+        }
+    }
+
+    pub(super) fn open(&self) -> io::Result<Own<File>> {
         open(&self.folder, &self.name, OFlags::NOFOLLOW)
     }
 
@@ -151,20 +211,28 @@ impl LockedFile {
 
     /// Replaces or creates the file, and waits until it is on the disk. Returns its length.
     pub(super) fn replace(&mut self, fill: impl Fn(&mut dyn Write) -> io::Result<()>) -> io::Result<u64> {
-        let replaced = self.replace_in_folder(&fill);
-        let is_gone = |error: &io::Error| {
-            matches!(
-                error.kind(),
-                ErrorKind::NotFound | ErrorKind::StaleNetworkFileHandle | ErrorKind::NotConnected
-            )
-        };
-        if !replaced.as_ref().is_err_and(is_gone) || self.folder_at_path().is_some() {
-            return replaced;
+        match self.replace_in_folder(&fill) {
+            Err(error) if self.has_lost_folder(&error) => {
+                self.lock_again()?;
+                self.replace_in_folder(&fill)
+            }
+            replaced => replaced,
         }
-        // The folder has been deleted, or its server has ended. There may be a new one at the path.
-        let Self { folder, _lock: lock, .. } = Self::lock(&self.path)?;
+    }
+
+    /// Whether the cause of `error` is that the folder has been deleted, or that its server has ended.
+    pub(super) fn has_lost_folder(&self, error: &io::Error) -> bool {
+        matches!(
+            error.kind(),
+            ErrorKind::NotFound | ErrorKind::StaleNetworkFileHandle | ErrorKind::NotConnected
+        ) && self.folder_at_path().is_none()
+    }
+
+    /// Moves to the folder that is at the path now.
+    pub(super) fn lock_again(&mut self) -> io::Result<()> {
+        let Self { folder, _lock: lock, .. } = Self::lock(&self.path, self.is_shared)?;
         (self.folder, self._lock) = (folder, lock);
-        self.replace_in_folder(&fill)
+        Ok(())
     }
 
     fn replace_in_folder(&mut self, fill: &dyn Fn(&mut dyn Write) -> io::Result<()>) -> io::Result<u64> {
@@ -172,17 +240,19 @@ impl LockedFile {
         let temporary = with_suffix(&self.name, TEMPORARY);
         // A killed process may have left one. A new file has the right mode, and isn't a link to another file.
         let _ = unlinkat(&self.folder, &temporary, AtFlags::empty());
-        let saved = self.write_and_rename(&temporary, fill).inspect_err(|_| {
-            let _ = unlinkat(&self.folder, &temporary, AtFlags::empty());
-        })?;
-        self.saved = Some(saved);
-        // Without this, a power cut can bring back the old file (fsync(2)).
+        self.create(&temporary).and_then(|file| self.fill_and_rename(file, &temporary, fill)).inspect_err(
+            |_| {
+                let _ = unlinkat(&self.folder, &temporary, AtFlags::empty());
+            },
+        )
+    }
+
+    /// Without this, a power cut can bring back the old file (fsync(2)).
+    pub(super) fn sync_folder(&self) -> io::Result<()> {
         match self.folder.sync_all() {
             // The file system can't sync folders.
-            Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {
-                Ok(saved.len)
-            }
-            synced => synced.map(|()| saved.len),
+            Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
+            synced => synced,
         }
     }
 
@@ -204,25 +274,33 @@ impl LockedFile {
         Ok(())
     }
 
-    /// Both steps follow the path while it leads to the same folder, because an operator may have mounted that folder
-    /// again with other options, such as read-only.
-    fn write_and_rename(
-        &mut self,
-        temporary: &Path,
-        fill: &dyn Fn(&mut dyn Write) -> io::Result<()>,
-    ) -> io::Result<SaveMark> {
+    /// Creates a temporary file. This and the rename follow the path while it leads to the same folder, because an
+    /// operator may have mounted that folder again with other options, such as read-only.
+    pub(super) fn create(&self, temporary: &Path) -> io::Result<Own<File>> {
         let file = open(self.folder_at_path().as_ref().unwrap_or(&self.folder), temporary, NEW_FILE)?;
         if let Some(rights) = &self.rights {
             rights.apply(&file)?;
         }
+        Ok(file)
+    }
+
+    /// Makes a temporary file the map's file, and waits until it is on the disk. Returns its length.
+    pub(super) fn fill_and_rename(
+        &mut self,
+        file: Own<File>,
+        temporary: &Path,
+        fill: &dyn Fn(&mut dyn Write) -> io::Result<()>,
+    ) -> io::Result<u64> {
         fill(&mut &*file)?;
         file.sync_all()?;
         let mark = *self.attempted.insert(SaveMark::of(&file)?);
         drop(file);
         match self.folder_at_path() {
-            Some(_) => fs::rename(with_suffix(&self.path, TEMPORARY), &self.path)?,
+            Some(_) => fs::rename(self.path.with_file_name(temporary), &self.path)?,
             None => renameat(&self.folder, temporary, &self.folder, &self.name)?,
         }
-        Ok(mark)
+        self.saved = Some(mark);
+        self.sync_folder()?;
+        Ok(mark.len)
     }
 }

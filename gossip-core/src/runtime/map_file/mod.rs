@@ -4,9 +4,11 @@
 
 mod access;
 mod disk;
+mod sharing;
+mod turn;
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -17,10 +19,13 @@ use rustix::process::geteuid;
 use tracing::warn;
 
 use self::disk::{LOCK, LockedFile, TEMPORARY};
+use self::sharing::Sharing;
 use crate::base::config_error::ConfigError;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::machine::map_file::{MapSnapshot, RestoredMap};
+use crate::pool::api::map_entry::MapEntry;
+use crate::pool::machine::map_file::{MapSnapshot, RestoredMap, SaveEnd};
 use crate::runtime::clock::Clock;
+use crate::runtime::config::Config;
 
 /// In a folder with this mode bit, such as /tmp, users can replace only their own files (inode(7)).
 const STICKY: u32 = 0o1000;
@@ -65,30 +70,65 @@ fn predict_save(path: &Path) -> io::Result<()> {
 /// The locked file of one pool.
 pub(crate) struct MapFile {
     file: LockedFile,
+    /// Present in a worker.
+    sharing: Option<Box<Sharing>>,
     /// A warning has said that the path leads to another folder.
     is_displaced: bool,
 }
 
 impl MapFile {
     /// Locks and reads the file, and saves it once to show that this works. After an error its content is unchanged.
-    pub(crate) fn open(config: &PoolConfig, clock: Clock) -> Result<(Self, RestoredMap), ConfigError> {
+    pub(crate) fn open(
+        config: &PoolConfig,
+        node: &Config,
+        clock: Clock,
+    ) -> Result<(Self, RestoredMap), ConfigError> {
         let path = locate(config)?;
         check_replaceable(&path)?;
-        let mut file = LockedFile::lock(&path).map_err(|error| unlockable(&path, &error))?;
+        let is_worker = node.worker_ports.is_some();
+        let mut file = LockedFile::lock(&path, is_worker).map_err(|error| unlockable(&path, &error))?;
         let content = read(config, &path, file.open_to_restore())?;
         let restored = restore(config, &path, content.as_deref(), clock)?;
+        if is_worker {
+            let mut sharing = Box::new(Sharing::new(config, node.bind_port, clock));
+            if sharing.has_foreign_saver(&file) {
+                return Err(problem(
+                    &path,
+                    "is in use by another application; give each application its own file",
+                ));
+            }
+            // Workers start often, so they don't write an existing file just to show that they can.
+            let can_save = match content {
+                Some(_) => predict_save(&path),
+                None => sharing
+                    .save(&mut file, &restored.snapshot(config.id, clock.now(), Clock::wall()))
+                    .map(drop),
+            };
+            can_save.map_err(|error| unwritable(&path, &error))?;
+            return Ok((Self { file, sharing: Some(sharing), is_displaced: false }, restored));
+        }
         // The same bytes, so that a start with a wrong clock doesn't remove entries from the file.
         let saved = file.replace(|out| match &content {
             Some(content) => out.write_all(content),
             None => restored.snapshot(config.id, clock.now(), Clock::wall()).write_to(out),
         });
         saved.map_err(|error| unwritable(&path, &error))?;
-        Ok((Self { file, is_displaced: false }, restored))
+        Ok((Self { file, sharing: None, is_displaced: false }, restored))
     }
 
-    /// Returns the number of bytes that it has written.
-    pub(crate) fn save(&mut self, snapshot: &MapSnapshot) -> io::Result<u64> {
-        self.file.replace(|out| snapshot.write_to(out)).inspect(|_| self.warn_if_displaced())
+    pub(crate) fn save(&mut self, snapshot: &MapSnapshot) -> io::Result<SaveEnd> {
+        let end = match &mut self.sharing {
+            Some(sharing) => sharing.save(&mut self.file, snapshot)?,
+            None => SaveEnd::written(self.file.replace(|out| snapshot.write_to(out))?),
+        };
+        self.warn_if_displaced();
+        Ok(end)
+    }
+
+    /// The entries that other workers have saved, and `snapshot` lacks. The next save reports a file that can't be read.
+    pub(crate) fn newer_entries(&self, snapshot: &MapSnapshot) -> Vec<MapEntry> {
+        let Some(sharing) = &self.sharing else { return Vec::new() };
+        sharing.newer_entries(&self.file, snapshot).unwrap_or_default()
     }
 
     /// False if the file has been removed, cut short or replaced.
@@ -181,14 +221,7 @@ fn read(
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         file => file.map_err(unreadable)?,
     };
-    let len = file.metadata().map_err(unreadable)?.len();
-    let mut content = Vec::new();
-    (&*file).take(RestoredMap::START_LEN as u64).read_to_end(&mut content).map_err(unreadable)?;
-    RestoredMap::check_start(config, &content, len).map_err(|error| error.at(path))?;
-    let room = content.try_reserve_exact(usize::try_from(len).unwrap_or(usize::MAX));
-    room.map_err(io::Error::from)
-        .and_then(|()| (&*file).take(len).read_to_end(&mut content))
-        .map_err(unreadable)?;
+    let content = disk::read_map(config, &file).map_err(unreadable)?.map_err(|error| error.at(path))?;
     Ok(Some(content))
 }
 

@@ -10,7 +10,7 @@ use std::task::Poll;
 use tokio::runtime::Handle;
 use tracing::{error, info, warn};
 
-use crate::pool::machine::Machine;
+use crate::pool::machine::{Machine, Worker};
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::map_saves::MapSaver;
 use crate::runtime::node::address::warn_about;
@@ -21,7 +21,12 @@ use crate::runtime::threads::wait_group::WaitGuard;
 const LOG: &str = "gossip_core::runtime::launch";
 
 /// Starts the driver of `pool` with `machine`, unless it was started before.
-pub(crate) fn launch(pool: &Arc<PoolInner>, mut machine: Box<Machine>, runtime: &Handle) {
+pub(crate) fn launch(
+    pool: &Arc<PoolInner>,
+    mut machine: Box<Machine>,
+    worker: Option<Worker>,
+    runtime: &Handle,
+) {
     let Some(parked) = pool.start(runtime) else { return };
     let Parked { port, control, changes, map_file, running } = *parked;
     let map_saver = map_file.map(|opened| {
@@ -30,6 +35,13 @@ pub(crate) fn launch(pool: &Arc<PoolInner>, mut machine: Box<Machine>, runtime: 
         pool.update_map_view(&machine);
         MapSaver::new(file, pool.resources.scope.clone())
     });
+    if let Some(worker) = worker {
+        if map_saver.is_some() {
+            machine.share_map_file();
+        }
+        pool.resources.scope.enter(|| machine.set_worker(worker));
+        pool.update_map_view(&machine);
+    }
     // The program may have published something since the machine was created.
     for (_, change) in changes {
         if let Err(error) = change(&mut machine) {

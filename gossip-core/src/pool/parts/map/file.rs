@@ -1,6 +1,6 @@
 //! The map as the bytes of a file; `MAP-FILE.md` describes them. The host reads and writes the file itself.
 
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::time::{Duration, SystemTime};
 
 use bytes::{Buf, BufMut};
@@ -14,13 +14,12 @@ use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::map::MapView;
 use crate::pool::api::map::tree::EntryTree;
-use crate::pool::api::map_entry::EntryFields;
+use crate::pool::api::map_entry::{EntryFields, MAP_VALUE_MAX, MapEntry};
 
 pub(crate) const MAGIC: &[u8] = b"gossip map\n";
 const VERSION: u16 = 1;
 
 /// The bytes before the entries: the magic, the version, the pool's id and the time.
-#[cfg(feature = "net")]
 pub(crate) const HEADER_LEN: usize = MAGIC.len() + 2 + 1 + 8;
 
 /// A save passes on about this many bytes at a time.
@@ -32,6 +31,9 @@ const SIZE_SLACK: u64 = 4096;
 
 /// The highest `map_size`. A file may have been saved with that, and fit a lower one now that its entries have expired.
 const MAP_SIZE_MAX: usize = 1 << 30;
+
+/// A file up to this size is read whole, so that the error can say which `map_size` it needs.
+const SMALL_FILE: u64 = 16 << 20;
 
 /// Each write over the highest stamp that members accept adds one to it.
 const SAVED_STAMP_MAX: u64 = STAMP_MAX + (1 << 50);
@@ -64,6 +66,11 @@ pub enum MapFileError {
         "has {0} bytes, far more than map_size allows, and is damaged; replace it with a copy of another member's file, or delete it to start without its entries"
     )]
     TooLarge(u64),
+    /// It has so many bytes, and its first entries already exceed `map_size`.
+    #[error(
+        "has {0} bytes, far more than map_size allows; set map_size to the value with which the file was saved"
+    )]
+    FarTooManyEntries(u64),
 }
 
 impl MapFileError {
@@ -74,20 +81,40 @@ impl MapFileError {
 }
 
 /// The shared entries and deletions at one moment. It shares their memory with the map, and another thread can write it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct MapSnapshot {
-    pool: PoolId,
-    now: Time,
-    clock: SystemTime,
-    values: MapView,
-    tombstones: [EntryTree; 2],
+    pub(super) pool: PoolId,
+    pub(super) now: Time,
+    pub(super) clock: SystemTime,
+    pub(super) values: MapView,
+    pub(super) tombstones: [EntryTree; 2],
+    /// Newer entries from the file that the workers of a host share.
+    pub(super) of_other_workers: EntryTree,
+    /// A start, a leave or a shutdown waits for this save, so a worker can't leave it to another one.
+    pub(crate) is_urgent: bool,
 }
 
 impl MapSnapshot {
     pub(super) fn of(table: &MapTable, pool: PoolId, now: Time, clock: SystemTime) -> Self {
         let recent = table.file.as_ref().map(|file| file.recent_tombstones.clone()).unwrap_or_default();
         let tombstones = [recent, table.old_tombstones.snapshot()];
-        Self { pool, now, clock, values: table.view.clone(), tombstones }
+        Self {
+            pool,
+            now,
+            clock,
+            values: table.view.clone(),
+            tombstones,
+            of_other_workers: EntryTree::default(),
+            is_urgent: true,
+        }
+    }
+
+    pub(super) fn entries(&self) -> impl Iterator<Item = &MapEntry> {
+        let tombstones = self.tombstones.iter().flat_map(|tree| tree.starting_at(b""));
+        let all = self.values.shared_entries().chain(tombstones.filter(|entry| !entry.is_own()));
+        let others = &self.of_other_workers;
+        all.filter(|entry| others.len() == 0 || others.get(entry.id()).is_none())
+            .chain(others.starting_at(b""))
     }
 
     /// Writes the content of the file. Entries are in the order of their keys, in which they are restored fastest.
@@ -97,8 +124,7 @@ impl MapSnapshot {
         chunk.put_u16(VERSION);
         chunk.put_u8(self.pool.0);
         chunk.put_u64(stamp_of(since_1970(self.clock)));
-        let tombstones = self.tombstones.iter().flat_map(|tree| tree.starting_at(b""));
-        for entry in self.values.shared_entries().chain(tombstones.filter(|entry| !entry.is_own())) {
+        for entry in self.entries() {
             write_entry(self.now, entry, &mut chunk);
             if chunk.len() >= CHUNK {
                 checksum.update(&chunk);
@@ -153,6 +179,43 @@ impl RestoredMap {
         }
     }
 
+    /// Like `check_start`, but it also refuses a file that is too large for `map_size`. Such a file still fits if most of
+    /// its entries have expired, so this reads one entry at a time, until they exceed the limit.
+    pub(crate) fn check_size(
+        config: &PoolConfig,
+        file: &mut dyn Read,
+        len: u64,
+        clock: SystemTime,
+    ) -> io::Result<Result<(), MapFileError>> {
+        let mut block = Vec::new();
+        file.take(HEADER_LEN as u64).read_to_end(&mut block)?;
+        let checked = Self::check_start(config, &block, len);
+        if checked.is_err() || len <= longest_file(config.map_size).max(SMALL_FILE) {
+            return Ok(checked);
+        }
+        let saved =
+            Duration::from_micros(u64::from_be_bytes(block.last_chunk().copied().unwrap_or_default()));
+        let stop = Time::ZERO + since_1970(clock).saturating_sub(saved);
+        let mut entries = file.take(len - (HEADER_LEN + size_of::<u32>()) as u64);
+        let mut values = 0;
+        while entries.limit() > 0 {
+            block.clear();
+            entries.by_ref().take(size_of::<u32>() as u64).read_to_end(&mut block)?;
+            let size = block.as_slice().try_get_u32().unwrap_or_default().min(2 * MAP_VALUE_MAX as u32);
+            entries.by_ref().take(size.into()).read_to_end(&mut block)?;
+            let Some(entry) = read_entry(&mut block.as_slice()) else {
+                return Ok(Err(MapFileError::TooLarge(len)));
+            };
+            if entry.value.is_some() && entry.expires > stop {
+                values += entry.at(stop).cost();
+            }
+            if values > config.map_size.saturating_mul(2) {
+                return Ok(Err(MapFileError::FarTooManyEntries(len)));
+            }
+        }
+        Ok(Ok(()))
+    }
+
     /// Reads a whole file. `clock` is the time of day at `now`.
     pub fn read(
         config: &PoolConfig,
@@ -169,49 +232,32 @@ impl RestoredMap {
     }
 
     fn decode(config: &PoolConfig, file: &[u8], now: Time, clock: SystemTime) -> Result<Self, MapFileError> {
-        let (content, checksum) = file.split_last_chunk().ok_or(CUT_SHORT)?;
-        if crc32fast::hash(content) != u32::from_be_bytes(*checksum) {
-            return Err(MapFileError::Damaged("its checksum is wrong"));
-        }
-        let mut rest = content.get(Self::START_LEN..).unwrap_or_default();
-        let pool = PoolId(rest.try_get_u8().map_err(|_| CUT_SHORT)?);
-        let saved = Duration::from_micros(rest.try_get_u64().map_err(|_| CUT_SHORT)?);
-        if pool != config.id {
-            return Err(MapFileError::OtherPool(pool));
-        }
-        let clock = since_1970(clock);
-        let stop = clock.saturating_sub(saved);
-        let mut restored =
-            Self { stop: Some(stop), ahead: saved.saturating_sub(clock), ..Self::empty(config) };
-        restored.add_all(now, stop, rest)?;
+        let entries = SavedEntries::read(config.id, file, now, clock)?;
+        let mut restored = Self { stop: Some(entries.stop), ahead: entries.ahead, ..Self::empty(config) };
+        restored.add_all(now, entries)?;
         // Members that aren't running may hold any of these entries.
         restored.table.note_absent_member();
         restored.table.take_changed_at();
         Ok(restored)
     }
 
-    fn add_all(&mut self, now: Time, stop: Duration, mut entries: &[u8]) -> Result<(), MapFileError> {
+    fn add_all(&mut self, now: Time, entries: SavedEntries<'_>) -> Result<(), MapFileError> {
         let table = &mut self.table;
-        let local = |left: Time| if left == Time::FAR { left } else { now + left.since(Time::ZERO + stop) };
         // As in a merge, the table holds twice the limit. Tombstones never keep a pool from starting.
         let room = table.limit.saturating_mul(2);
         let mut values = 0_usize;
-        while !entries.is_empty() {
-            let saved = read_entry(&mut entries)
-                .filter(|saved| !saved.is_own && saved.version.stamp <= SAVED_STAMP_MAX)
-                .filter(|saved| table.find(saved.key, saved).is_none())
-                .ok_or(MapFileError::Damaged("an entry is invalid"))?;
+        for saved in entries {
+            let saved = saved?;
+            if table.find(saved.key, &saved).is_some() {
+                return Err(INVALID_ENTRY);
+            }
             self.read += 1;
             // Its tombstone would hide the live copies of members whose clocks are right.
-            if local(saved.kept) <= now {
+            if saved.kept <= now {
                 self.expired += 1;
                 continue;
             }
-            // A recent deletion may not have reached the files of the other members.
-            let is_missed = saved.is_missed || saved.value.is_none() && !saved.is_retired;
-            let entry =
-                EntryFields { expires: local(saved.expires), kept: local(saved.kept), is_missed, ..saved }
-                    .at(now);
+            let entry = saved.at(now);
             if entry.fields().value.is_some() {
                 values = values.saturating_add(entry.cost());
             } else if saved.value.is_some() {
@@ -235,8 +281,60 @@ impl RestoredMap {
     }
 }
 
+/// The entries of a file, with their times counted from `now`. The iteration must end at the first error.
+pub(super) struct SavedEntries<'a> {
+    rest: &'a [u8],
+    now: Time,
+    /// How long ago the file was saved, or by how much its time is ahead of the clock.
+    stop: Duration,
+    ahead: Duration,
+}
+
+impl<'a> SavedEntries<'a> {
+    /// Checks the CRC and the pool's id. `clock` is the time of day at `now`.
+    pub(super) fn read(
+        pool: PoolId,
+        file: &'a [u8],
+        now: Time,
+        clock: SystemTime,
+    ) -> Result<Self, MapFileError> {
+        let (content, checksum) = file.split_last_chunk().ok_or(CUT_SHORT)?;
+        if crc32fast::hash(content) != u32::from_be_bytes(*checksum) {
+            return Err(MapFileError::Damaged("its checksum is wrong"));
+        }
+        let mut rest = content.get(RestoredMap::START_LEN..).unwrap_or_default();
+        let saved_by = PoolId(rest.try_get_u8().map_err(|_| CUT_SHORT)?);
+        let saved = Duration::from_micros(rest.try_get_u64().map_err(|_| CUT_SHORT)?);
+        if saved_by != pool {
+            return Err(MapFileError::OtherPool(saved_by));
+        }
+        let clock = since_1970(clock);
+        Ok(Self { rest, now, stop: clock.saturating_sub(saved), ahead: saved.saturating_sub(clock) })
+    }
+}
+
+impl<'a> Iterator for SavedEntries<'a> {
+    type Item = Result<EntryFields<'a>, MapFileError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.rest.is_empty() {
+            return None;
+        }
+        let saved = match read_entry(&mut self.rest) {
+            Some(saved) if !saved.is_own && saved.version.stamp <= SAVED_STAMP_MAX => saved,
+            _ => return Some(Err(INVALID_ENTRY)),
+        };
+        let (now, stop) = (self.now, self.stop);
+        let local = |left: Time| if left == Time::FAR { left } else { now + left.since(Time::ZERO + stop) };
+        // A recent deletion may not have reached the files of the other members.
+        let is_missed = saved.is_missed || saved.value.is_none() && !saved.is_retired;
+        Some(Ok(EntryFields { expires: local(saved.expires), kept: local(saved.kept), is_missed, ..saved }))
+    }
+}
+
 fn longest_file(map_size: usize) -> u64 {
     map_size as u64 * SIZE_FACTOR + SIZE_SLACK
 }
 
 const CUT_SHORT: MapFileError = MapFileError::Damaged("it is cut short");
+const INVALID_ENTRY: MapFileError = MapFileError::Damaged("an entry is invalid");

@@ -14,6 +14,8 @@ mod comparison;
 mod completeness;
 mod connections;
 pub(crate) mod file;
+#[cfg(feature = "net")]
+pub(crate) mod file_merge;
 mod format;
 mod forwarders;
 mod join_state;
@@ -57,6 +59,7 @@ use forwarders::Forwarders;
 use join_state::Joining;
 use leave::Handover;
 use loading::Load;
+pub(crate) use saving::SaveEnd;
 use saving::Saving;
 use table::MapTable;
 pub(crate) use writes::since_1970;

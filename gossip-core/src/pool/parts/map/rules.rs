@@ -162,7 +162,7 @@ impl MapTable {
 
 /// The higher version wins, unless it has expired and the other entry is the write of another process that outlives it.
 /// That write may be the later one: the clock of the first writer may have been ahead.
-fn replaces(now: Time, new: &EntryFields<'_>, known: &EntryFields<'_>) -> bool {
+pub(super) fn replaces(now: Time, new: &EntryFields<'_>, known: &EntryFields<'_>) -> bool {
     let yields = |high: &EntryFields<'_>, low: &EntryFields<'_>| {
         high.kept <= now && low.kept > now && high.version.boot_id != low.version.boot_id
     };

@@ -11,6 +11,7 @@ use super::file::{MapSnapshot, RestoredMap};
 use super::writes::CLOCK_TOLERANCE;
 use crate::base::limit::{Limiter, warn_limited};
 use crate::base::time::{Span, Time, earlier};
+use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::Context;
 
 /// A rest is this many times as long as the save, so that saving takes less than a tenth of a processor.
@@ -26,6 +27,48 @@ const REST_MAX: Duration = Duration::from_secs(60);
 const PATIENCE: Duration = Duration::from_secs(10);
 const SLOWEST_RATE: usize = 10 << 20;
 
+/// A leave that has nothing to save waits this long for a look at the file.
+const CHECK_PATIENCE: Duration = Duration::from_secs(1);
+
+/// How a save has ended, unless it has failed.
+#[derive(Debug)]
+pub(crate) enum SaveEnd {
+    /// The file has the snapshot, and also these `newer` entries that other workers have saved.
+    Saved { bytes: u64, newer: Vec<MapEntry> },
+    /// Another worker is expected to save it. The file may have got the changes up to an earlier time.
+    Deferred { saved_until: Option<Time> },
+}
+
+impl SaveEnd {
+    pub(crate) fn written(bytes: u64) -> Self {
+        Self::Saved { bytes, newer: Vec::new() }
+    }
+}
+
+/// What a leave has found out about the last save. A loss of the file is no unsaved change, so it fails no leave.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum LastSave {
+    #[default]
+    Present,
+    /// The host looks for it, or writes it again. The leave waits for that until this time.
+    InDoubt(Time),
+    /// It is gone, and one attempt to write it again is due.
+    Gone,
+    Lost,
+}
+
+/// A new worker reads its file again before it is ready. Since the first read, another worker may have saved and left.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum SecondRead {
+    #[default]
+    Needless,
+    /// It follows the joins of the neighbours.
+    Planned,
+    Due,
+    Running,
+    Merging,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Saving {
     running: Option<Save>,
@@ -33,12 +76,16 @@ pub(super) struct Saving {
     has_failed: bool,
     /// A change from before the leave hasn't been saved. Later ones don't count, or busy members could delay it for ever.
     delays_leave: bool,
+    last_save: LastSave,
+    /// Entries that other workers have saved, and that have yet to be merged.
+    unmerged: Vec<MapEntry>,
+    second_read: SecondRead,
 }
 
 #[derive(Debug)]
 struct Save {
     begun: Time,
-    /// `None` if the host only checks that the file is still there.
+    /// `None` if the host only checks that the file is still there, or writes it again.
     oldest_change: Option<Time>,
     warn_at: Time,
     /// It has all changes from before the latest leave.
@@ -74,18 +121,26 @@ impl SharedMap {
         self.must_advance = true;
     }
 
-    /// Returns what to save, if a save is due.
+    /// Returns what to save. A save must be due.
     pub(crate) fn begin_save(
         &mut self,
         context: &Context,
         clock: impl FnOnce() -> SystemTime,
-    ) -> Option<MapSnapshot> {
+    ) -> MapSnapshot {
         let now = context.now();
-        let oldest_change = Some(self.table.take_changed_at()?);
+        let oldest_change = self.table.take_changed_at();
         let warn_at = now + self.save_patience();
+        let is_gone = self.saving.last_save == LastSave::Gone;
+        if is_gone {
+            self.saving.last_save = LastSave::InDoubt(warn_at);
+        }
         self.saving.running = Some(Save { begun: now, oldest_change, warn_at, serves_leave: true });
         self.must_advance = true;
-        Some(MapSnapshot::of(&self.table, context.config.id, now, clock()))
+        MapSnapshot { is_urgent: is_gone || self.saving.delays_leave, ..self.snapshot(context, clock()) }
+    }
+
+    pub(crate) fn snapshot(&self, context: &Context, clock: SystemTime) -> MapSnapshot {
+        MapSnapshot::of(&self.table, context.config.id, context.now(), clock)
     }
 
     pub(crate) fn has_changed(&self) -> bool {
@@ -93,38 +148,105 @@ impl SharedMap {
     }
 
     pub(crate) fn is_save_due(&self, now: Time) -> bool {
-        self.has_changed() && self.saving.running.is_none() && self.saving.rests_until <= now
+        let saving = &self.saving;
+        let is_wanted = saving.last_save == LastSave::Gone || self.has_changed() && saving.rests_until <= now;
+        is_wanted && saving.running.is_none() && saving.unmerged.is_empty()
     }
 
-    pub(crate) fn end_save(&mut self, context: &mut Context, result: Result<u64, String>) {
+    pub(crate) fn end_save(&mut self, context: &mut Context, result: Result<SaveEnd, String>) {
         let (now, saving, path) = (context.now(), &mut self.saving, &context.config.map_file);
         let Some(save) = saving.running.take() else { return };
-        let shortest = if result.is_ok() { context.config.map_save_interval } else { RETRY_PAUSE };
+        let is_saved = matches!(result, Ok(SaveEnd::Saved { .. }));
+        let shortest = if is_saved { context.config.map_save_interval } else { RETRY_PAUSE };
         saving.rests_until =
             now + now.since(save.begun).saturating_mul(REST_FACTOR).min(REST_MAX).max(shortest);
         self.must_advance = true;
-        let had_failed = std::mem::replace(&mut saving.has_failed, result.is_err());
-        if let Err(error) = result {
-            context.stats.map_saves_failed += 1;
-            self.table.note_change(save.oldest_change.unwrap_or(now));
-            warn_limited!(
-                context.limiter, now, "the map cannot be saved",
-                hint: "free space on the volume, or make it writable; the node keeps trying, and the file keeps its last version",
-                %path, %error
-            );
-            if saving.delays_leave {
-                saving.rests_until = now + RETRY_PAUSE;
+        match result {
+            Err(error) => return self.on_save_failed(context, &save, &error),
+            Ok(SaveEnd::Deferred { saved_until }) => {
+                self.table.note_change(saved_until.max(save.oldest_change).unwrap_or(now));
             }
-            return;
+            Ok(SaveEnd::Saved { bytes, newer }) => {
+                context.stats.map_saves += 1;
+                context.stats.map_saved_bytes += bytes;
+                if std::mem::take(&mut saving.has_failed) {
+                    info!(%path, "the map is saved again");
+                }
+                saving.delays_leave &= !save.serves_leave;
+                saving.last_save = LastSave::Present;
+                saving.unmerged.extend(newer);
+            }
         }
-        context.stats.map_saves += 1;
-        context.stats.map_saved_bytes += result.unwrap_or_default();
-        if had_failed {
-            info!(%path, "the map is saved again");
-        }
-        saving.delays_leave &= !save.serves_leave;
         if saving.delays_leave {
             saving.rests_until = now;
+        }
+    }
+
+    fn on_save_failed(&mut self, context: &mut Context, save: &Save, error: &str) {
+        let (now, saving, path) = (context.now(), &mut self.saving, &context.config.map_file);
+        context.stats.map_saves_failed += 1;
+        saving.has_failed = true;
+        if saving.last_save != LastSave::Present {
+            saving.last_save = LastSave::Lost;
+        }
+        if saving.delays_leave {
+            saving.rests_until = now + RETRY_PAUSE;
+        }
+        let Some(oldest_change) = save.oldest_change else {
+            warn_limited!(
+                context.limiter, now, "the map file has lost the last save, and cannot be written again",
+                hint: "check the volume, unless the file was removed on purpose; the entries survive only if another member has them",
+                %path, %error
+            );
+            return;
+        };
+        self.table.note_change(oldest_change);
+        warn_limited!(
+            context.limiter, now, "the map cannot be saved",
+            hint: "free space on the volume, or make it writable; the node keeps trying, and the file keeps its last version",
+            %path, %error
+        );
+    }
+
+    pub(crate) fn plan_second_read(&mut self) {
+        self.saving.second_read = SecondRead::Planned;
+    }
+
+    /// The first call makes a planned read due.
+    pub(crate) fn has_had_second_read(&mut self) -> bool {
+        if self.saving.second_read == SecondRead::Planned {
+            self.saving.second_read = SecondRead::Due;
+            self.must_advance = true;
+        }
+        self.saving.second_read == SecondRead::Needless
+    }
+
+    /// Returns whether the host is to read the file now.
+    pub(crate) fn begin_second_read(&mut self) -> bool {
+        let is_due = self.saving.second_read == SecondRead::Due;
+        if is_due {
+            self.saving.second_read = SecondRead::Running;
+        }
+        is_due
+    }
+
+    pub(crate) fn end_second_read(&mut self, now: Time, newer: Vec<MapEntry>) {
+        self.saving.unmerged.extend(newer);
+        (self.saving.second_read, self.must_advance) = (SecondRead::Merging, true);
+        self.merge_saved_entries(now);
+    }
+
+    /// Merges one step of the entries that other workers have saved. Comparisons take them to the other members.
+    pub(super) fn merge_saved_entries(&mut self, now: Time) {
+        let rest = self.saving.unmerged.len().saturating_sub(self.table.step());
+        for entry in self.saving.unmerged.split_off(rest) {
+            self.table.merge(now, &entry.fields().at(now), false, &mut self.newest);
+        }
+        if rest == 0 {
+            self.saving.unmerged = Vec::new();
+            if self.saving.second_read == SecondRead::Merging {
+                self.saving.second_read = SecondRead::Needless;
+            }
         }
     }
 
@@ -136,25 +258,29 @@ impl SharedMap {
         }
         let warn_at = now + self.save_patience();
         self.saving.running = Some(Save { begun: now, oldest_change: None, warn_at, serves_leave: false });
+        self.saving.last_save = LastSave::InDoubt(now + CHECK_PATIENCE);
         self.must_advance = true;
         true
     }
 
     #[cfg(feature = "net")]
-    pub(crate) fn end_check(&mut self, now: Time, is_there: bool) {
+    pub(crate) fn end_check(&mut self, is_there: bool) {
         (self.saving.running, self.must_advance) = (None, true);
-        if !is_there {
-            self.table.note_change(now);
-            self.save_for_leave();
+        self.saving.last_save = if is_there { LastSave::Present } else { LastSave::Gone };
+    }
+
+    /// Whether a check, or the save that follows it, is running and doesn't count as hanging yet.
+    pub(crate) fn awaits_check(&self, now: Time) -> bool {
+        match self.saving.last_save {
+            LastSave::InDoubt(until) => now < until,
+            LastSave::Gone => true,
+            LastSave::Present | LastSave::Lost => false,
         }
     }
 
-    /// Whether a check is running, and doesn't count as hanging yet.
-    pub(crate) fn awaits_check(&self, now: Time) -> bool {
-        self.saving
-            .running
-            .as_ref()
-            .is_some_and(|save| save.oldest_change.is_none() && now < save.begun + PATIENCE)
+    /// Whether a leave has failed to find the last save.
+    pub(crate) fn is_file_in_doubt(&self) -> bool {
+        self.saving.last_save != LastSave::Present
     }
 
     /// A leave begins, or its handlers have made their last writes.
@@ -177,7 +303,7 @@ impl SharedMap {
 
     /// What to save when the pool ends.
     pub(crate) fn last_save(&self, context: &Context, clock: SystemTime) -> Option<MapSnapshot> {
-        self.unsaved_since().map(|_| MapSnapshot::of(&self.table, context.config.id, context.now(), clock))
+        self.unsaved_since().map(|_| self.snapshot(context, clock))
     }
 
     /// A save that takes longer than this hangs.
@@ -186,11 +312,14 @@ impl SharedMap {
         PATIENCE + Duration::from_secs((bytes / SLOWEST_RATE) as u64)
     }
 
-    /// When the next save is due, or the running one deserves a warning.
-    pub(super) fn save_deadline(&self) -> Option<Time> {
-        match &self.saving.running {
-            Some(save) => Some(save.warn_at),
-            None => self.table.changed_at().map(|_| self.saving.rests_until),
+    /// When the next save or merge is due, a leave stops waiting for its check, or the running save deserves a warning.
+    pub(super) fn save_deadline(&self, now: Time) -> Option<Time> {
+        match (&self.saving.running, self.saving.last_save) {
+            _ if !self.saving.unmerged.is_empty() || self.saving.second_read == SecondRead::Due => Some(now),
+            (_, LastSave::InDoubt(until)) if now < until => Some(until),
+            (Some(save), _) => Some(save.warn_at),
+            (None, LastSave::Gone) => Some(now),
+            (None, _) => self.table.changed_at().map(|_| self.saving.rests_until),
         }
     }
 

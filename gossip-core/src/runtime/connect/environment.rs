@@ -1,0 +1,101 @@
+//! The environment variables of `connect`. Those that the agent also reads have the same format.
+
+use std::ffi::OsString;
+use std::net::IpAddr;
+
+use super::misspelt::advice_for;
+use crate::base::config_error::ConfigError;
+use crate::base::settings::{Warnings, trim};
+
+/// Each variable and its setting.
+const VARIABLES: [(&str, &str); 10] = [
+    ("GOSSIP_SEEDS", "seeds"),
+    ("GOSSIP_KEY", "keys"),
+    ("GOSSIP_KEY_FILE", "key_file"),
+    ("GOSSIP_ALLOW_UNENCRYPTED", "allow_unencrypted"),
+    ("GOSSIP_NAME", "name"),
+    ("GOSSIP_BIND", "bind_addr"),
+    ("GOSSIP_ADVERTISE", "advertise_addr"),
+    ("GOSSIP_WORKER_PORTS", "worker_ports"),
+    ("GOSSIP_MAP_FILE", "map_file"),
+    ("GOSSIP_MIN_HOSTS", "min_hosts"),
+];
+
+/// The variable, the setting and the value.
+type Assignment<T> = (&'static str, &'static str, T);
+
+pub(super) struct Environment(Vec<Assignment<OsString>>);
+
+impl Environment {
+    pub(super) fn read(
+        variables: impl IntoIterator<Item = (OsString, OsString)>,
+        warnings: &mut Warnings,
+    ) -> Self {
+        let mut found = Vec::new();
+        for (name, value) in variables {
+            let name = name.to_string_lossy();
+            if let Some(&(variable, key)) = VARIABLES.iter().find(|(variable, _)| *variable == name) {
+                found.push((variable, key, value));
+            } else if let Some(advice) = advice_for(&name, &value, &VARIABLES.map(|(variable, _)| variable)) {
+                warnings.ignore_variable(&name, advice);
+            }
+        }
+        Self(found)
+    }
+
+    /// The settings for which the program has no argument.
+    pub(super) fn settings(
+        &self,
+        is_argument: &dyn Fn(&str) -> bool,
+    ) -> Result<Vec<Assignment<String>>, ConfigError> {
+        // A key file would override the keys of an argument.
+        let is_overridden = |key| match key {
+            "keys" | "key_file" => is_argument("keys") || is_argument("key_file"),
+            _ => is_argument(key),
+        };
+        let mut settings = Vec::new();
+        for &(variable, key, ref value) in &self.0 {
+            let refused = |rule| ConfigError::new(key, format!("invalid (from {variable})"), rule);
+            let value = trim(value.to_str().ok_or_else(|| refused("must be valid UTF-8"))?);
+            if key == "bind_addr" {
+                let (hosts, port) = split_port(value).map_err(refused)?;
+                settings.extend([(variable, key, hosts), (variable, "bind_port", port.to_owned())]);
+            } else {
+                let value = if key == "advertise_addr" { value.trim_matches(['[', ']']) } else { value };
+                settings.push((variable, key, value.to_owned()));
+            }
+        }
+        // An empty variable counts as unset. Only for the map's file, nothing else would reveal that, so it warns.
+        settings.retain(|(_, key, value)| !is_overridden(*key) && (!value.is_empty() || *key == "map_file"));
+        if settings.iter().filter(|(_, key, _)| matches!(*key, "keys" | "key_file")).count() > 1 {
+            return Err(ConfigError::new(
+                "keys",
+                "set twice",
+                "by GOSSIP_KEY and GOSSIP_KEY_FILE; unset one of them",
+            ));
+        }
+        Ok(settings)
+    }
+}
+
+/// Splits `ADDRESS`, `:PORT` or `ADDRESS:PORT`, or a list of them, into the addresses and their port. Both may be empty.
+fn split_port(text: &str) -> Result<(String, &str), &'static str> {
+    let (mut hosts, mut common_port) = (Vec::new(), "");
+    for item in text.split(',').map(trim) {
+        let is_address = item.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+        let host = match item.rsplit_once(':') {
+            Some((host, port)) if !is_address => {
+                if port.is_empty() || !common_port.is_empty() && common_port != port {
+                    return Err(
+                        "must be ADDRESS, :PORT or ADDRESS:PORT, with the same port for all addresses",
+                    );
+                }
+                common_port = port;
+                host
+            }
+            _ => item,
+        };
+        hosts.push(host.trim_matches(['[', ']']));
+    }
+    Ok((hosts.join(","), common_port))
+}

@@ -1,0 +1,113 @@
+//! One call that makes a process a worker of its application, and one that ends it.
+
+mod environment;
+mod misspelt;
+mod settings;
+
+use std::ops::Deref;
+use std::time::Duration;
+
+use crate::pool::api::readiness::Readiness;
+use crate::runtime::error::Error;
+use crate::runtime::handles::gossip::Gossip;
+use crate::runtime::handles::pool::Pool;
+pub use settings::{ConnectSettings, OWN_KEYS, clean};
+
+/// Makes this process a worker of the application `name`, and waits until it is ready. Any number of processes can do
+/// that with the same arguments. `docs/workers.md` lists the defaults and the environment variables.
+///
+/// `settings` are keys of [`Config`](crate::Config) and [`PoolConfig`](crate::PoolConfig) with their values as text, or
+/// `keys` in base64, or `allow_unencrypted`. They override the environment.
+///
+/// After `timeout`, it fails with [`Error::NotReady`], which names the cause. With a timeout of zero it doesn't wait;
+/// call [`Pool::wait_ready`] then. After an error nothing stays open.
+///
+/// ```no_run
+/// use gossip_core::{Put, connect};
+/// use std::time::Duration;
+///
+/// # fn main() -> Result<(), gossip_core::Error> {
+/// let pool = connect("shop", &[("map_file", "shop.map")], Duration::from_secs(30))?;
+/// pool.put("tea", b"3.50", Put::default())?;
+/// assert!(!pool.disconnect(Duration::from_secs(5))?.writes_may_be_lost);
+/// # Ok(())
+/// # }
+/// ```
+pub fn connect(name: &str, settings: &[(&str, &str)], timeout: Duration) -> Result<ConnectedPool, Error> {
+    let settings = ConnectSettings::read(name, settings, std::env::vars_os())?;
+    let node = Gossip::new(settings.node)?;
+    node.warn_about_settings(None, settings.warnings);
+    let start = || {
+        let pool = node.register_pool(settings.pool, None)?;
+        node.start()?;
+        await_worker(&pool, timeout)?;
+        Ok(pool)
+    };
+    match start() {
+        Ok(pool) => Ok(ConnectedPool { pool, node }),
+        Err(error) => {
+            // It can't fail: the node has no callbacks, and no time limit.
+            let _ = node.shutdown(Duration::MAX);
+            Err(error)
+        }
+    }
+}
+
+/// A worker that gives up has written nothing, so its leave only notifies the members.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Waits until a new worker is ready, unless `timeout` is zero. Otherwise the worker leaves.
+pub fn await_worker(pool: &Pool, timeout: Duration) -> Result<(), Error> {
+    if timeout.is_zero() {
+        return Ok(());
+    }
+    let error = match pool.wait_ready(timeout) {
+        Ok(Readiness::Joined | Readiness::Alone) => return Ok(()),
+        Ok(Readiness::Incomplete) => match pool.why_not_ready()? {
+            Some(cause) => Error::NotReady(cause),
+            None => return Ok(()),
+        },
+        Err(error) => error,
+    };
+    let _ = pool.leave(NOTICE_TIMEOUT);
+    Err(error)
+}
+
+/// The [`Pool`] that [`connect`] returns, which owns its node. Dropping it ends the node without a leave.
+#[derive(Debug)]
+pub struct ConnectedPool {
+    pool: Pool,
+    node: Gossip,
+}
+
+/// The result of [`ConnectedPool::disconnect`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Disconnected {
+    /// The map has shared entries or deletions, which are neither saved nor confirmed by a member that stays.
+    pub writes_may_be_lost: bool,
+}
+
+impl ConnectedPool {
+    /// The node, for its log, metrics and listeners.
+    pub fn node(&self) -> &Gossip {
+        &self.node
+    }
+
+    /// Leaves within `timeout`, and then shuts the node down, which waits for running handlers and callbacks. If the
+    /// leave fails, the node is shut down anyway, and writes may be lost.
+    pub fn disconnect(self, timeout: Duration) -> Result<Disconnected, Error> {
+        let left = self.node.leave(timeout);
+        self.node.shutdown(Duration::MAX)?;
+        left?;
+        Ok(Disconnected { writes_may_be_lost: !self.pool.leave_kept_map() })
+    }
+}
+
+impl Deref for ConnectedPool {
+    type Target = Pool;
+
+    fn deref(&self) -> &Pool {
+        &self.pool
+    }
+}

@@ -1,0 +1,176 @@
+//! The settings of `connect`: its defaults, then the environment, then the program's arguments.
+
+use std::ffi::OsString;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use super::environment::Environment;
+use crate::base::config_error::ConfigError;
+use crate::base::seed::Seed;
+use crate::base::settings::{self, Warnings, parse_flag, set_quietly, trim};
+use crate::pool::api::config::PoolConfig;
+use crate::pool::api::settings::KEYS as POOL_KEYS;
+use crate::runtime::config::{Config, KEYS as NODE_KEYS};
+use crate::runtime::key_file::parse_keys;
+use crate::wire::keyring::Keyring;
+
+/// The settings that only `connect` has.
+pub const OWN_KEYS: [&str; 2] = ["keys", "allow_unencrypted"];
+
+const MAP_SIZE: usize = 64 << 20;
+const READY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// So many ports follow `bind_port`: 7947 to 7999 by default.
+const WORKER_PORTS: u16 = 53;
+
+/// The node and the pool of a worker.
+#[derive(Debug)]
+pub struct ConnectSettings {
+    /// It has `worker_ports`.
+    pub node: Config,
+    /// Its label is the application's name.
+    pub pool: PoolConfig,
+    /// For the node's log.
+    pub warnings: Warnings,
+    has_bind_addr: bool,
+    allows_unencrypted: bool,
+}
+
+impl ConnectSettings {
+    /// Combines and checks the settings. It neither resolves a name nor opens a file.
+    pub fn read(
+        name: &str,
+        arguments: &[(&str, &str)],
+        variables: impl IntoIterator<Item = (OsString, OsString)>,
+    ) -> Result<Self, ConfigError> {
+        let mut settings = Self::of_application(trim(name))?;
+        let environment = Environment::read(variables, &mut settings.warnings);
+        let is_argument = |key: &str| arguments.iter().any(|(given, _)| trim(given) == key);
+        for (variable, key, value) in environment.settings(&is_argument)? {
+            settings.set(key, &value).map_err(|error| from_variable(&error, variable))?;
+        }
+        for (key, value) in arguments {
+            settings.set(trim(key), value)?;
+        }
+        settings.choose_ports()?;
+        settings.choose_network()?;
+        settings.node.check()?;
+        settings.pool.clone().check()?;
+        Ok(settings)
+    }
+
+    fn of_application(name: &str) -> Result<Self, ConfigError> {
+        if !(1..=255).contains(&name.len()) {
+            let rule = "must have 1 to 255 bytes; pass the name of your application to connect";
+            return Err(ConfigError::new("label", format!("{} bytes long", name.len()), rule));
+        }
+        let mut settings = Self {
+            node: Config::default(),
+            pool: PoolConfig { map_size: MAP_SIZE, ready_timeout: READY_TIMEOUT, ..PoolConfig::lan(1) },
+            warnings: Warnings::default(),
+            has_bind_addr: false,
+            allows_unencrypted: false,
+        };
+        settings.set("label", name)?;
+        Ok(settings)
+    }
+
+    fn set(&mut self, key: &str, value: &str) -> Result<(), ConfigError> {
+        let value = clean(key, value);
+        match key {
+            "keys" => self.pool.keyring = keyring(value)?,
+            "allow_unencrypted" => {
+                let refused = |rule| ConfigError::new("allow_unencrypted", format!("{value:?}"), rule);
+                self.allows_unencrypted = parse_flag(value).map_err(refused)?;
+            }
+            _ if settings::get(NODE_KEYS, &self.node, key).is_ok() => {
+                self.has_bind_addr |= key == "bind_addr";
+                set_quietly(NODE_KEYS, &mut self.node, &[(key, value)], &mut self.warnings)?;
+            }
+            _ => set_quietly(POOL_KEYS, &mut self.pool, &[(key, value)], &mut self.warnings)?,
+        }
+        Ok(())
+    }
+
+    fn choose_ports(&mut self) -> Result<(), ConfigError> {
+        if self.node.worker_ports.is_some() {
+            return Ok(());
+        }
+        self.node.worker_ports = Some(match self.node.bind_port {
+            0 => 0..=0,
+            u16::MAX => {
+                return Err(ConfigError::new(
+                    "bind_port",
+                    u16::MAX,
+                    "must be lower, unless worker_ports is set",
+                ));
+            }
+            port => port + 1..=port.saturating_add(WORKER_PORTS),
+        });
+        Ok(())
+    }
+
+    /// Without seeds on other hosts, the network gets no access. With them, it needs a key.
+    fn choose_network(&mut self) -> Result<(), ConfigError> {
+        if let Some(seed) = self.pool.seeds.iter().find(|seed| loopback_of(seed).is_none()) {
+            if self.pool.keyring.is_empty() && self.pool.key_file.is_empty() && !self.allows_unencrypted {
+                let rule = format!(
+                    "but the seed {seed:?} is on the network, where any host could join; set GOSSIP_KEY to the output of `openssl rand -base64 32` on all hosts, or set key_file or allow_unencrypted"
+                );
+                return Err(ConfigError::new("keys", "not set", rule));
+            }
+            return Ok(());
+        }
+        if !self.has_bind_addr {
+            let seed = self.pool.seeds.iter().find_map(|seed| loopback_of(seed));
+            self.node.bind_addr = vec![seed.unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST))];
+        }
+        // Workers on any free port can't look for their neighbours, so they meet at the seed port.
+        if self.node.worker_ports == Some(0..=0) && self.node.bind_port != 0 && self.pool.seeds.is_empty() {
+            let host = self.node.bind_addr.iter().copied().find(|ip| !ip.is_unspecified());
+            let host = host.unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST));
+            self.pool.seeds.push(SocketAddr::new(host, self.node.bind_port).to_string());
+        }
+        Ok(())
+    }
+}
+
+/// Removes the white space around the value of the setting `key`, unless it matters there.
+pub fn clean<'a>(key: &str, value: &'a str) -> &'a str {
+    match key {
+        // Other programs compare these byte for byte.
+        "meta" | "label" | "framing" | "next_label" | "former_label" => value,
+        // A blank path is refused. An empty one would turn encryption or saving off.
+        "key_file" | "map_file" if trim(value).is_empty() => value,
+        _ => trim(value),
+    }
+}
+
+/// The address of a seed that is known to be on loopback without a lookup.
+fn loopback_of(seed: &str) -> Option<IpAddr> {
+    let endpoint = Seed::read(seed, 1).ok()?.endpoint;
+    if endpoint.host.trim_end_matches('.').eq_ignore_ascii_case("localhost") {
+        return Some(Ipv4Addr::LOCALHOST.into());
+    }
+    Some(endpoint.literal()?.ip().to_canonical()).filter(IpAddr::is_loopback)
+}
+
+/// Each item must have a key, so that an unset `$NEW` in `$NEW,$OLD` is noticed. An error never contains a key.
+fn keyring(text: &str) -> Result<Keyring, ConfigError> {
+    let mut keyring = Keyring::default();
+    if text.is_empty() {
+        return Ok(keyring);
+    }
+    for (index, item) in text.split(',').enumerate() {
+        let refused = |flaw| ConfigError::new("keys", "invalid", format!("in key {}: {flaw}", index + 1));
+        for key in parse_keys(item.as_bytes()).map_err(refused)?.keys() {
+            keyring.add(key.clone());
+        }
+    }
+    Ok(keyring)
+}
+
+fn from_variable(error: &ConfigError, variable: &str) -> ConfigError {
+    let problem = error.first();
+    ConfigError::new(problem.field, format!("{} (from {variable})", problem.value), problem.rule.clone())
+}

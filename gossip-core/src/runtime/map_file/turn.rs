@@ -1,0 +1,91 @@
+//! Lets the workers of a host replace their file one at a time, although any of them may be frozen.
+//!
+//! A worker creates a temporary file with a name of its own. It has its *turn* when no other such file exists. A lock
+//! couldn't be taken away from a frozen process, but its temporary file can be removed. If that process continues, its
+//! rename fails, so it never replaces a save that it hasn't merged.
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use gossip_os::Own;
+use rustix::fs::{AtFlags, Dir, FlockOperation, OFlags, flock, unlinkat};
+use rustix::io::Errno;
+
+use super::disk::{self, LockedFile};
+use crate::base::time::Time;
+use crate::runtime::entropy;
+
+/// This and 16 hexadecimal digits follow the name of the map's file.
+const INFIX: &str = ".tmp-";
+
+/// A temporary file, which is locked for as long as its process lives. Dropping it removes it, unless it was renamed.
+pub(super) struct Turn {
+    pub(super) name: PathBuf,
+    pub(super) file: Own<File>,
+    folder: Own<File>,
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let _ = unlinkat(&self.folder, &self.name, AtFlags::empty());
+    }
+}
+
+/// The temporary files of other workers, and when this worker first saw each of them.
+#[derive(Default)]
+pub(super) struct Turns(Vec<(PathBuf, Time)>);
+
+impl Turns {
+    /// Returns `None` while another worker has its turn. That turn ends when this worker has seen it for `patience`.
+    pub(super) fn take(
+        &mut self,
+        map: &LockedFile,
+        now: Time,
+        patience: Duration,
+    ) -> io::Result<Option<Turn>> {
+        let prefix = disk::with_suffix(&map.name, INFIX);
+        let name = disk::with_suffix(&prefix, &format!("{:016x}", entropy::seed()?));
+        let folder = Own::open(|| map.folder.try_clone())?;
+        let turn = Turn { file: map.create(&name)?, name, folder };
+        match flock(&turn.file, FlockOperation::NonBlockingLockExclusive) {
+            // Another worker has found the file before it was locked, and is removing it.
+            Err(Errno::WOULDBLOCK) => return Ok(None),
+            locked => locked?,
+        }
+        let known = std::mem::take(&mut self.0);
+        for entry in Dir::read_from(&map.folder)? {
+            let entry = entry?;
+            let other = Path::new(OsStr::from_bytes(entry.file_name().to_bytes()));
+            if other == turn.name || !is_temporary(other, &prefix) {
+                continue;
+            }
+            let since = known.iter().find(|(name, _)| name == other).map_or(now, |(_, since)| *since);
+            if now.since(since) < patience && is_in_use(&map.folder, other) {
+                self.0.push((other.to_owned(), since));
+                continue;
+            }
+            match unlinkat(&map.folder, other, AtFlags::empty()) {
+                Ok(()) | Err(Errno::NOENT) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(self.0.is_empty().then_some(turn))
+    }
+}
+
+fn is_temporary(name: &Path, prefix: &Path) -> bool {
+    let digits = name.as_os_str().as_bytes().strip_prefix(prefix.as_os_str().as_bytes());
+    digits.is_some_and(|digits| digits.len() == 16 && digits.iter().all(u8::is_ascii_hexdigit))
+}
+
+/// False if the file is gone, or its process has ended.
+fn is_in_use(folder: &File, name: &Path) -> bool {
+    match disk::open(folder, name, OFlags::NOFOLLOW) {
+        Ok(file) => flock(&file, FlockOperation::NonBlockingLockShared).is_err(),
+        Err(error) => error.kind() != ErrorKind::NotFound,
+    }
+}

@@ -1,0 +1,80 @@
+//! A node with `worker_ports`: its port, its name, and the other workers of its host.
+
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use rustix::io::Errno;
+
+use crate::base::name::NodeName;
+use crate::net::address::source::is_here;
+use crate::net::bind::is_udp_in_use;
+use crate::net::error::NetError;
+use crate::runtime::config::Config;
+
+/// A worker that looks for its neighbours binds each free port for a moment. So a full range is tried again.
+const PASSES: usize = 3;
+const PASS_PAUSE: Duration = Duration::from_millis(10);
+
+/// Containers can share both the host name and the process id.
+pub(super) fn unique_name(base: &NodeName, random: u64) -> NodeName {
+    let suffix = format!("-{}-{:06x}", std::process::id(), random & 0xff_ffff);
+    NodeName::from(&[base.as_bytes(), suffix.as_bytes()].concat()[..])
+}
+
+/// Calls `bind` with each port of the range except the seed port, until one is free.
+pub(super) fn bind_lowest<T>(
+    ports: &RangeInclusive<u16>,
+    seed_port: u16,
+    bind: impl Fn(u16) -> Result<T, NetError>,
+) -> Result<T, NetError> {
+    for _ in 0..PASSES {
+        for port in ports.clone().filter(|port| *port != seed_port) {
+            match bind(port) {
+                Err(error) if error.io_kind() == Some(ErrorKind::AddrInUse) => {}
+                bound => return bound,
+            }
+        }
+        std::thread::sleep(PASS_PAUSE);
+    }
+    Err(ports_in_use(format!(
+        "all worker_ports ({}-{}) are in use; widen the range, because each process needs a port",
+        ports.start(),
+        ports.end()
+    )))
+}
+
+/// The error of a worker that the workers of its host refuse.
+pub(crate) fn other_application(addr: SocketAddr) -> NetError {
+    ports_in_use(format!(
+        "the worker at {addr} belongs to another application, or has other keys; give each application its own bind_port and worker_ports, and all of its processes the same name and keys"
+    ))
+}
+
+fn ports_in_use(text: String) -> NetError {
+    NetError::WorkerPorts { text, reason: Errno::ADDRINUSE.into() }
+}
+
+/// The other ports of the range that are in use on this host. Each worker binds its own port before it looks, so of two
+/// new workers, at least one finds the other.
+pub(super) fn neighbours(
+    config: &Config,
+    bound: SocketAddr,
+    advertised: IpAddr,
+) -> Result<Vec<SocketAddr>, NetError> {
+    let host = match bound.ip() {
+        ip if !ip.is_unspecified() => ip,
+        _ if is_here(advertised) => advertised,
+        IpAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
+        IpAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
+    };
+    let mut found = Vec::new();
+    for port in config.worker_ports.clone().into_iter().flatten() {
+        let addr = SocketAddr::new(host, port);
+        if ![0, bound.port(), config.bind_port].contains(&port) && is_udp_in_use(addr)? {
+            found.push(addr);
+        }
+    }
+    Ok(found)
+}
