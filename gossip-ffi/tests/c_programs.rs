@@ -131,6 +131,11 @@ fn the_shared_map() {
 }
 
 #[test]
+fn connecting_workers() {
+    passes("connect");
+}
+
+#[test]
 fn opening_with_settings() {
     passes("open");
 }

@@ -151,6 +151,12 @@ fn services() {
 
 #[test]
 #[ignore = "slow"]
+fn connect() {
+    passes("connect");
+}
+
+#[test]
+#[ignore = "slow"]
 fn headers() {
     passes("headers");
 }

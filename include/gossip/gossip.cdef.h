@@ -425,6 +425,17 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
                                           int32_t *kind,
                                           const char **range,
                                           const char **about);
+gossip_status_t gossip_connect(const char *name,
+                               const char *const *settings,
+                               const gossip_queue_t *queue,
+                               int32_t timeout_ms,
+                               gossip_pool_t **pool,
+                               gossip_error_t **err);
+gossip_status_t gossip_disconnect(gossip_pool_t *pool,
+                                  int32_t timeout_ms,
+                                  int32_t *writes_may_be_lost,
+                                  gossip_error_t **err);
+const gossip_t *gossip_pool_node(const gossip_pool_t *pool);
 gossip_status_t gossip_open(const char *const *settings,
                             const gossip_queue_t *queue,
                             gossip_t **node,
@@ -490,6 +501,8 @@ gossip_status_t gossip_pool_local_node(const gossip_pool_t *pool,
                                        gossip_members_t **members);
 gossip_status_t gossip_pool_leave_confirmed(const gossip_pool_t *pool,
                                             int32_t *confirmed);
+gossip_status_t gossip_pool_leave_kept_map(const gossip_pool_t *pool,
+                                           int32_t *kept);
 gossip_status_t gossip_pool_health_score(const gossip_pool_t *pool, int32_t *score);
 gossip_status_t gossip_pool_wall_clock(const gossip_pool_t *pool,
                                        uint64_t received_ns,

@@ -9,7 +9,8 @@
  *
  * Overview
  * --------
- * gossip_open starts a node with one pool. Members serve topics with gossip_pool_serve_with, and
+ * gossip_connect joins the other processes of your application, and gossip_open starts a node with
+ * one pool on a port of its own. Members serve topics with gossip_pool_serve_with, and
  * call them with gossip_pool_call. gossip_pool_publish reaches all subscribers of a subject.
  *
  * For more control, gossip_new binds one port for TCP and UDP, and gossip_register_pool adds up to
@@ -168,16 +169,18 @@
 //     gossip_pool_config_set_meta gossip_pool_config_set_label gossip_pool_config_free
 //     gossip_pool_config_key_count gossip_pool_config_key_at
 // Nodes
-//     gossip_open gossip_new gossip_start gossip_stop_accepting gossip_leave gossip_shutdown
-//     gossip_free gossip_is_running gossip_node_name gossip_local_addr gossip_local_addrs
-//     gossip_advertise_addr gossip_udp_recv_buffer gossip_register_pool gossip_get_pool
-//     gossip_list_pools gossip_new_with_sockets gossip_sockets_from_systemd
+//     gossip_connect gossip_disconnect gossip_pool_node gossip_open gossip_new gossip_start
+//     gossip_stop_accepting gossip_leave gossip_shutdown gossip_free gossip_is_running
+//     gossip_node_name gossip_local_addr gossip_local_addrs gossip_advertise_addr
+//     gossip_udp_recv_buffer gossip_register_pool gossip_get_pool gossip_list_pools
+//     gossip_new_with_sockets gossip_sockets_from_systemd
 // Pools
 //     gossip_pool_id gossip_pool_get_config gossip_pool_protocol_version gossip_pool_leave
 //     gossip_pool_members gossip_pool_num_members gossip_pool_local_node
-//     gossip_pool_leave_confirmed gossip_pool_health_score gossip_pool_wall_clock
-//     gossip_pool_update_node gossip_pool_set_local_state gossip_pool_set_ack_payload
-//     gossip_pool_forget gossip_pool_disable_tcp_pings_for gossip_pool_shutdown gossip_pool_free
+//     gossip_pool_leave_confirmed gossip_pool_leave_kept_map gossip_pool_health_score
+//     gossip_pool_wall_clock gossip_pool_update_node gossip_pool_set_local_state
+//     gossip_pool_set_ack_payload gossip_pool_forget gossip_pool_disable_tcp_pings_for
+//     gossip_pool_shutdown gossip_pool_free
 // Joining
 //     gossip_pool_join gossip_pool_add_seeds gossip_pool_wait_ready gossip_joined_len
 //     gossip_joined_reached gossip_joined_untried gossip_joined_at gossip_joined_free
@@ -1346,6 +1349,51 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 // Nodes
 // =================================================================================================
 
+/// Makes this process a worker of the application `name`, and waits until it is ready. Any number of
+/// processes can do that with the same arguments, and they form one pool. docs/workers.md lists the
+/// defaults and the environment variables.
+///
+/// `settings` may be NULL. It has the form and the keys of `gossip_open`, except `id` and `preset`,
+/// and also `keys` in base64 and `allow_unencrypted`. It overrides the environment. Without seeds, the
+/// worker listens only on loopback. With seeds on the network, it needs a key.
+///
+/// `queue` may be NULL, and otherwise receives the same events as with `gossip_open`. With a
+/// `timeout_ms` of 0, the call succeeds without waiting; use `gossip_pool_wait_ready` then. After a
+/// failure nothing is open.
+///
+/// Memory: copies `name` and `settings`; `pool` owns its node, and gossip_disconnect frees both.
+/// Threads: any; it reads the environment. Blocks: up to `timeout_ms`, and as gossip_register_pool.
+/// Status: those of gossip_open; ADDR_IN_USE if `worker_ports` are exhausted or belong to another
+/// application; TIMEOUT, with the reason why the worker isn't ready; CANCELLED.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_connect(const char *name,
+                               const char *const *settings,
+                               const gossip_queue_t *queue,
+                               int32_t timeout_ms,
+                               gossip_pool_t **pool,
+                               gossip_error_t **err);
+
+/// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both.
+///
+/// `writes_may_be_lost` may be NULL. It becomes 0 if the map outlives this process, as
+/// `gossip_pool_leave_kept_map` describes, and otherwise 1. It is also written after a failure.
+///
+/// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
+/// to `timeout_ms` for the leave, and then until running handlers and callbacks return.
+/// Status: NULL_ARG; INVALID_ARG for a pool that isn't from gossip_connect; those of gossip_leave.
+GOSSIP_API
+gossip_status_t gossip_disconnect(gossip_pool_t *pool,
+                                  int32_t timeout_ms,
+                                  int32_t *writes_may_be_lost,
+                                  gossip_error_t **err);
+
+/// Returns the node of a pool that `gossip_connect` has opened, for its log, metrics and listeners.
+/// Returns NULL for any other handle.
+///
+/// Memory: the node belongs to `pool`; don't free it. Threads: any. Blocks: no.
+GOSSIP_API const gossip_t *gossip_pool_node(const gossip_pool_t *pool);
+
 /// Creates a node with one pool and starts it. It doesn't wait until the node has joined.
 ///
 /// `settings` alternates keys and values, and ends with NULL:
@@ -1627,6 +1675,17 @@ GOSSIP_API
 gossip_status_t gossip_pool_leave_confirmed(const gossip_pool_t *pool,
                                             int32_t *confirmed);
 
+/// Returns 1 if the map outlives the pool's latest leave, and otherwise 0: a member that stays has
+/// confirmed its shared entries, or they are saved in the `map_file`, or there are none. Unlike
+/// `gossip_pool_leave_confirmed`, it is 0 for the last member of a pool without a file. It is 0 before
+/// a leave, and again after a join. It also works after the shutdown.
+///
+/// Memory: `kept` is written on success. Threads: any. Blocks: no.
+/// Status: NULL_ARG, FORKED.
+GOSSIP_API
+gossip_status_t gossip_pool_leave_kept_map(const gossip_pool_t *pool,
+                                           int32_t *kept);
+
 /// Returns this node's health score. 0 is healthy, and failed probes raise it.
 ///
 /// Memory: `score` is written on success. Threads: any. Blocks: no.
@@ -1714,9 +1773,10 @@ gossip_status_t gossip_pool_shutdown(const gossip_pool_t *pool,
                                      int32_t timeout_ms,
                                      gossip_error_t **err);
 
-/// Frees a handle. The pool keeps running.
+/// Frees a handle. The pool keeps running, unless the handle came from `gossip_connect`: its node
+/// then ends without a leave, as with `gossip_free`.
 ///
-/// Memory: frees `pool`. Threads: any. Blocks: no.
+/// Memory: frees `pool`. Threads: any. Blocks: only for such a handle, as gossip_free.
 GOSSIP_API void gossip_pool_free(gossip_pool_t *pool);
 
 // =================================================================================================
@@ -2423,7 +2483,8 @@ gossip_status_t gossip_pool_publish_async(const gossip_pool_t *pool,
 /// Each publication that is made after this call has returned arrives, or a later
 /// GOSSIP_EVENT_PUBLICATIONS_LOST does, unless its publisher ends while it can't reach this node.
 /// The limits of the queue don't apply: each subscription holds `subscription_queue_size` bytes. When it
-/// is full, publishers wait up to 1 s, and then PUBLICATIONS_LOST replaces its queued publications.
+/// is full, publishers wait for a reader that takes 4 MiB a second from `queue`. For a slower one they
+/// wait about 1 s, and then PUBLICATIONS_LOST replaces its queued publications.
 /// Subscriptions that share a queue get each publisher's publications in order.
 ///
 /// Memory: copies `subject`. Threads: any. Blocks: the first subscription of a pool waits for the

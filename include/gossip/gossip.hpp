@@ -157,6 +157,7 @@ static_assert(GOSSIP_ABI_VERSION == 1, "gossip.h does not match gossip.hpp");
 #include <gossip/reports.hpp>
 #include <gossip/pool.hpp>
 #include <gossip/node.hpp>
+#include <gossip/connect.hpp>
 // IWYU pragma: end_exports
 
 #undef GOSSIP_HPP_OR_THROW

@@ -417,6 +417,13 @@ public:
         return detail::output<std::int32_t>(fail, gossip_pool_leave_confirmed, c_handle()) != 0;
     }
 
+    /// Whether the map outlives the latest leave: a member that stays has confirmed its shared entries, or
+    /// they are saved in the `map_file`, or there are none. It is false before a leave, and again after a join.
+    bool leave_kept_map(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::output<std::int32_t>(fail, gossip_pool_leave_kept_map, c_handle()) != 0;
+    }
+
     /// This node's health score. 0 is healthy, and failed probes raise it.
     std::int32_t health_score(on_error fail GOSSIP_HPP_OR_THROW) const
     {

@@ -135,7 +135,7 @@ impl From<Error> for Failure {
             Error::PoolExists(_) => GOSSIP_ERR_EXISTS,
             Error::NotStarted => GOSSIP_ERR_INVALID_STATE,
             Error::Closed => GOSSIP_ERR_CLOSED,
-            Error::Timeout(_) => GOSSIP_ERR_TIMEOUT,
+            Error::Timeout(_) | Error::NotReady(_) => GOSSIP_ERR_TIMEOUT,
             Error::Join(seeds) => join_status(seeds),
             Error::Send { error, .. } => exchange_status(error),
             Error::RequestLost(_) => GOSSIP_ERR_CONNECT,

@@ -3,6 +3,7 @@
 pub mod asynchronous;
 pub mod callbacks;
 pub mod config;
+pub mod connect;
 pub mod delegate;
 pub mod diagnose;
 pub mod dial;

@@ -143,14 +143,19 @@ pub extern "C" fn gossip_free(node: Option<Box<gossip_t>>) {
     uncancellable(None, move || {
         let gossip = node_ignoring_poison(node.as_deref())?;
         gossip.mark_abandoned();
-        if matches!(gossip.shutdown(FOREVER), Err(Error::Deadlock)) {
-            let _blocked = SignalsBlocked::new();
-            let reap = move || drop(gossip.shutdown(FOREVER));
-            // If no thread can be started, the node keeps running. This function has no way to report that.
-            drop(gossip_os::thread("gossip-reap").spawn(reap));
-        }
+        stop_for_good(gossip);
         Ok(())
     });
+}
+
+/// Shuts down a node whose handle is being freed. In a callback of that node, another thread does it.
+pub(super) fn stop_for_good(gossip: Gossip) {
+    if matches!(gossip.shutdown(FOREVER), Err(Error::Deadlock)) {
+        let _blocked = SignalsBlocked::new();
+        let reap = move || drop(gossip.shutdown(FOREVER));
+        // If no thread can be started, the node keeps running. A function that frees has no way to report that.
+        drop(gossip_os::thread("gossip-reap").spawn(reap));
+    }
 }
 
 /// Returns 1 between a successful start and the shutdown. Returns 0 otherwise, for NULL, and if the

@@ -5,6 +5,7 @@ use std::mem::MaybeUninit;
 use std::time::Duration;
 
 use gossip_core::config_keys::{self as keys, Kind, Warnings, trim};
+use gossip_core::runtime::connect::clean;
 use gossip_core::runtime::log::stderr_sink;
 use gossip_core::{
     CONFIG_KEYS, CommandError, Config, ConfigError, Error, EventKind, Gossip, LogLevel, POOL_KEYS, Pool,
@@ -29,8 +30,8 @@ const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The keys that only `gossip_open` has.
 const OWN_KEYS: [&str; 3] = ["id", "preset", "log_level"];
 
-/// The settings of `gossip_open`.
-struct Settings<'a>(Vec<Setting<'a>>);
+/// The settings of `gossip_open` or `gossip_connect`.
+pub(super) struct Settings<'a>(Vec<Setting<'a>>);
 
 struct Setting<'a> {
     /// The name in the key tables.
@@ -42,9 +43,15 @@ struct Setting<'a> {
 
 impl<'a> Settings<'a> {
     /// # Safety
-    /// `list` holds C strings that live for `'a`, followed by NULL.
-    unsafe fn read(mut list: *const *const c_char) -> Result<Self, Failure> {
+    /// `list` is NULL, or holds C strings that live for `'a`, followed by NULL.
+    pub(super) unsafe fn read(
+        mut list: *const *const c_char,
+        own_keys: &[&'static str],
+    ) -> Result<Self, Failure> {
         let mut settings = Self(Vec::new());
+        if list.is_null() {
+            return Ok(settings);
+        }
         loop {
             // SAFETY: no NULL has been read yet, so the list goes on.
             let key = unsafe { list.read() };
@@ -53,7 +60,7 @@ impl<'a> Settings<'a> {
             }
             // SAFETY: the header's rule for texts.
             let key = String::from_utf8_lossy(unsafe { c_bytes(key, "settings") }?);
-            let name = known_key(trim(&key)).ok_or_else(|| settings.unknown(trim(&key)))?;
+            let name = known_key(trim(&key), own_keys).ok_or_else(|| settings.unknown(trim(&key)))?;
             if settings.get(name).is_some() {
                 return Err(Failure::argument(GOSSIP_ERR_CONFIG, name, "is given twice; remove one"));
             }
@@ -123,35 +130,33 @@ impl<'a> Settings<'a> {
         self.apply(POOL_KEYS, config)
     }
 
-    fn log_level(&self) -> Result<Option<LogLevel>, ConfigError> {
+    pub(super) fn without_log_level(&self) -> Vec<(&str, &str)> {
+        let others = self.0.iter().filter(|setting| setting.name != "log_level");
+        others.map(|setting| (setting.key.as_str(), setting.value)).collect()
+    }
+
+    pub(super) fn log_level(&self) -> Result<Option<LogLevel>, ConfigError> {
         self.get("log_level").map(str::parse).transpose()
     }
 }
 
 /// The name of `key` in the tables, where durations have no `_ms`.
-fn known_key(key: &str) -> Option<&'static str> {
+fn known_key(key: &str, own_keys: &[&'static str]) -> Option<&'static str> {
     fn find<C>(table: &'static [keys::Key<C>], key: &str) -> Option<&'static str> {
         let is_meant =
             |row: &&keys::Key<C>| row.name == key || row.kind == Kind::Duration && row.text_name() == key;
         table.iter().find(is_meant).map(|row| row.name)
     }
-    let own = OWN_KEYS.into_iter().find(|own| *own == key);
+    let own = own_keys.iter().copied().find(|own| *own == key);
     own.or_else(|| find(CONFIG_KEYS, key)).or_else(|| find(POOL_KEYS, key))
 }
 
-fn clean<'a>(name: &str, value: &'a str) -> &'a str {
-    match name {
-        // Other programs compare these byte for byte.
-        "meta" | "label" | "framing" | "next_label" | "former_label" => value,
-        // A blank path is refused. An empty one would turn encryption or saving off.
-        "key_file" | "map_file" if trim(value).is_empty() => value,
-        _ => trim(value),
-    }
-}
-
 /// Names the setting that a failure to bind the port is about.
-fn name_bind_setting(failure: Failure, settings: &Settings<'_>) -> Failure {
+pub(super) fn name_bind_setting(failure: Failure, settings: &Settings<'_>) -> Failure {
     match failure.status {
+        GOSSIP_ERR_ADDR_IN_USE if settings.get("worker_ports").is_some_and(|ports| !ports.is_empty()) => {
+            failure.in_setting("worker_ports")
+        }
         GOSSIP_ERR_ADDR_IN_USE => failure.in_setting("bind_port"),
         GOSSIP_ERR_ADDR_INVALID if failure.is_from_system() || settings.get("advertise_addr").is_none() => {
             failure.in_setting("bind_addr")
@@ -171,7 +176,7 @@ fn name_pool_setting(error: Error) -> Failure {
     }
 }
 
-fn start(
+pub(super) fn start(
     node: &Gossip,
     config: PoolConfig,
     log_level: Option<LogLevel>,
@@ -221,7 +226,7 @@ pub unsafe extern "C-unwind" fn gossip_open(
         }
         let (node_out, pool_out) = (required(node, "node")?, required(pool, "pool")?);
         // SAFETY: the header requires a list that ends with NULL.
-        let settings = unsafe { Settings::read(settings) }?;
+        let settings = unsafe { Settings::read(settings, &OWN_KEYS) }?;
         let (node_config, node_warnings) = settings.node()?;
         let (pool_config, pool_warnings) = settings.pool()?;
         let log_level = settings.log_level()?;

@@ -14,6 +14,7 @@ use crate::boundary::pointers::{
 };
 use crate::boundary::status::gossip_status_t;
 use crate::boundary::timeout::Timeout;
+use crate::calls::node::{gossip_free, gossip_t};
 use crate::calls::pool_config::gossip_pool_config_t;
 use crate::values::addr::gossip_size_t::GOSSIP_META_MAX;
 use crate::values::members::{ListCache, gossip_members_t};
@@ -25,11 +26,13 @@ pub struct gossip_pool_t {
     members: ListCache,
     /// Those of `pool`, for calls that only borrow it.
     pub(crate) headers: Headers,
+    /// The handle that `gossip_connect` returns owns the node.
+    pub(super) node: Option<Box<gossip_t>>,
 }
 
 impl gossip_pool_t {
     pub(crate) fn new(pool: Shared<Pool>) -> Self {
-        Self { pool, members: ListCache::default(), headers: Headers::default() }
+        Self { pool, members: ListCache::default(), headers: Headers::default(), node: None }
     }
 
     pub(crate) fn shared(&self) -> &Shared<Pool> {
@@ -169,6 +172,21 @@ pub extern "C-unwind" fn gossip_pool_leave_confirmed(
     confirmed: Option<&mut MaybeUninit<i32>>,
 ) -> gossip_status_t {
     cancellable(None, || write_out(confirmed, "confirmed", pool_of(pool)?.leave_confirmed().into()))
+}
+
+/// Returns 1 if the map outlives the pool's latest leave, and otherwise 0: a member that stays has
+/// confirmed its shared entries, or they are saved in the `map_file`, or there are none. Unlike
+/// `gossip_pool_leave_confirmed`, it is 0 for the last member of a pool without a file. It is 0 before
+/// a leave, and again after a join. It also works after the shutdown.
+///
+/// Memory: `kept` is written on success. Threads: any. Blocks: no.
+/// Status: NULL_ARG, FORKED.
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_pool_leave_kept_map(
+    pool: Option<&gossip_pool_t>,
+    kept: Option<&mut MaybeUninit<i32>>,
+) -> gossip_status_t {
+    cancellable(None, || write_out(kept, "kept", pool_of(pool)?.leave_kept_map().into()))
 }
 
 /// Returns this node's health score. 0 is healthy, and failed probes raise it.
@@ -335,13 +353,16 @@ pub extern "C-unwind" fn gossip_pool_shutdown(
     cancellable(err, || timeout.classify(pool_ignoring_poison(pool)?.shutdown(timeout.duration())))
 }
 
-/// Frees a handle. The pool keeps running.
+/// Frees a handle. The pool keeps running, unless the handle came from `gossip_connect`: its node
+/// then ends without a leave, as with `gossip_free`.
 ///
-/// Memory: frees `pool`. Threads: any. Blocks: no.
+/// Memory: frees `pool`. Threads: any. Blocks: only for such a handle, as gossip_free.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_pool_free(pool: Option<Box<gossip_pool_t>>) {
     uncancellable(None, || {
-        drop(pool);
+        if let Some(node) = pool.and_then(|pool| pool.node) {
+            gossip_free(Some(node));
+        }
         Ok(())
     });
 }

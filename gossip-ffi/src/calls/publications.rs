@@ -123,7 +123,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_publish_async(
 /// Each publication that is made after this call has returned arrives, or a later
 /// GOSSIP_EVENT_PUBLICATIONS_LOST does, unless its publisher ends while it can't reach this node.
 /// The limits of the queue don't apply: each subscription holds `subscription_queue_size` bytes. When it
-/// is full, publishers wait up to 1 s, and then PUBLICATIONS_LOST replaces its queued publications.
+/// is full, publishers wait for a reader that takes 4 MiB a second from `queue`. For a slower one they
+/// wait about 1 s, and then PUBLICATIONS_LOST replaces its queued publications.
 /// Subscriptions that share a queue get each publisher's publications in order.
 ///
 /// Memory: copies `subject`. Threads: any. Blocks: the first subscription of a pool waits for the

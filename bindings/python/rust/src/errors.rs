@@ -140,6 +140,7 @@ fn net(error: NetError, text: String) -> PyErr {
     match error {
         NetError::Bind { reason, .. }
         | NetError::Adopt { reason, .. }
+        | NetError::WorkerPorts { reason, .. }
         | NetError::Register(reason)
         | NetError::Dial { reason, .. }
         | NetError::Send { reason, .. } => os(&reason, text),

@@ -307,6 +307,14 @@ impl Pool {
         Ok(self.pool.get()?.leave_confirmed())
     }
 
+    fn leave_kept_map(&self) -> PyResult<bool> {
+        Ok(self.pool.get()?.leave_kept_map())
+    }
+
+    fn has_written_map(&self) -> PyResult<bool> {
+        Ok(self.pool.get()?.has_written_map())
+    }
+
     fn why_not_ready(&self, py: Python<'_>) -> PyResult<Option<String>> {
         let pool = self.pool.get()?;
         wait::detached(py, || pool.why_not_ready())

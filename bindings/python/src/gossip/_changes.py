@@ -9,7 +9,7 @@ from typing import TypedDict
 
 from ._address import Endpoint, Seconds
 
-__all__ = ["ConfigChanges", "PoolChanges", "PresetChanges"]
+__all__ = ["ConfigChanges", "ConnectSettings", "PoolChanges", "PresetChanges"]
 
 
 class ConfigChanges(TypedDict, total=False):
@@ -27,6 +27,7 @@ class ConfigChanges(TypedDict, total=False):
     listener_backlog: int
     packet_queue: int
     udp_recv_buffer: int
+    worker_ports: str
     leave_timeout: Seconds
 
 
@@ -88,9 +89,16 @@ class PresetChanges(TypedDict, total=False):
     map_file: str | PathLike[str]
     subscription_queue_size: int
     map_save_interval: Seconds
+    min_hosts: int
 
 
 class PoolChanges(PresetChanges, total=False):
     """Fields of `PoolConfig`."""
 
     id: int
+
+
+class ConnectSettings(ConfigChanges, PresetChanges, total=False):
+    """The keywords of `connect`."""
+
+    allow_unencrypted: bool

@@ -288,7 +288,11 @@ impl SimulatedPool {
     }
 
     fn leave_confirmed(&self) -> PyResult<bool> {
-        self.world.read(|sim| sim.leave_confirmed(self.host))
+        self.world.read(|sim| sim.last_leave(self.host).is_confirmed)
+    }
+
+    fn leave_kept_map(&self) -> PyResult<bool> {
+        self.world.read(|sim| sim.last_leave(self.host).has_kept_map)
     }
 
     fn max_broadcast_size(&self) -> PyResult<usize> {

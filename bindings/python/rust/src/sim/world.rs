@@ -26,9 +26,15 @@ pub(crate) struct SimState {
     pub(crate) router: Router,
     pub(crate) cuts: BTreeMap<u64, RuleGuard>,
     cuts_made: u64,
-    /// For each host that has been stopped, whether its last process had a confirmed leave.
-    confirmed_leaves: BTreeMap<usize, bool>,
+    /// For each host that has been stopped, the leave of its last process.
+    last_leaves: BTreeMap<usize, LastLeave>,
     failure: Option<Failure>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct LastLeave {
+    pub(crate) is_confirmed: bool,
+    pub(crate) has_kept_map: bool,
 }
 
 /// Why a call failed.
@@ -46,7 +52,7 @@ impl SharedWorld {
             router: Router::default(),
             cuts: BTreeMap::new(),
             cuts_made: 0,
-            confirmed_leaves: BTreeMap::new(),
+            last_leaves: BTreeMap::new(),
             failure: None,
         })))
     }
@@ -150,16 +156,19 @@ impl SimState {
         self.router.take_from(&mut self.world);
         self.router.close(host);
         if self.world.is_up(self.hosts[host]) {
-            self.confirmed_leaves.insert(host, self.leave_confirmed(host));
+            self.last_leaves.insert(host, self.last_leave(host));
             end(&mut self.world, self.hosts[host]);
         }
     }
 
     /// Like a real pool, a host still says this after its end. It may also be about to start.
-    pub(crate) fn leave_confirmed(&self, host: usize) -> bool {
+    pub(crate) fn last_leave(&self, host: usize) -> LastLeave {
         match self.hosts.get(host).filter(|id| self.world.is_up(**id)) {
-            Some(id) => self.world.leave_confirmed(*id),
-            None => self.confirmed_leaves.get(&host) == Some(&true),
+            Some(id) => LastLeave {
+                is_confirmed: self.world.leave_confirmed(*id),
+                has_kept_map: self.world.machine(*id).leave_kept_map(),
+            },
+            None => self.last_leaves.get(&host).copied().unwrap_or_default(),
         }
     }
 }

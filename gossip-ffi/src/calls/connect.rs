@@ -1,0 +1,122 @@
+//! Makes the process a worker of its application, and ends that.
+
+use std::ffi::c_char;
+use std::mem::MaybeUninit;
+
+use gossip_core::Gossip;
+use gossip_core::runtime::connect::{self, ConnectSettings, await_worker};
+
+use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::Shared;
+use crate::boundary::pointers::{required, text};
+use crate::boundary::signals::{SignalsBlocked, remember_mask};
+use crate::boundary::status::Status::{GOSSIP_ERR_ADDR_IN_USE, GOSSIP_ERR_INVALID_ARG};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::{FOREVER, Timeout};
+use crate::calls::node::{gossip_t, node_of, stop_for_good};
+use crate::calls::open::{Settings, name_bind_setting, start};
+use crate::calls::pool::{gossip_pool_t, pool_of};
+use crate::calls::queue::{Attachment, gossip_queue_t};
+
+const OWN_KEYS: [&str; 3] = [connect::OWN_KEYS[0], connect::OWN_KEYS[1], "log_level"];
+
+/// Makes this process a worker of the application `name`, and waits until it is ready. Any number of
+/// processes can do that with the same arguments, and they form one pool. docs/workers.md lists the
+/// defaults and the environment variables.
+///
+/// `settings` may be NULL. It has the form and the keys of `gossip_open`, except `id` and `preset`,
+/// and also `keys` in base64 and `allow_unencrypted`. It overrides the environment. Without seeds, the
+/// worker listens only on loopback. With seeds on the network, it needs a key.
+///
+/// `queue` may be NULL, and otherwise receives the same events as with `gossip_open`. With a
+/// `timeout_ms` of 0, the call succeeds without waiting; use `gossip_pool_wait_ready` then. After a
+/// failure nothing is open.
+///
+/// Memory: copies `name` and `settings`; `pool` owns its node, and gossip_disconnect frees both.
+/// Threads: any; it reads the environment. Blocks: up to `timeout_ms`, and as gossip_register_pool.
+/// Status: those of gossip_open; ADDR_IN_USE if `worker_ports` are exhausted or belong to another
+/// application; TIMEOUT, with the reason why the worker isn't ready; CANCELLED.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_connect(
+    name: *const c_char,
+    settings: *const *const c_char,
+    queue: Option<&gossip_queue_t>,
+    timeout_ms: i32,
+    pool: Option<&mut MaybeUninit<*mut gossip_pool_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let pool_out = required(pool, "pool")?;
+        // SAFETY: the header's rule for texts.
+        let name = unsafe { text(name, "name") }?;
+        // SAFETY: the header requires NULL, or a list that ends with NULL.
+        let given = unsafe { Settings::read(settings, &OWN_KEYS) }?;
+        let log_level = given.log_level()?;
+        let settings = ConnectSettings::read(name, &given.without_log_level(), std::env::vars_os())?;
+        let queue = queue.map(|queue| Attachment::new(queue, 0, 0)).transpose()?;
+        let name_setting = |failure: Failure| match failure.status {
+            GOSSIP_ERR_ADDR_IN_USE => failure.in_setting("worker_ports"),
+            _ => name_bind_setting(failure, &given),
+        };
+
+        remember_mask();
+        let blocked = SignalsBlocked::new();
+        let node = Gossip::new(settings.node).map_err(|error| name_setting(error.into()))?;
+        node.warn_about_settings(None, settings.warnings);
+        // The shutdown can't fail: the node has no callbacks, and no time limit.
+        let close = |_: &Failure| drop(node.shutdown(FOREVER));
+        let pool = start(&node, settings.pool, log_level, queue).inspect_err(close)?;
+        // Ctrl-C must work during the wait.
+        drop(blocked);
+        let ready = await_worker(&pool, Timeout(timeout_ms).duration());
+        ready.map_err(|error| name_setting(error.into())).inspect_err(close)?;
+
+        let gossip = Shared::new(node);
+        let mut handle = gossip_pool_t::new(gossip.sibling(pool));
+        handle.node = Some(Box::new(gossip_t { gossip }));
+        pool_out.write(Box::into_raw(Box::new(handle)));
+        Ok(())
+    })
+}
+
+/// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both.
+///
+/// `writes_may_be_lost` may be NULL. It becomes 0 if the map outlives this process, as
+/// `gossip_pool_leave_kept_map` describes, and otherwise 1. It is also written after a failure.
+///
+/// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
+/// to `timeout_ms` for the leave, and then until running handlers and callbacks return.
+/// Status: NULL_ARG; INVALID_ARG for a pool that isn't from gossip_connect; those of gossip_leave.
+#[unsafe(no_mangle)]
+pub extern "C" fn gossip_disconnect(
+    pool: Option<Box<gossip_pool_t>>,
+    timeout_ms: i32,
+    writes_may_be_lost: Option<&mut MaybeUninit<i32>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    let may_be_lost = writes_may_be_lost.map(|out| out.write(1));
+    uncancellable(err, move || {
+        let handle = required(pool.as_deref(), "pool")?;
+        let Some(node) = handle.node.as_deref() else {
+            return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "pool", "must come from gossip_connect"));
+        };
+        let timeout = Timeout(timeout_ms);
+        let left = node_of(Some(node)).and_then(|node| timeout.classify(node.leave(timeout.duration())));
+        stop_for_good(node.gossip.get_ignoring_poison()?);
+        if let Some(may_be_lost) = may_be_lost {
+            *may_be_lost = (!pool_of(Some(handle))?.leave_kept_map()).into();
+        }
+        left
+    })
+}
+
+/// Returns the node of a pool that `gossip_connect` has opened, for its log, metrics and listeners.
+/// Returns NULL for any other handle.
+///
+/// Memory: the node belongs to `pool`; don't free it. Threads: any. Blocks: no.
+#[unsafe(no_mangle)]
+pub extern "C" fn gossip_pool_node(pool: Option<&gossip_pool_t>) -> Option<&gossip_t> {
+    or_on_panic(None, || pool?.node.as_deref())
+}

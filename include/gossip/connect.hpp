@@ -1,0 +1,119 @@
+// A pool of identical processes, which one call opens.
+// SPDX-License-Identifier: MIT OR Apache-2.0
+
+#ifndef GOSSIP_HPP_NAMESPACE
+#error "include <gossip/gossip.hpp> instead of its parts"
+#endif
+
+namespace gossip {
+inline namespace GOSSIP_HPP_NAMESPACE {
+
+/// The pool of an application's workers, as `gossip_connect` opens it:
+///
+///     gossip::connected_pool shop("shop", {{"map_file", "shop.map"}}, 30s);
+///
+/// Memory: it owns its node. Without `disconnect`, the destructor ends the node without a leave, and the other
+/// members treat that as a crash. Threads: any.
+class connected_pool : public pool {
+public:
+    /// A configuration key and its value. A null pointer makes the constructor of the pool fail.
+    struct setting {
+        /// Copies both strings.
+        setting(string_arg name, string_arg text)
+            : key(name.view()), value(text.view()), is_null(name.is_null() || text.is_null())
+        {
+        }
+
+        /// The copies, and whether one of the strings was null.
+        std::string key, value;
+        bool is_null;
+    };
+
+    /// The result of `disconnect`.
+    struct outcome {
+        /// The map has shared entries that are neither saved nor confirmed by a member that stays.
+        bool writes_may_be_lost;
+    };
+
+    /// Points to the node while the pool exists.
+    class node_pointer {
+    public:
+        /// Borrows the handle.
+        explicit node_pointer(const gossip_t *borrowed) noexcept : node_(const_cast<gossip_t *>(borrowed)) {}
+        node_pointer(const node_pointer &) = delete;
+        node_pointer &operator=(const node_pointer &) = delete;
+        ~node_pointer() { (void)node_.release(); }
+
+        /// The node's functions.
+        const gossip::node *operator->() const noexcept { return &node_; }
+
+    private:
+        gossip::node node_;
+    };
+
+    /// Empty.
+    connected_pool() noexcept = default;
+
+    /// Makes this process a worker of the application `name`, and waits until it is ready. With 0ms it
+    /// succeeds without waiting. The settings override the environment.
+    ///
+    /// Blocks: up to `timeout`. Errors: config, addr_in_use; timeout, with the reason why the worker isn't
+    /// ready; abi_mismatch if the library is incompatible.
+    connected_pool(string_arg name, const std::vector<setting> &settings, milliseconds timeout,
+                   on_error fail GOSSIP_HPP_OR_THROW)
+    {
+        open(name, settings, nullptr, timeout, fail);
+    }
+
+    /// The same, with a queue that receives the pool's events with the tag 0.
+    connected_pool(string_arg name, const std::vector<setting> &settings, const queue &into, milliseconds timeout,
+                   on_error fail GOSSIP_HPP_OR_THROW)
+    {
+        open(name, settings, into.c_handle(), timeout, fail);
+    }
+
+    /// The node, for its log, metrics and listeners: `shop.own_node()->metrics_text()`.
+    node_pointer own_node() const noexcept { return node_pointer(gossip_pool_node(c_handle())); }
+
+    /// Leaves, and shuts the node down. This handle is empty afterwards, also after an error.
+    ///
+    /// Blocks: up to `timeout`, and then until running handlers return. Errors: again, timeout.
+    outcome disconnect(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW)
+    {
+        std::int32_t may_be_lost = 1;
+        fail.ok(gossip_disconnect(release(), detail::c_timeout(timeout), &may_be_lost, fail.c_handle()));
+        return {may_be_lost != 0};
+    }
+
+private:
+    void open(string_arg name, const std::vector<setting> &settings, const gossip_queue_t *into, milliseconds timeout,
+              on_error &fail)
+    {
+        const detail::c_text application(name, fail);
+        if (!application)
+            return;
+        std::vector<const char *> list;
+        for (const setting &each : settings) {
+            if (each.is_null) {
+                fail.ok(GOSSIP_ERR_NULL_ARG, detail::null_text);
+                return;
+            }
+            if (each.key.find('\0') != std::string::npos || each.value.find('\0') != std::string::npos) {
+                fail.ok(GOSSIP_ERR_CONFIG, detail::nul_in_text);
+                return;
+            }
+            list.push_back(each.key.c_str());
+            list.push_back(each.value.c_str());
+        }
+        list.push_back(nullptr);
+        gossip_pool_t *made = nullptr;
+        gossip_status_t status = gossip_abi_check(GOSSIP_ABI_VERSION);
+        if (status == GOSSIP_OK)
+            status = gossip_connect(application.get(), list.data(), into, detail::c_timeout(timeout), &made, fail.c_handle());
+        reset(made);
+        fail.ok(status);
+    }
+};
+
+} // namespace GOSSIP_HPP_NAMESPACE
+} // namespace gossip

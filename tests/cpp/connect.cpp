@@ -1,0 +1,26 @@
+// Workers that one call opens. tests/c/connect.c tests the C functions.
+#include "check.hpp"
+
+int main()
+{
+    start_watchdog();
+    const gossip::queue queue(100, 1 << 20);
+    gossip::connected_pool first("shop", {{"bind_port", "0"}}, queue, patience);
+    CHECK(queue.poll(patience) && first.own_node()->is_running());
+    first.put("flag", "on");
+
+    gossip::connected_pool second;
+    second = gossip::connected_pool("shop", {{"bind_port", "0"}, {"seeds", first.own_node()->local_addr().to_string()}}, patience);
+    CHECK(second.get("flag") == "on");
+    first.leave(patience);
+    CHECK(first.leave_kept_map() && !first.disconnect(patience).writes_may_be_lost && !first);
+    CHECK(second.disconnect(patience).writes_may_be_lost);
+
+    const char *unset = nullptr;
+    THROWS(gossip::errc::null_arg, gossip::connected_pool("shop", {{"keys", unset}}, patience));
+    THROWS(gossip::errc::config, gossip::connected_pool("", {}, patience));
+    THROWS(gossip::errc::null_arg, second.disconnect(patience));
+    std::error_code failed;
+    CHECK(!gossip::connected_pool("shop", {{"bind_port", "0"}, {"min_members", "2"}}, 10ms, failed));
+    CHECK(failed == gossip::errc::timeout);
+}
