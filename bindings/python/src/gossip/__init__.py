@@ -1,5 +1,7 @@
 """Gossip pools and your own protocols on one port.
 
+Start with `connect`, which gives all processes of an application one pool: a shared map, calls and publications.
+
 A node joins up to 256 gossip pools, each wire-compatible with HashiCorp's memberlist,
 and shares its TCP and UDP port with your own protocols, such as HTTP. You serve them with
 ordinary sockets.
@@ -87,6 +89,7 @@ from .errors import (
     MessageTooLargeError,
     MigrationError,
     NotJoinedError,
+    NotReadyError,
     NotStartedError,
     NotTakenError,
     QueueFullError,
@@ -96,11 +99,13 @@ from .errors import (
     RequestError,
     UnknownMemberError,
     UnknownPoolError,
+    WritesLostError,
 )
 
 if TYPE_CHECKING:
     from . import aio as aio
     from . import testing as testing
+    from ._connect import ConnectedPool, connect
     from ._diagnosis import (
         Check,
         CheckKind,
@@ -134,6 +139,7 @@ __all__ = [
     "ClosedError",
     "Config",
     "ConfigError",
+    "ConnectedPool",
     "DeclaredDead",
     "Delegate",
     "Delivery",
@@ -177,6 +183,7 @@ __all__ = [
     "MigrationReport",
     "Missing",
     "NotJoinedError",
+    "NotReadyError",
     "NotStartedError",
     "NotTakenError",
     "Origin",
@@ -218,6 +225,8 @@ __all__ = [
     "UnansweredProbe",
     "UnknownMemberError",
     "UnknownPoolError",
+    "WritesLostError",
+    "connect",
     "dial",
     "exit_on_signals",
     "owners",
@@ -235,6 +244,7 @@ _LAZY = {
     "Check": "_diagnosis",
     "CheckKind": "_diagnosis",
     "CheckResult": "_diagnosis",
+    "ConnectedPool": "_connect",
     "Diagnosis": "_diagnosis",
     "Explanation": "_diagnosis",
     "Finding": "_diagnosis",
@@ -250,6 +260,7 @@ _LAZY = {
     "SharedMap": "_map",
     "TLSListener": "_listener",
     "UnansweredProbe": "_diagnosis",
+    "connect": "_connect",
     "dial": "_dial",
     "exit_on_signals": "_signals",
     "sockets_from_systemd": "_inherit",

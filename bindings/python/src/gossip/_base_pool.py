@@ -87,6 +87,15 @@ class BasePool:
         return self._core.leave_confirmed()
 
     @property
+    def leave_kept_map(self) -> bool:
+        """Whether the shared entries have survived the latest `leave`.
+
+        A member that stays has confirmed them, or they are saved in `map_file`, or there are none. You can still read
+        it after the shutdown.
+        """
+        return self._core.leave_kept_map()
+
+    @property
     def protocol_version(self) -> int:
         """The memberlist protocol version that this node speaks in the pool."""
         return self._config.protocol_version

@@ -15,7 +15,7 @@ from . import _core
 from ._wait import monotonic
 from ._weakset import SafeWeakSet
 
-__all__ = ["call_before_leave", "cancel_before_leave", "opened"]
+__all__ = ["begin_exit", "call_before_leave", "cancel_before_leave", "is_exiting", "opened"]
 
 
 class OpenNode(Protocol):
@@ -32,6 +32,8 @@ _open: SafeWeakSet[OpenNode] = SafeWeakSet()
 
 _before_leave: dict[Callable[[], None], None] = {}
 
+_is_exiting = False
+
 _prepared = False
 """Whether the end of this process will close its nodes."""
 
@@ -42,10 +44,25 @@ def opened(node: OpenNode) -> None:
     _prepare()
 
 
-def call_before_leave(close: Callable[[], None]) -> None:
-    """Like `atexit.register`, but also for workers that skip `atexit`. Call it after a node has opened."""
+def begin_exit() -> None:
+    """Notes that the process is closing its nodes for the last time."""
+    global _is_exiting
+    _is_exiting = True
+
+
+def is_exiting() -> bool:
+    """Whether nothing would close a new node."""
+    return _is_exiting
+
+
+def call_before_leave(close: Callable[[], None], *, is_last: bool = False) -> None:
+    """Like `atexit.register`, but also for workers that skip `atexit`. Call it after a node has opened.
+
+    With `is_last`, it runs just before the other nodes leave, when waiting threads end without a traceback.
+    """
     _before_leave[close] = None
-    atexit.register(close)
+    if not is_last:
+        atexit.register(close)
 
 
 def cancel_before_leave(close: Callable[[], None]) -> None:
@@ -96,6 +113,7 @@ def _leave_gracefully() -> None:
     """Closes all open nodes. Each gets a second to leave, and all their hooks together get another second."""
     from ._logging import flush
 
+    begin_exit()
     for close in reversed(_before_leave.copy()):
         with contextlib.suppress(Exception):
             close()
@@ -111,13 +129,13 @@ def _leave_gracefully() -> None:
 
 
 def _in_child() -> None:
-    global _prepared
+    global _prepared, _is_exiting
     _core.after_fork_in_child()
     for node in _open:
         node._close_in_child()
     _open.clear()
     _before_leave.clear()
-    _prepared = False
+    _prepared = _is_exiting = False
 
 
 os.register_at_fork(after_in_child=_in_child)

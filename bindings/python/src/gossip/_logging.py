@@ -107,10 +107,11 @@ class _Bridge:
         return bool(rows)
 
 
-def print_warnings(logger: logging.Logger, family: str) -> None:
+def print_warnings(logger: logging.Logger, family: str | None = None) -> None:
     """Prints the warnings of a logger, and of the nodes named `FAMILY-SUFFIX`, while they have no handler."""
     _loud_loggers.add(logger.name)
-    _loud_nodes.add(family)
+    if family is not None:
+        _loud_nodes.add(family)
 
 
 def warn_of_failed_leave(node: str, failure: Exception) -> None:

@@ -26,9 +26,13 @@ _NO_STATE: Any = object()
 class MapChanges:
     """Wakes the watches that a change concerns. Only they keep it alive, so a map without watches costs nothing."""
 
-    def __init__(self, pool: _core.Pool, is_ready: Callable[[], bool] = lambda: True) -> None:
+    def __init__(
+        self, pool: _core.Pool, is_ready: Callable[[], bool] = lambda: True, on_end: Callable[[], None] = lambda: None
+    ) -> None:
         self.pool: _core.Pool = pool
         self.is_ready: Callable[[], bool] = is_ready
+        self.on_end: Callable[[], None] = on_end
+        """Raises an exception if the pool has ended because of a failure."""
         self._queue = _core.Events(QUEUE_SIZE)
         self._watched: weakref.WeakValueDictionary[tuple[str, bool], Wakeups] = weakref.WeakValueDictionary()
         # Reentrant, because a signal handler may begin a watch.
@@ -144,7 +148,11 @@ class MapWatch(Generic[T_co]):
         if following is None:
             changes = self._changes()
             following = self._following = changes, changes.wakeups(*self._place)
-        return None if following[0].has_ended() else following
+        changes, _ = following
+        if changes.has_ended():
+            changes.on_end()
+            return None
+        return following
 
     def _update(self, changes: MapChanges, wakeups: Wakeups) -> bool:
         """Returns whether there is a new state."""

@@ -24,6 +24,7 @@ __all__ = [
     "MessageTooLargeError",
     "MigrationError",
     "NotJoinedError",
+    "NotReadyError",
     "NotStartedError",
     "NotTakenError",
     "QueueFullError",
@@ -34,6 +35,7 @@ __all__ = [
     "RequestError",
     "UnknownMemberError",
     "UnknownPoolError",
+    "WritesLostError",
 ]
 
 
@@ -88,6 +90,17 @@ LONG = 80
 
 class NotStartedError(GossipError, RuntimeError):
     """The node has not been started."""
+
+
+class NotReadyError(GossipError, TimeoutError):
+    """The pool of `connect` hasn't joined or loaded the map yet. Nothing was read or sent, so you can try again."""
+
+    member: None = None
+    """Other exceptions of a call name the member that was tried last."""
+
+
+class WritesLostError(GossipError, RuntimeError):
+    """The pool of `connect` has left, and neither a remaining member nor `map_file` is known to have its writes."""
 
 
 class ClosedError(GossipError, RuntimeError):

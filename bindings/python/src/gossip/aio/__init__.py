@@ -8,9 +8,10 @@
             await server.serve_forever()
 
 A node belongs to one event loop, and no network thread calls into that loop. You can cancel every coroutine.
-Import values, configurations and errors from `gossip`.
+The pool of `connect` works on any loop. Import values, configurations and errors from `gossip`.
 """
 
+from ._connect import ConnectedPool, connect
 from ._delegate import Delegate
 from ._dial import dial, open_connection
 from ._node import Gossip
@@ -22,6 +23,7 @@ from ._subscription import Subscription
 
 __all__ = [
     "AnyListener",
+    "ConnectedPool",
     "Delegate",
     "Gossip",
     "Handler",
@@ -31,6 +33,7 @@ __all__ = [
     "RequestServer",
     "Server",
     "Subscription",
+    "connect",
     "create_server",
     "dial",
     "open_connection",

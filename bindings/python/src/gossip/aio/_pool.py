@@ -54,7 +54,7 @@ class Pool(BasePool, EventSource, Publisher):
     """
 
     def __init__(self, sync: SyncPool, calls: Calls) -> None:
-        super().__init__(sync.config, sync._core, sync._caller)
+        super().__init__(sync._config, sync._core, sync._caller)
         self._sync = sync
         self._calls = calls
         self._dispatcher: Dispatcher | None = None

@@ -1,7 +1,7 @@
 """Tools for testing programs that use gossip.
 
 `Simulation` runs the real protocol code in virtual time, with the faults that you choose. The same seed gives the same
-run. `cluster` starts real nodes on loopback.
+run. `cluster` starts real nodes on loopback, and `isolated` gives `connect` an empty pool.
 
     with gossip.testing.Simulation(seed=1) as sim:
         nodes = sim.spawn(5)
@@ -13,6 +13,7 @@ run. `cluster` starts real nodes on loopback.
 
 from ._cluster import FAST, cluster
 from ._errors import SimulationError, UnreachedError, ViolationError, seeds
+from ._isolated import isolated
 from ._leaks import LeakError
 from ._node import Node
 from ._simulation import Cut, Simulation
@@ -39,5 +40,6 @@ __all__ = [
     "UnreachedError",
     "ViolationError",
     "cluster",
+    "isolated",
     "seeds",
 ]

@@ -1,0 +1,154 @@
+"""`connect`, and the pool that it returns."""
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import wraps
+from types import TracebackType
+from typing import Any, Self, TypeVar, Unpack, cast
+
+from . import _core, _sigterm
+from ._address import Seconds, optional_seconds
+from ._app_settings import resolve
+from ._base_pool import BasePool
+from ._changes import ConnectSettings
+from ._config import PoolConfig
+from ._connection import Connection, connection_to, open_workers
+from ._map import SharedMap
+from ._pool import Pool
+from ._wait import deadline_of, seconds_until
+from ._worker import Worker
+from .errors import WritesLostError
+
+__all__ = ["ConnectedPool", "connect"]
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+BLOCK_TIMEOUT = 30.0
+"""Seconds that `with` waits for readiness."""
+
+_READ_BY_METHODS = ("dns_config_path", "protocol_version", "tcp_timeout")
+"""The settings that inherited methods read before the node is open. No variable sets them."""
+
+
+def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool":
+    """Returns the pool that all processes of the application `app` share. Call it at module level.
+
+    It opens nothing. Each process opens its own node when it first uses the pool, and finds the others on its host.
+    Set `map_file` to keep the map while no process runs. For several hosts, also set `seeds` and `key_file`.
+
+    The settings are the fields of `Config` and `PoolConfig`. They override variables such as `GOSSIP_SEEDS`,
+    `GOSSIP_KEY_FILE`, `GOSSIP_MAP_FILE` and `GOSSIP_MIN_HOSTS`, which are read when the node opens.
+
+        >>> import gossip
+        >>> pool = gossip.connect("shop", map_file="shop.map")
+        >>> with gossip.testing.isolated(), pool:
+        ...     pool.map["tea"] = b"4.50"
+        ...     pool.map.get("tea")
+        b'4.50'
+    """
+    return ConnectedPool(connection_to(app, settings))
+
+
+def _direct(method: F, worker_of: Callable[[Connection], Worker] = Connection.worker) -> F:
+    """Calls the method of the node's ordinary pool, which doesn't wait for readiness."""
+
+    @wraps(method)
+    def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
+        return getattr(worker_of(self._connection).pool, method.__name__)(*args, **named)
+
+    return cast(F, call)
+
+
+class ConnectedPool(Pool):
+    """A `Pool` whose node opens at the first use in each process, created by `connect`.
+
+    Until the node has joined and loaded the map, calls wait within their timeout, or for 10 s. The map and the member
+    list wait until 3 s after the opening. Then they raise `NotReadyError`. Only `map.watch` keeps waiting.
+
+    Use `with pool:` in a script. It waits 30 s for readiness, and makes SIGTERM leave first unless you handle that signal.
+    The end of the last block leaves, and raises `WritesLostError` if shared writes may be lost. Without a block, the
+    node leaves when the process exits.
+    """
+
+    doctor = _direct(Pool.doctor)
+    join = _direct(Pool.join)
+    ping = _direct(Pool.ping)
+    serve = _direct(Pool.serve, Connection.held)
+    stats = _direct(Pool.stats)
+    wait_ready = _direct(Pool.wait_ready)
+
+    def __init__(self, connection: Connection) -> None:
+        known = {name: value for name, value in connection.settings.items() if name in _READ_BY_METHODS}
+        BasePool.__init__(self, PoolConfig.lan(1, **known), cast(_core.Pool, connection.core), connection.caller)
+        self._connection = connection
+        self._map = SharedMap(self._core, lambda _: connection.worker().follow_map())
+        self._held: list[Worker] = []
+
+    @property
+    def config(self) -> PoolConfig:
+        """The pool's settings, with the defaults and the environment variables."""
+        worker = self._connection.current()
+        return worker.pool.config if worker else resolve(self._connection.app, self._connection.settings)[1]
+
+    def start(self) -> None:
+        """Opens the node without waiting, and keeps it until the process ends. Then you can call `serve`.
+
+        Call it in the hook that starts a worker, such as gunicorn's `post_worker_init`, and not at import.
+        """
+        self._connection.hold()
+        _sigterm.begin_block(open_workers)
+
+    def shutdown(self, timeout: Seconds | None = 5.0) -> None:
+        """Closes the node, even within a block. Call `leave` first. The next use opens a new node."""
+        wait = optional_seconds(timeout)
+        if worker := self._connection.current():
+            worker.warn(worker.close(lambda: worker.node.shutdown(wait)))
+
+    def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
+        """Like `Pool.wait_for`, but first waits for readiness within the same timeout."""
+        if self._connection.ready is None:
+            deadline = deadline_of(optional_seconds(timeout))
+            self._worker().ready_core(deadline)
+            timeout = seconds_until(deadline)
+        super().wait_for(condition, timeout=timeout)
+
+    def __enter__(self) -> Self:
+        self._enter(BLOCK_TIMEOUT)
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
+    ) -> None:
+        worker = self._held.pop()
+        try:
+            loss = worker.release()
+        finally:
+            _sigterm.end_block()
+        has_succeeded = error is None or isinstance(error, SystemExit) and not error.code
+        if loss and has_succeeded:
+            raise WritesLostError(loss)
+        # The block's own exception matters more.
+        worker.warn(loss)
+
+    def __repr__(self) -> str:
+        return f"<gossip.ConnectedPool {self._connection.app!r}>"
+
+    def _enter(self, ready_within: float | None) -> None:
+        self._held.append(worker := self._connection.hold())
+        with ExitStack() as stack:
+            stack.push(self)
+            _sigterm.begin_block(open_workers)
+            if ready_within is not None:
+                worker.ready_core(deadline_of(ready_within))
+            stack.pop_all()
+
+    @contextmanager
+    def _block(self, ready_within: float | None) -> Iterator[None]:
+        """For the commands: `with` with another time limit. `None` doesn't wait."""
+        self._enter(ready_within)
+        with ExitStack() as stack:
+            stack.push(self)
+            yield
+
+    def _worker(self) -> Worker:
+        return self._connection.worker()

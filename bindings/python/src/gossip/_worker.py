@@ -1,0 +1,192 @@
+"""The node that `connect` opens, from its opening to its leave."""
+
+import logging
+import threading
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from copy import copy
+from typing import Any
+
+from . import _core, _lifecycle
+from ._address import seconds
+from ._app_settings import logger
+from ._config import Config, PoolConfig
+from ._dispatcher import HOOKS_END, current_hook_runner
+from ._log_records import log
+from ._logging import print_warnings
+from ._map_watch import MapChanges
+from ._node import Gossip
+from ._pool import Pool
+from ._signal_mask import with_signals_blocked
+from ._wait import SLICE, deadline_of, monotonic
+from ._wakeups import Wakeups
+from ._weakset import SafeWeakSet
+from .errors import ClosedError, NotJoinedError, NotReadyError
+
+__all__ = ["Worker", "why_writes_may_be_lost"]
+
+GRACE = 3.0
+"""Seconds after the opening until which methods without a timeout wait. Celery gives a worker 4 s to start."""
+
+RETRY = 0.05
+"""Seconds between two waits for readiness."""
+
+WARN_AFTER = 15.0
+"""Seconds after which the core says why the node isn't ready. The first host of a healthy pool needs 11."""
+
+
+class Worker:
+    """One application's node in one process."""
+
+    def __init__(self, app: str, config: Config, pool_config: PoolConfig) -> None:
+        self.app = app
+        self.grace_end = monotonic() + GRACE
+        self.is_ready = False
+        self.failure: Exception | None = None
+        """Why it will never be ready."""
+        self.settled = Wakeups()
+        """Woken when it is ready, or never will be."""
+        self.ended = Wakeups()
+        self.at_end = ExitStack()
+        self.async_pools: dict[Any, Any] = {}
+        """The pool of `gossip.aio` for each event loop."""
+        self.blocks = 0
+        self._has_lost_last_block = False
+        self._blocks_lock = threading.RLock()
+        self._closing = threading.Lock()
+        self._followed: SafeWeakSet[MapChanges] = SafeWeakSet()
+        self._thread: threading.Thread | None = None
+        self.node = Gossip(config)
+        try:
+            print_warnings(logger, self.node.node_name.rpartition("-")[0])
+            self.pool = self.node.register_pool(pool_config)
+            self.node.start()
+        except BaseException:
+            self.node.close()
+            raise
+
+    def start(self, on_ready: Callable[[], None]) -> None:
+        """Begins to wait for readiness. `on_ready` is never called after the callbacks of `at_end`."""
+        _lifecycle.call_before_leave(self.finish, is_last=True)
+        self.at_end.callback(_lifecycle.cancel_before_leave, self.finish)
+        thread = threading.Thread(target=self._await_readiness, args=(on_ready,), name="gossip-ready", daemon=True)
+        with_signals_blocked(thread.start)
+        self._thread = thread
+
+    def ready_core(self, deadline: float | None) -> _core.Pool:
+        """Waits for readiness until the deadline, or raises `NotReadyError`."""
+        self.settled.wait(0, deadline)
+        cause = None if self.settled.count else self.pool._core.why_not_ready()
+        if cause is None:
+            # A handler can get its first request before the thread has noticed the readiness.
+            self.settled.wait(0, deadline_of(1.0))
+        self.raise_failure()
+        if self.is_ready:
+            return self.pool._core
+        if self.settled.count:
+            raise ClosedError(f"{self.app!r} was closed before it was ready")
+        seeds = ", ".join(map(str, self.pool.config.seeds)) or "none"
+        raise NotReadyError(f"{self.app!r} is not ready: {cause or 'it is still joining'} (seeds: {seeds})")
+
+    def raise_failure(self) -> None:
+        """Raises the reason why the node can never be ready, if there is one."""
+        if self.failure is not None:
+            # A shared exception would collect the tracebacks of all callers.
+            raise copy(self.failure)
+
+    def follow_map(self) -> MapChanges:
+        """Returns changes whose watches begin when the node is ready."""
+        self.raise_failure()
+        changes = MapChanges(self.pool._core, lambda: self.is_ready, self.raise_failure)
+        self._followed.add(changes)
+        return changes
+
+    def hold(self) -> bool:
+        """Begins a block. Returns false if the node is leaving, except in a handler, for which the leave waits."""
+        with self._blocks_lock:
+            self.raise_failure()
+            if (self._has_lost_last_block or self._closing.locked()) and current_hook_runner.get() is None:
+                return False
+            self.blocks += 1
+            return True
+
+    def end_block(self) -> bool:
+        """Returns whether this was the last block, so that the caller must call `close`."""
+        # The block of a parent process doesn't count in its child.
+        if self.node.state == "forked":
+            return False
+        with self._blocks_lock:
+            self.blocks -= 1
+            is_last = self.blocks == 0 and not self._has_lost_last_block
+            self._has_lost_last_block |= is_last
+            return is_last
+
+    def release(self) -> str | None:
+        """Ends a block, and calls `close` after the last one."""
+        return self.close() if self.end_block() else None
+
+    def close(self, stop: Callable[[], None] | None = None) -> str | None:
+        """Leaves and shuts down, or calls `stop` instead. The first call returns why shared writes may be lost."""
+        if not self._closing.acquire(blocking=False):
+            return None
+        try:
+            with self.at_end:
+                self.at_end.callback(self._join_thread)
+                if stop is None:
+                    self.node.__exit__(None, None, None)
+                else:
+                    stop()
+        finally:
+            self.ended.wake()
+        cause = why_writes_may_be_lost(self.pool)
+        return cause and f"writes to the map of {self.app!r} may be lost: {cause}"
+
+    def warn(self, loss: str | None) -> None:
+        """Logs the result of `close`."""
+        if loss is not None:
+            log(logger, logging.WARNING, "writes may be lost", loss, node=self.node.node_name, pool_id=self.pool.id)
+
+    def finish(self) -> None:
+        """Closes the node despite its blocks, or waits for the thread that is closing it."""
+        self.warn(self.close())
+        self.ended.wait(0, deadline_of(self.stop_timeout))
+
+    @property
+    def stop_timeout(self) -> float:
+        """Seconds that the leave and the shutdown need at most."""
+        return seconds(self.node.config.leave_timeout) + HOOKS_END + SLICE
+
+    def _await_readiness(self, on_ready: Callable[[], None]) -> None:
+        try:
+            while not self._becomes_ready():
+                time.sleep(RETRY)
+            on_ready()
+            self.is_ready = True
+        except Exception as error:
+            if not self._closing.locked():
+                self.failure = error.with_traceback(None)
+                self.close(self.node.close)
+        finally:
+            self.settled.wake()
+            for changes in self._followed:
+                changes.wake_all()
+
+    def _becomes_ready(self) -> bool:
+        # A leave ends the wait, but the program may join again. After a shutdown, the second call fails too.
+        with suppress(ClosedError, NotJoinedError):
+            self.pool.wait_ready(WARN_AFTER)
+        return self.pool._core.why_not_ready() is None
+
+    def _join_thread(self) -> None:
+        if self._thread is not None and self._thread is not threading.current_thread():
+            self._thread.join(HOOKS_END)
+
+
+def why_writes_may_be_lost(pool: Pool) -> str | None:
+    """After a leave, explains why the shared writes of this node may be lost."""
+    if not pool._core.has_written_map() or pool.leave_kept_map:
+        return None
+    if path := pool.config.map_file:
+        return f"no process that keeps running has confirmed them, and they were not saved; check {path}"
+    return "no process that keeps running has confirmed them; set map_file or GOSSIP_MAP_FILE in all processes"

@@ -1,0 +1,153 @@
+"""`connect` for coroutines."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from functools import wraps
+from types import TracebackType
+from typing import Any, Self, TypeVar, Unpack, cast
+
+from .. import _sigterm
+from .._address import Seconds, optional_seconds
+from .._changes import ConnectSettings
+from .._config import PoolConfig
+from .._connect import ConnectedPool as SyncPool
+from .._connection import connection_to, open_workers
+from .._types import PoolStats
+from .._wait import deadline_of, seconds_until
+from .._worker import Worker
+from ._any_loop import AnyLoopCalls, pool_on_this_loop, settle
+from ._calls import Calls
+from ._pool import Pool
+from ._request_server import RequestServer
+from ._shield import shielded
+from ._thread import threaded
+
+__all__ = ["ConnectedPool", "connect"]
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+HANDLERS_END = 0.5
+"""Seconds after the leave until handlers are cancelled."""
+
+
+def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool":
+    """Like `gossip.connect`, for coroutines. With the same arguments, both use the same node.
+
+    Call it at module level, and let the server start and stop the node:
+
+        pool = gossip.aio.connect("shop", map_file="shop.map")
+        app = FastAPI(lifespan=pool.lifespan)
+    """
+    return ConnectedPool(SyncPool(connection_to(app, settings)))
+
+
+def _direct(method: F) -> F:
+    """Awaits the method of the node's ordinary pool, which doesn't wait for readiness."""
+
+    @wraps(method)
+    async def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
+        return await getattr(pool_on_this_loop(self._connection.worker()), method.__name__)(*args, **named)
+
+    return cast(F, call)
+
+
+def _within_block(method: F) -> F:
+    @wraps(method)
+    def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
+        return method(pool_on_this_loop(self._connection.held()), *args, **named)
+
+    return cast(F, call)
+
+
+class ConnectedPool(Pool):
+    """A `Pool` whose node opens at the first use in each process, created by `connect`. Any event loop may use it.
+
+    It waits for readiness like `gossip.ConnectedPool`. `async with pool:` awaits that for 3 s, and then continues, so
+    that a server can start and stop while its pool isn't ready. Without a block, the map and the member list can block
+    the loop for those 3 s. The end of the last block leaves, and logs a warning if shared writes may be lost.
+    """
+
+    doctor = _direct(Pool.doctor)
+    join = _direct(Pool.join)
+    leave = _direct(Pool.leave)
+    ping = _direct(Pool.ping)
+    serve = _within_block(Pool.serve)
+    wait_ready = _direct(Pool.wait_ready)
+
+    def __init__(self, sync: SyncPool) -> None:
+        super().__init__(sync, cast(Calls, AnyLoopCalls(sync._connection)))
+        self._connection = sync._connection
+        self._map = sync.map
+        self._held: list[Worker] = []
+
+    @property
+    def sync(self) -> SyncPool:
+        """The same pool in the synchronous API."""
+        return cast(SyncPool, self._sync)
+
+    @property
+    def config(self) -> PoolConfig:
+        """The pool's settings, with the defaults and the environment variables."""
+        return self.sync.config
+
+    def start(self) -> None:
+        """Opens the node without waiting, and keeps it until the process ends. Prefer `async with` or `lifespan`."""
+        self.sync.start()
+
+    def stats(self) -> PoolStats:
+        """Returns the counters of this process's node."""
+        return self.sync.stats()
+
+    @asynccontextmanager
+    async def lifespan(self, app: object) -> AsyncIterator[None]:
+        """`async with pool:` for FastAPI and Starlette. Without it, a worker of uvicorn ends like a crash."""
+        async with self:
+            yield
+
+    async def shutdown(self, timeout: Seconds | None = 5.0) -> None:
+        """Closes the node, even within a block. Call `leave` first. The next use opens a new node."""
+        if worker := self._connection.current():
+            await shielded(_close(worker, lambda: self.sync.shutdown(timeout)))
+
+    async def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
+        """Like `Pool.wait_for`, but first waits for readiness within the same timeout."""
+        if self._connection.ready is None:
+            deadline = deadline_of(optional_seconds(timeout))
+            await settle(worker := self._connection.worker(), deadline)
+            worker.ready_core(0.0)
+            timeout = seconds_until(deadline)
+        await super().wait_for(condition, timeout=timeout)
+
+    async def __aenter__(self) -> Self:
+        while not (worker := self._connection.worker()).hold():
+            await worker.ended.wait_async(0)
+        try:
+            self._held.append(worker)
+            _sigterm.begin_block(open_workers)
+            await settle(worker, worker.grace_end)
+            worker.raise_failure()
+        except BaseException:
+            await self.__aexit__(None, None, None)
+            raise
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
+    ) -> None:
+        try:
+            if (worker := self._held.pop()).end_block():
+                await shielded(_close(worker, worker.finish))
+        finally:
+            _sigterm.end_block()
+
+    def __repr__(self) -> str:
+        return f"<gossip.aio.ConnectedPool {self._connection.app!r}>"
+
+
+async def _close(worker: Worker, close: Callable[[], None]) -> None:
+    # In a thread, because the leave waits for the handlers on this loop.
+    await threaded(close)
+    loop = asyncio.get_running_loop()
+    servers = [each for each in worker.pool._servers.copy() if isinstance(each, RequestServer) and each._loop is loop]
+    await asyncio.gather(*(server._end(HANDLERS_END) for server in servers))

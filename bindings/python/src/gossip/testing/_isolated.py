@@ -1,0 +1,29 @@
+"""Keeps the pools of `connect` in one test apart from all others."""
+
+import os
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from tempfile import TemporaryDirectory
+
+from .._app_settings import ISOLATED
+from .._connection import close_all
+
+__all__ = ["isolated"]
+
+
+@contextmanager
+def isolated() -> Iterator[None]:
+    """In this block, each result of `connect` leads to a new, empty pool on loopback, whatever its settings are.
+
+    That includes pools that were created at import, and child processes that inherit the environment. The map lasts
+    until the end of the block. Both ends of the block close the nodes that `connect` has opened in this process.
+    """
+    close_all()
+    with TemporaryDirectory(prefix="gossip-", ignore_cleanup_errors=True) as folder, ExitStack() as stack:
+        if (outer := os.environ.get(ISOLATED)) is None:
+            stack.callback(os.environ.pop, ISOLATED, None)
+        else:
+            stack.callback(os.environ.update, {ISOLATED: outer})
+        os.environ[ISOLATED] = folder
+        stack.callback(close_all)
+        yield
