@@ -49,11 +49,17 @@ fn seeds_on_the_network_need_a_key_or_a_waiver() {
         ("GOSSIP_ALLOW_UNENCRYPTED", "0"),
     ] {
         let error = read(&seeds, &[no_key]).unwrap_err();
-        assert!(error.contains("\"web.invalid\"") && error.contains("set GOSSIP_KEY "), "{error}");
+        assert!(error.contains("\"web.invalid\"") && error.contains("GOSSIP_KEY,"), "{error}");
     }
     for key in [("GOSSIP_KEY", KEY), ("GOSSIP_KEY_FILE", "keys"), ("GOSSIP_ALLOW_UNENCRYPTED", "Yes\r")] {
         assert_gives(&seeds, &[key], &[("bind_addr", "0.0.0.0,::")]);
     }
+}
+
+#[test]
+fn an_address_on_the_network_is_refused_without_a_key_or_seeds() {
+    assert!(read(&[], &[("GOSSIP_BIND", "0.0.0.0:8946")]).unwrap_err().starts_with("keys is not set"));
+    assert!(read(&[], &[("GOSSIP_ADVERTISE", "192.0.2.1")]).unwrap_err().contains("also set seeds"));
 }
 
 #[test]

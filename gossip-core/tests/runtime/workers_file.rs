@@ -119,6 +119,20 @@ fn a_leave_ends_the_saves_of_frozen_and_killed_workers() {
 }
 
 #[test]
+fn a_leave_with_nothing_new_lets_a_slow_save_finish() {
+    let (folder, host) = (Folder::new("slow save"), Host::new());
+    let (path, slow_save) = (folder.0.join("map"), folder.0.join("map.tmp-000000000000000f"));
+    let (saver, reader) = (host.worker(&settings(&path)), host.worker(&settings(&path)));
+    put(&saver, "flag", "on");
+    leave(saver);
+    let _running = locked(&slow_save);
+
+    leave(reader);
+
+    assert!(slow_save.exists());
+}
+
+#[test]
 fn a_failed_save_is_counted_and_fails_the_leave_until_the_folder_is_back() {
     let folder = Folder::new("workers failing");
     let path = folder.0.join("map");
@@ -141,9 +155,9 @@ fn workers_share_their_file_with_no_other_application_and_no_ordinary_node() {
     let path = folder.0.join("map");
     let worker = host.worker(&settings(&path));
 
-    let blog = host.connect("blog", &[settings(&path)[0], ("bind_port", "8946")], PATIENCE).unwrap_err();
     let ordinary = node("a").register_pool(with_file(&path), None).unwrap_err();
     leave(worker);
+    let blog = host.connect("blog", &[settings(&path)[0], ("bind_port", "8946")], PATIENCE).unwrap_err();
     let _ordinary = start(&path);
     let later = host.connect("shop", &settings(&path), PATIENCE).unwrap_err();
 

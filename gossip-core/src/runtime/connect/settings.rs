@@ -110,20 +110,31 @@ impl ConnectSettings {
         Ok(())
     }
 
+    fn demand_key(&self, what: &str) -> Result<(), ConfigError> {
+        if !self.pool.keyring.is_empty() || !self.pool.key_file.is_empty() || self.allows_unencrypted {
+            return Ok(());
+        }
+        let rule = format!(
+            "but {what} is on the network, where any host could join; give all hosts the same GOSSIP_KEY, which `openssl rand -base64 32` creates, or set key_file or allow_unencrypted"
+        );
+        Err(ConfigError::new("keys", "not set", rule))
+    }
+
     /// Without seeds on other hosts, the network gets no access. With them, it needs a key.
     fn choose_network(&mut self) -> Result<(), ConfigError> {
         if let Some(seed) = self.pool.seeds.iter().find(|seed| loopback_of(seed).is_none()) {
-            if self.pool.keyring.is_empty() && self.pool.key_file.is_empty() && !self.allows_unencrypted {
-                let rule = format!(
-                    "but the seed {seed:?} is on the network, where any host could join; set GOSSIP_KEY to the output of `openssl rand -base64 32` on all hosts, or set key_file or allow_unencrypted"
-                );
-                return Err(ConfigError::new("keys", "not set", rule));
-            }
-            return Ok(());
+            return self.demand_key(&format!("the seed {seed:?}"));
         }
         if !self.has_bind_addr {
             let seed = self.pool.seeds.iter().find_map(|seed| loopback_of(seed));
             self.node.bind_addr = vec![seed.unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST))];
+        }
+        let is_on_network = |ip: &IpAddr| !ip.to_canonical().is_loopback();
+        if let Some(ip) = self.node.bind_addr.iter().copied().find(is_on_network) {
+            self.demand_key(&format!("bind_addr {ip}"))?;
+        } else if let Some(ip) = self.node.advertise_addr.filter(is_on_network) {
+            let rule = "but the worker listens only on loopback; also set seeds, or leave it out";
+            return Err(ConfigError::new("advertise_addr", ip, rule));
         }
         // Workers on any free port can't look for their neighbours, so they meet at the seed port.
         if self.node.worker_ports == Some(0..=0) && self.node.bind_port != 0 && self.pool.seeds.is_empty() {

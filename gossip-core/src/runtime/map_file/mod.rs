@@ -18,7 +18,7 @@ use rustix::io::Errno;
 use rustix::process::geteuid;
 use tracing::warn;
 
-use self::disk::{LOCK, LockedFile, TEMPORARY};
+use self::disk::{LOCK, LockedFile, SAVER, TEMPORARY};
 use self::sharing::Sharing;
 use crate::base::config_error::ConfigError;
 use crate::pool::api::config::PoolConfig;
@@ -91,12 +91,14 @@ impl MapFile {
         let restored = restore(config, &path, content.as_deref(), clock)?;
         if is_worker {
             let mut sharing = Box::new(Sharing::new(config, node.bind_port, clock));
-            if sharing.has_foreign_saver(&file) {
-                return Err(problem(
-                    &path,
-                    "is in use by another application; give each application its own file",
-                ));
+            if content.is_some() && sharing.has_foreign_saver(&file) {
+                let note = disk::with_suffix(&path, SAVER);
+                let flaw = format!(
+                    "is in use by another application; give each application its own file, or delete {note:?} if you have changed both the name and bind_port"
+                );
+                return Err(problem(&path, &flaw));
             }
+            sharing.become_saver(&file);
             // Workers start often, so they don't write an existing file just to show that they can.
             let can_save = match content {
                 Some(_) => predict_save(&path),

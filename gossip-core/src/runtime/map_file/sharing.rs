@@ -24,6 +24,10 @@ const GRACE: Duration = Duration::from_secs(2);
 const SLOWEST_SAVE: u64 = 10 << 20;
 const SLOWEST_CYCLE: u64 = 1 << 20;
 
+/// A change can miss one save, and then waits for the rest and the next save (`saving.rs`).
+const CYCLE_FACTOR: u32 = 12;
+const CYCLE_MAX: Duration = Duration::from_secs(120);
+
 /// A regular save is in no hurry, so it waits so many times as long for another worker's save.
 const REGULAR_PATIENCE: u32 = 5;
 
@@ -39,12 +43,20 @@ pub(super) struct Sharing {
     /// The oldest snapshot that this worker has left to the saver, and the save that was last found to lack it.
     awaited: Option<(MapSnapshot, Option<SaveMark>)>,
     turns: Turns,
+    /// How long this worker's last write took. The saver has the same disk.
+    write_time: Duration,
     /// It doubles whenever another worker ends this one's turn, so that two saves on a slow disk can't do that for ever.
     grace: Duration,
 }
 
 /// The content of the present file, unless that is missing or isn't a map.
 type Present = Option<Vec<u8>>;
+
+/// A save of another worker that lacks a part of the snapshot, and its newer entries.
+struct Compared {
+    mark: Option<SaveMark>,
+    newer: Vec<MapEntry>,
+}
 
 impl Sharing {
     pub(super) fn new(config: &PoolConfig, seed_port: u16, clock: Clock) -> Self {
@@ -56,15 +68,13 @@ impl Sharing {
             saver_lock: None,
             awaited: None,
             turns: Turns::default(),
+            write_time: Duration::ZERO,
             grace: GRACE,
         }
     }
 
-    /// Whether the saver has both another label and another seed port. An application may be changing one of them.
-    pub(super) fn has_foreign_saver(&mut self, file: &LockedFile) -> bool {
-        if self.is_saver(file) {
-            return false;
-        }
+    /// Whether the latest saver had both another label and another seed port. An application may be changing one of them.
+    pub(super) fn has_foreign_saver(&self, file: &LockedFile) -> bool {
         let mut note = [0; 512];
         let Ok(len) = file.open_beside(SAVER).and_then(|lock| lock.read_at(&mut note, 0)) else {
             return false;
@@ -73,8 +83,8 @@ impl Sharing {
         u16::from_be_bytes(*port) != self.seed_port && *label != self.config.label[..]
     }
 
-    /// Becomes the saver if no other worker is.
-    fn is_saver(&mut self, file: &LockedFile) -> bool {
+    /// Returns false if another worker is the saver.
+    pub(super) fn become_saver(&mut self, file: &LockedFile) -> bool {
         if self.saver_lock.is_none()
             && let Ok(lock) = file.lock_as_saver()
         {
@@ -89,13 +99,14 @@ impl Sharing {
     /// An urgent save is never deferred.
     pub(super) fn save(&mut self, file: &mut LockedFile, snapshot: &MapSnapshot) -> io::Result<SaveEnd> {
         if !snapshot.is_urgent
-            && !self.is_saver(file)
+            && !self.become_saver(file)
             && let Some(end) = self.leave_to_saver(file, snapshot)?
         {
             return Ok(end);
         }
+        let mut compared = None;
         loop {
-            match self.write(file, snapshot) {
+            match self.write(file, snapshot, &mut compared) {
                 Ok(Some(end)) => {
                     (self.awaited, self.grace) = (None, GRACE);
                     return Ok(end);
@@ -143,28 +154,33 @@ impl Sharing {
         }
         let (awaited, compared) = self.awaited.get_or_insert_with(|| (snapshot.clone(), mark));
         *compared = mark;
-        let patience = self.config.map_save_interval + GRACE + time_for(mark, SLOWEST_CYCLE);
+        let cycle = time_for(mark, SLOWEST_CYCLE).max(self.write_time * CYCLE_FACTOR).min(CYCLE_MAX);
+        let patience = self.config.map_save_interval + GRACE + cycle;
         let is_overdue = self.clock.now().since(awaited.taken_at()) >= patience;
         Ok((!is_overdue).then_some(SaveEnd::Deferred { saved_until }))
     }
 
     /// Merges `snapshot` into the file. Returns `None` if it is another worker's turn.
-    fn write(&mut self, file: &mut LockedFile, snapshot: &MapSnapshot) -> io::Result<Option<SaveEnd>> {
+    fn write(
+        &mut self,
+        file: &mut LockedFile,
+        snapshot: &MapSnapshot,
+        compared: &mut Option<Compared>,
+    ) -> io::Result<Option<SaveEnd>> {
+        // This needs no turn, so a worker with nothing new neither waits for another save nor ends it.
+        if let Some(end) = self.find_saved(file, snapshot, compared)? {
+            return Ok(Some(end));
+        }
         let patience = self.grace + time_for(file.present_mark(), SLOWEST_SAVE);
         let patience = if snapshot.is_urgent { patience } else { patience * REGULAR_PATIENCE };
         file.note_rights();
         let Some(turn) = self.turns.take(file, self.clock.now(), patience)? else { return Ok(None) };
-        let mut newer = Vec::new();
-        if !file.has_last_save() {
-            let difference = self.compare(snapshot, &self.read(file)?)?;
-            newer = difference.newer;
-            if !difference.lacks_changes && !difference.lacks_old_deletions {
-                // The other worker may have been killed just after its rename.
-                file.sync_folder()?;
-                return Ok(Some(SaveEnd::Saved { bytes: 0, newer }));
-            }
+        if let Some(end) = self.find_saved(file, snapshot, compared)? {
+            return Ok(Some(end));
         }
-        let merged = snapshot.merged_with(&newer, self.clock.now(), Clock::wall());
+        let newer = compared.take().map(|compared| compared.newer).unwrap_or_default();
+        let begun = self.clock.now();
+        let merged = snapshot.merged_with(&newer, begun, Clock::wall());
         let temporary = Own::open(|| turn.file.try_clone())?;
         let bytes = match file.fill_and_rename(temporary, &turn.name, &|out| merged.write_to(out)) {
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::StaleNetworkFileHandle) => {
@@ -173,11 +189,36 @@ impl Sharing {
             }
             written => written?,
         };
+        self.write_time = self.clock.now().since(begun);
         // The next snapshot may still lack these entries, so it must be merged too.
         if newer.iter().any(|entry| !entry.fields().is_retired) {
             file.forget_last_save();
         }
         Ok(Some(SaveEnd::Saved { bytes, newer }))
+    }
+
+    /// Ends the save if the file has `snapshot`. Otherwise `compared` describes the present file afterwards.
+    fn find_saved(
+        &self,
+        file: &LockedFile,
+        snapshot: &MapSnapshot,
+        compared: &mut Option<Compared>,
+    ) -> io::Result<Option<SaveEnd>> {
+        let mark = file.present_mark();
+        if file.has_last_save()
+            || mark.is_some() && compared.as_ref().is_some_and(|compared| compared.mark == mark)
+        {
+            return Ok(None);
+        }
+        let FileDifference { newer, lacks_changes, lacks_old_deletions } =
+            self.compare(snapshot, &self.read(file)?)?;
+        if lacks_changes || lacks_old_deletions {
+            *compared = Some(Compared { mark, newer });
+            return Ok(None);
+        }
+        // The other worker may have been killed just after its rename.
+        file.sync_folder()?;
+        Ok(Some(SaveEnd::Saved { bytes: 0, newer }))
     }
 
     fn read(&self, file: &LockedFile) -> io::Result<Present> {
