@@ -1,8 +1,7 @@
 // A member in Go, on the C library. It serves the topic "shout", and prints the publications under "room:".
 //
 //	export PKG_CONFIG_PATH=$HOME/.local/lib/pkgconfig LD_LIBRARY_PATH=$HOME/.local/lib
-//	go run . ada 7001
-//	go run . bob 7002 127.0.0.1:7001
+//	go run .    # in each of two terminals
 //
 // Then type "publish room:42 hello", "call shout hello" or "get KEY". Ctrl-D, Ctrl-C and SIGTERM make it leave.
 package main
@@ -12,6 +11,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"os/signal"
@@ -20,21 +20,12 @@ import (
 )
 
 func main() {
-	log.SetFlags(0)
-	if len(os.Args) < 3 {
-		log.Fatal("usage: member NAME PORT [SEED...]")
-	}
-	node, err := Open("name", os.Args[1], "bind_addr", "127.0.0.1", "bind_port", os.Args[2],
-		"seeds", strings.Join(os.Args[3:], ","), "map_size", "64MiB")
+	node, err := Open()
 	if err != nil {
 		log.Fatal(err)
 	}
-	err = run(node)
-	if closeErr := node.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		log.Fatal(err)
+	if err, closeErr := run(node), node.Close(); err != nil || closeErr != nil {
+		log.Fatalf("%q", fmt.Sprintf("running: %v; leaving: %v", err, closeErr))
 	}
 }
 
@@ -54,49 +45,34 @@ func run(node *Node) error {
 	}
 	fmt.Println("ready")
 
-	input, lines := bufio.NewScanner(os.Stdin), make(chan string)
+	reader, writer := io.Pipe() // unlike os.Stdin, it can be closed during a read
+	go func() { io.Copy(writer, os.Stdin); writer.Close() }()
+	go func() { <-stopping.Done(); writer.Close() }()
+	input := bufio.NewScanner(reader)
 	input.Buffer(nil, 2<<20) // room for the largest publication
-	go func() {
-		defer close(lines)
-		for input.Scan() {
-			lines <- input.Text()
-		}
-	}()
-	for stopping.Err() == nil {
-		select {
-		case <-stopping.Done():
-		case line, isOpen := <-lines:
-			if !isOpen {
-				return input.Err()
-			}
-			if err := execute(node, line); err != nil {
-				fmt.Println("error:", err)
-			}
+	for input.Scan() && stopping.Err() == nil {
+		if output, err := execute(node, input.Text()); err != nil {
+			fmt.Printf("error: %q\n", err) // it can contain text from another member
+		} else {
+			fmt.Print(output)
 		}
 	}
-	return nil
+	return input.Err()
 }
 
-func execute(node *Node, line string) error {
+func execute(node *Node, line string) (output string, err error) {
 	command, rest, _ := strings.Cut(line, " ")
-	name, text, _ := strings.Cut(rest, " ")
-	switch command {
+	switch name, text, _ := strings.Cut(rest, " "); command {
 	case "publish":
-		return node.Publish(name, []byte(text))
+		return "", node.Publish(name, []byte(text))
 	case "call":
 		reply, err := node.Call(name, []byte(text))
-		if err == nil {
-			fmt.Printf("reply %q\n", reply)
-		}
-		return err
+		return fmt.Sprintf("reply %q\n", reply), err
 	case "get":
-		value, found, err := node.Get(name)
-		if found {
-			fmt.Printf("value %q\n", value)
-		} else if err == nil {
-			fmt.Println("no value")
+		if value, found, err := node.Get(name); found || err != nil {
+			return fmt.Sprintf("value %q\n", value), err
 		}
-		return err
+		return "no value\n", nil
 	}
-	return fmt.Errorf("unknown command %q; use publish, call or get", command)
+	return "", fmt.Errorf("unknown command %s; use publish, call or get", command)
 }

@@ -1,17 +1,18 @@
 // The calls of the C library that main.js needs. Requests, publications and results all arrive in one event queue.
-// One thread of Node's pool waits for that queue, so the event loop stays free however many calls are running.
+// The event loop watches that queue through a pipe, so no call waits in Node's thread pool.
 "use strict";
-const { promisify } = require("node:util");
+const { once } = require("node:events");
+const { Socket } = require("node:net");
 const koffi = require("koffi");
 
 // gossip.constants.json, beside gossip.h, lists all constants.
-const [OK, TIMEOUT, BUFFER_TOO_SMALL, NOT_FOUND] = [0, -7, -8, -10];
+const [OK, AGAIN, BUFFER_TOO_SMALL, NOT_FOUND] = [0, -6, -8, -10];
 const [RESULT, REQUEST, PUBLICATION, PUBLICATIONS_LOST] = [20, 26, 28, 29];
 const INCOMPLETE = 3;
+const [O_NONBLOCK, O_CLOEXEC] = [0o4000, 0o2000000]; // from Linux's fcntl.h
 
+const APPLICATION = "example"; // choose your own name; processes with the same name form a pool
 const TIMEOUT_MS = 10_000;
-const READY_TIMEOUT_MS = 30_000;
-const POLL_MS = 200; // process.exit waits for a running poll
 const BATCH = 64; // events between two turns of the event loop
 const MAX_REQUESTS = 64; // unanswered requests of one topic; further callers try another server
 
@@ -20,8 +21,7 @@ const ERR = "_Out_ void **err";
 const QUEUED = `void *queue, uint64_t tag, ${ERR}`;
 const c = {};
 for (const declaration of [
-  `int gossip_open(const char **settings, void *queue, _Out_ void **node, _Out_ void **pool, ${ERR})`,
-  "void gossip_free(void *node)",
+  `int gossip_connect(str name, const char **settings, void *queue, int timeout, _Out_ void **pool, ${ERR})`,
   `int gossip_pool_wait_ready_async(void *pool, int timeout, ${QUEUED})`,
   `int gossip_pool_subscribe_async(void *pool, str subject, int is_prefix, ${QUEUED})`,
   `int gossip_pool_publish_async(void *pool, str subject, void *data, size_t len, int timeout, ${QUEUED})`,
@@ -31,6 +31,7 @@ for (const declaration of [
   `int gossip_pool_leave_async(void *pool, int timeout, ${QUEUED})`,
   "void gossip_pool_free(void *pool)",
   "int gossip_queue_new(size_t max_events, size_t max_bytes, _Out_ void **queue)",
+  "int gossip_queue_set_wake_fd(void *queue, int fd, void **err)",
   "int gossip_queue_poll(void *queue, int timeout, _Out_ void **event)",
   "int gossip_queue_close(void *queue)",
   "void gossip_queue_free(void *queue)",
@@ -47,19 +48,20 @@ for (const declaration of [
 ]) {
   c[declaration.match(/gossip_(\w+)/)[1]] = library.func(declaration);
 }
-const pollOnThread = promisify(c.queue_poll.async);
+const host = koffi.load(null);
+const pipe2 = host.func("int pipe2(_Inout_ int *fds, int flags)");
+const close = host.func("int close(int fd)");
+const addCleanup = host.func("int napi_add_env_cleanup_hook(void *env, void *free, void *handle)");
+const removeCleanup = host.func("int napi_remove_env_cleanup_hook(void *env, void *free, void *handle)");
 
-/** Converts the result of a function whose last parameter is `err`. */
-function check(status, [err]) {
-  if (status === OK) return;
-  const message = c.error_message(err);
-  c.error_free(err);
-  throw Object.assign(new Error(message), { status });
-}
-
+/** Calls a function whose last parameter is `err`. */
 function invoke(func, ...args) {
   const err = [null];
-  check(func(...args, err), err);
+  const status = func(...args, err);
+  if (status === OK) return;
+  const message = c.error_message(err[0]);
+  c.error_free(err[0]);
+  throw Object.assign(new Error(message), { status });
 }
 
 /** Returns a copy, which outlives the event. */
@@ -71,7 +73,6 @@ function dataOf(event) {
 
 /** A member of one pool. Data is a Buffer. Subjects, topics and keys are C strings, so they must not contain a zero byte. */
 class Node {
-  #node;
   #pool;
   #queue;
   #polling;
@@ -79,23 +80,30 @@ class Node {
   #results = new Map();
   #handlers = new Map();
 
-  static async open(settings) {
-    const [node, pool, err] = [[null], [null], [null]];
-    const texts = [...Object.entries(settings).flat().map(String), null];
-    check(await promisify(c.open.async)(texts, null, node, pool, err), err);
-    return new Node(node[0], pool[0]);
+  /** Makes this process a worker. The settings override variables such as GOSSIP_SEEDS. */
+  static async open(settings = {}) {
+    const [pool, queue] = [[null], [null]];
+    invoke(c.connect, APPLICATION, [...Object.entries(settings).flat().map(String), null], null, 0, pool);
+    c.queue_new(10_000, 64 << 20, queue); // fails only for a limit of 0
+    return new Node(pool[0], queue[0]);
   }
 
-  constructor(node, pool) {
-    const queue = [null];
-    c.queue_new(10_000, 64 << 20, queue); // fails only for a limit of 0
-    [this.#node, this.#pool, this.#queue] = [node, pool, queue[0]];
-    this.#polling = this.#poll();
+  constructor(pool, queue) {
+    [this.#pool, this.#queue] = [pool, queue];
+    this.#setCleanup(addCleanup);
+    const pipe = [-1, -1];
+    if (pipe2(pipe, O_NONBLOCK | O_CLOEXEC) !== 0 || c.queue_set_wake_fd(queue, pipe[1], null) !== OK) {
+      pipe.forEach((fd) => close(fd));
+      this.#free();
+      throw new Error("too many open files");
+    }
+    close(pipe[1]); // the queue keeps a duplicate
+    this.#polling = this.#poll(new Socket({ fd: pipe[0], writable: false }));
   }
 
   /** Waits until the node has joined and loaded the map, or has found no other member. */
   async waitReady() {
-    const readiness = await this.#start(c.pool_wait_ready_async, [READY_TIMEOUT_MS], { read: c.event_readiness });
+    const readiness = await this.#start(c.pool_wait_ready_async, [3 * TIMEOUT_MS], { read: c.event_readiness });
     if (readiness === INCOMPLETE) throw new Error("the node is not ready; its warnings give the reason");
   }
 
@@ -124,8 +132,7 @@ class Node {
 
   /** Returns a value from this node's copy of the shared map, or undefined. */
   get(key) {
-    const size = [256];
-    for (;;) {
+    for (const size = [256]; ; ) {
       const value = Buffer.alloc(size[0]);
       try {
         invoke(c.pool_get, this.#pool, key, value, value.length, size);
@@ -144,51 +151,52 @@ class Node {
     } finally {
       c.queue_close(this.#queue);
       await this.#polling;
-      const node = this.#node;
-      c.queue_free(this.#queue);
-      c.pool_free(this.#pool);
-      // A later call then throws, instead of using freed memory.
-      this.#node = this.#pool = this.#queue = null;
-      await promisify(c.free.async)(node);
+      this.#free();
     }
   }
 
-  /** Starts an asynchronous call. Exactly one RESULT with its tag follows. */
-  #start(func, args, { tag = ++this.#lastTag, read = dataOf } = {}) {
-    invoke(func, this.#pool, ...args, this.#queue, tag);
-    return new Promise((resolve, reject) => this.#results.set(tag, { resolve, reject, read }));
+  /** A worker thread can end without running any JavaScript, so Node.js itself must free the handles then. */
+  #setCleanup(addOrRemove) {
+    addOrRemove(koffi.node.env, library.symbol("gossip_pool_free"), this.#pool);
+    addOrRemove(koffi.node.env, library.symbol("gossip_queue_free"), this.#queue);
   }
 
-  #finish(tag, event) {
-    const { resolve, reject, read } = this.#results.get(tag);
+  #free() {
+    this.#setCleanup(removeCleanup);
+    c.queue_free(this.#queue);
+    c.pool_free(this.#pool);
+    this.#pool = this.#queue = null; // a later call then throws, instead of using freed memory
+  }
+
+  /** Starts an asynchronous call. Exactly one RESULT with its tag follows. */
+  async #start(func, args, { tag = ++this.#lastTag, read = dataOf } = {}) {
+    invoke(func, this.#pool, ...args, this.#queue, tag);
+    const event = await new Promise((resolve) => this.#results.set(tag, resolve));
     this.#results.delete(tag);
     try {
       invoke(c.event_result, event);
-      resolve(read(event));
-    } catch (error) {
-      reject(error);
+      return read(event);
+    } finally {
+      c.event_free(event);
     }
   }
 
   /** Runs until the queue is closed and empty. */
-  async #poll() {
-    const event = [null];
-    for (;;) {
-      const status = await pollOnThread(this.#queue, POLL_MS, event);
-      if (status === TIMEOUT) continue;
-      if (status !== OK) return;
-      let count = 0;
-      do {
-        this.#dispatch(event[0]).catch(console.error);
-      } while (++count < BATCH && c.queue_poll(this.#queue, 0, event) === OK);
+  async #poll(wake) {
+    for (let count = 1, event = [null]; ; count++) {
+      const status = c.queue_poll(this.#queue, 0, event);
+      if (status === AGAIN) await once(wake, "data");
+      else if (status === OK) this.#dispatch(event[0]).catch(console.error);
+      else return wake.destroy();
+      if (count % BATCH === 0) await new Promise(setImmediate);
     }
   }
 
   async #dispatch(event) {
     const [type, tag] = [c.event_type(event), c.event_tag(event)];
+    if (type === RESULT) return this.#results.get(tag)(event);
     const handler = this.#handlers.get(tag);
     try {
-      if (type === RESULT) this.#finish(tag, event);
       if (type === PUBLICATION) handler.receive(c.event_subject(event), dataOf(event));
       if (type === PUBLICATIONS_LOST) handler.lost();
       if (type === REQUEST) {

@@ -287,7 +287,8 @@ class PkgConfig(unittest.TestCase):
         environment |= {"CGO_ENABLED": "1", "GOWORK": "off", "PKG_CONFIG_PATH": str(self.tree / "lib/pkgconfig")}
         source = self.tree / "share/doc/gossip/examples/go"
         run(go, "build", "-buildvcs=false", "-o", program, cwd=source, env=environment)
-        self.assertIn('reply "HELLO"', run(program, "ada", "0", input="call shout hello\n", env=environment))
+        environment |= {"GOSSIP_BIND": "127.0.0.1:0", "GOSSIP_WORKER_PORTS": "0"}
+        self.assertIn('reply "HELLO"', run(program, input="call shout hello\n", env=environment))
 
     def test_every_example_builds_from_the_installed_tree_and_runs(self) -> None:
         for source in examples.sources():
