@@ -10,7 +10,7 @@ int main()
     first.put("flag", "on");
 
     gossip::connected_pool second;
-    second = gossip::connected_pool("shop", {{"bind_port", "0"}, {"seeds", first.own_node()->local_addr().to_string()}}, patience);
+    second = gossip::connected_pool("shop", {{"bind_port", "0"}, {"seeds", first.own_node()->local_addr().str()}}, patience);
     CHECK(second.get("flag") == "on");
     first.leave(patience);
     CHECK(first.leave_kept_map() && !first.disconnect(patience).writes_may_be_lost && !first);

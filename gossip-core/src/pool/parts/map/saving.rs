@@ -164,6 +164,8 @@ impl SharedMap {
         match result {
             Err(error) => return self.on_save_failed(context, &save, &error),
             Ok(SaveEnd::Deferred { saved_until }) => {
+                // A worker that was frozen during its save has taken long, but hasn't used the disk.
+                saving.rests_until = saving.rests_until.min(now + PATIENCE);
                 self.table.note_change(saved_until.max(save.oldest_change).unwrap_or(now));
             }
             Ok(SaveEnd::Saved { bytes, newer }) => {
