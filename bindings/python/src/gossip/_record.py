@@ -26,6 +26,9 @@ _COMPILED = (
 )
 """The attributes that `dataclasses` adds to a class, except those for pickling."""
 
+_OPERATORS = ("__repr__", "__eq__", "__hash__")
+"""Python discards any exception from the look-up of these, even Ctrl-C. So only their call compiles the class."""
+
 
 class _Pending:
     """A placeholder that compiles the class on first access."""
@@ -82,7 +85,16 @@ def record(
 
         fields = tuple(cls.__annotations__)
         outside = {name: value for name, value in body.items() if name not in fields}
-        pending = {name: _Pending(name, compile) for name in _COMPILED}
+
+        def pending_method(name: str) -> Callable[..., Any]:
+            def method(self: object, *args: object) -> Any:
+                if vars(slotted)[name] is method:
+                    compile(slotted)
+                return vars(slotted)[name](self, *args)
+
+            return method
+
+        pending = {name: pending_method(name) if name in _OPERATORS else _Pending(name, compile) for name in _COMPILED}
         defaults = {name: body[name] for name in fields if name in body}
 
         def get_state(self: Any) -> list[Any]:

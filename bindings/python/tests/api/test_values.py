@@ -9,6 +9,7 @@ import subprocess
 import sys
 from datetime import timedelta
 from typing import Any
+from unittest import mock
 
 import gossip
 import pytest
@@ -211,3 +212,14 @@ def test_what_the_library_returns_can_be_passed_on(node: gossip.Gossip) -> None:
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             # Bytes have no form in JSON.
             assert json.loads(json.dumps(dataclasses.asdict(value), default=bytes.decode))
+
+
+@pytest.mark.parametrize("use", [repr, hash, lambda value: value == 1], ids=["repr", "hash", "eq"])
+def test_ctrl_c_during_the_first_use_is_not_lost(use: Any) -> None:
+    @record()
+    class Value:
+        pass
+
+    value = object.__new__(Value)
+    with mock.patch("dataclasses.dataclass", side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
+        use(value)
