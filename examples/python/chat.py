@@ -1,8 +1,9 @@
-"""A chat with rooms and presence, whose copies need no broker: `chat.py NAME PORT [SEED...]`.
+"""A chat with rooms and presence, whose copies need no broker.
 
     pip install starlette uvicorn wsproto
-    chat.py ada 7001 127.0.0.1:7002 &       open http://127.0.0.1:7001/?user=Ann
-    chat.py bob 7002 127.0.0.1:7001 &       open http://127.0.0.1:7002/?user=Ben&room=lobby
+    uvicorn chat:app --workers 4 --ws-max-size 16384
+
+Open http://127.0.0.1:8000/?user=Ann and /?user=Ben&room=lobby. On several hosts, set GOSSIP_SEEDS and GOSSIP_KEY_FILE.
 
 Messages are publications, and presence is in the shared map. A page gets the list of users once, and then only changes.
 
@@ -13,15 +14,14 @@ Anyone can use any name, so add your own login.
 
 import asyncio
 import json
-import sys
 import uuid
 from collections import OrderedDict
-from contextlib import suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import gossip
 from gossip import aio
-from gossip.contrib import uvicorn
 from starlette.applications import Starlette
 from starlette.responses import HTMLResponse
 from starlette.routing import Route, WebSocketRoute
@@ -33,99 +33,90 @@ BACKLOG = 2 * RECENT
 """The limit of queued events for one client."""
 RELOAD = json.dumps({"type": "reload"})
 
+pool = aio.connect("chat")
+rooms: dict[str, "Room"] = {}
+recent: OrderedDict[tuple[str, str], str] = OrderedDict()
 
-class Chat:
-    """The clients of this copy. Each has a queue, so that a slow one delays no other."""
 
-    def __init__(self, pool: aio.Pool) -> None:
-        self.pool = pool
-        self.rooms: dict[str, set[asyncio.Queue[str]]] = {}
-        self.recent: OrderedDict[tuple[str, str], str] = OrderedDict()
-        self.present: dict[str, dict[str, str]] = {}
-        """For each room, the users on all copies by their keys in the map. A user has one key for each open page."""
+class Room:
+    """A room's clients on this copy. Each has a queue, so that a slow one delays no other."""
 
-    def everyone(self, room: str) -> str:
-        return json.dumps({"type": "presence", "users": sorted(set(self.present.get(room, {}).values()))})
+    def __init__(self, name: str) -> None:
+        self.prefix = f"{len(name)}/{name}/"  # the length keeps the rooms "a" and "a/b" apart
+        self.clients: set[asyncio.Queue[str]] = set()
+        self.users: set[str] = set()
+        self.following = asyncio.create_task(self.follow_presence())
 
-    def tell(self, room: str, event: str) -> None:
-        for queue in self.rooms.get(room, ()):
+    async def follow_presence(self) -> None:
+        async for entries in pool.map.watch(prefix=self.prefix):
+            before, now = self.users, {entry.value.decode(errors="replace") for entry in entries}
+            self.users = now
+            if now != before:
+                self.tell(json.dumps({"type": "presence", "joined": [*now - before], "left": [*before - now]}))
+
+    def everyone(self) -> str:
+        return json.dumps({"type": "presence", "users": sorted(self.users)})
+
+    def tell(self, event: str) -> None:
+        for queue in self.clients:
             if queue.full():
                 while not queue.empty():
                     queue.get_nowait()
                 queue.put_nowait(RELOAD)
-                queue.put_nowait(self.everyone(room))
+                queue.put_nowait(self.everyone())
             queue.put_nowait(event)
 
-    async def relay_messages(
-        self, publications: aio.Subscription[gossip.Publication | gossip.PublicationsLost]
-    ) -> None:
+
+async def relay_messages(subscribed: asyncio.Event) -> None:
+    await pool.wait_for(1)  # until the pool is ready, however long that takes
+    async with pool.subscribe("room:", prefix=True) as publications:
+        subscribed.set()
         async for event in publications:
             if isinstance(event, gossip.PublicationsLost):
-                for room in self.rooms:
-                    self.tell(room, RELOAD)
+                for room in rooms.values():
+                    room.tell(RELOAD)
                 continue
-            room = event.subject.removeprefix("room:")
             with suppress(ValueError, KeyError, TypeError):  # any member can publish anything
-                message = json.loads(event.data)
-                if (key := (room, message["id"])) not in self.recent:
-                    self.recent[key] = json.dumps({**message, "type": "message"})
-                    self.tell(room, self.recent[key])
-            if len(self.recent) > RECENT:
-                self.recent.popitem(last=False)
+                deliver(event.subject.removeprefix("room:"), json.loads(event.data))
 
-    async def relay_presence(self) -> None:
-        async for change in self.pool.events(gossip.EntryChanged):
-            if change.key is None:
-                self.load_presence()
-            else:
-                self.change_presence(change.key, change.value)
 
-    def load_presence(self) -> None:
-        self.present.clear()
-        for entry in self.pool.map.entries():
-            self.present.setdefault(entry.key.rpartition("/")[0], {})[entry.key] = entry.value.decode(errors="replace")
-        for room in self.rooms:
-            self.tell(room, self.everyone(room))
+def deliver(name: str, message: dict[str, str]) -> None:
+    if (key := (name, message["id"])) in recent:
+        return
+    recent[key] = json.dumps({**message, "type": "message"})
+    if name in rooms:
+        rooms[name].tell(recent[key])
+    if len(recent) > RECENT:
+        recent.popitem(last=False)
 
-    def change_presence(self, key: str, value: bytes | None) -> None:
-        room = key.rpartition("/")[0]
-        users = self.present.setdefault(room, {})
-        before = set(users.values())
-        if value is None:
-            users.pop(key, None)
-        else:
-            users[key] = value.decode(errors="replace")
-        if (now := set(users.values())) != before:
-            self.tell(room, json.dumps({"type": "presence", "joined": [*now - before], "left": [*before - now]}))
-        if not users:
-            del self.present[room]
 
-    async def serve(self, socket: WebSocket) -> None:
-        room, user = socket.query_params.get("room") or "lobby", socket.query_params.get("user", "")[:40] or "guest"
-        await socket.accept()
-        if len(room) > 40 or "\0" in room:
-            return await socket.close(1008, "The name of a room has at most 40 characters, and no zero byte.")
+async def serve(socket: WebSocket) -> None:
+    name, user = socket.query_params.get("room") or "lobby", socket.query_params.get("user", "")[:40] or "guest"
+    await socket.accept()
+    if len(name) > 40 or "\0" in name:
+        return await socket.close(1008, "The name of a room has at most 40 characters, and no zero byte.")
+    if not socket.state.subscribed.is_set():
+        return await socket.close(1013, "This copy is not ready.")
+    room = rooms[name] = rooms.get(name) or Room(name)
+    queue: asyncio.Queue[str] = asyncio.Queue(BACKLOG)
+    for event in [room.everyone(), *(event for (its_room, _), event in recent.items() if its_room == name)]:
+        queue.put_nowait(event)
+    room.clients.add(queue)
+    writing, presence = asyncio.create_task(write(socket, queue)), f"{room.prefix}{uuid.uuid4()}"
+    try:
         # An own entry disappears with this copy, even after a crash.
-        self.pool.map.own[presence := f"{room}/{uuid.uuid4()}"] = user.encode()
-        queue: asyncio.Queue[str] = asyncio.Queue(BACKLOG)
-        queue.put_nowait(self.everyone(room))
-        for (its_room, _), event in self.recent.items():
-            if its_room == room:
-                queue.put_nowait(event)
-        self.rooms.setdefault(room, set()).add(queue)
-        writing = asyncio.create_task(write(socket, queue))
-        try:
-            async for sent in socket.iter_json():
-                message = {"id": str(sent["id"]), "user": user, "text": str(sent["text"])}
-                await self.pool.publish(f"room:{room}", json.dumps(message).encode())
-        except (ValueError, KeyError, TypeError):
-            await socket.close(1003, "expected JSON with an id and a text")
-        finally:
-            writing.cancel()
-            del self.pool.map.own[presence]
-            self.rooms[room].remove(queue)
-            if not self.rooms[room]:
-                del self.rooms[room]
+        pool.map.own[presence] = user.encode()
+        async for sent in socket.iter_json():
+            message = {"id": str(sent["id"]), "user": user, "text": str(sent["text"])}
+            await pool.publish(f"room:{name}", json.dumps(message).encode())
+    except (ValueError, KeyError, TypeError):
+        await socket.close(1003, "expected JSON with an id and a text")
+    finally:
+        writing.cancel()
+        pool.map.own.pop(presence, None)
+        room.clients.remove(queue)
+        if not room.clients:
+            rooms.pop(name).following.cancel()
 
 
 async def write(socket: WebSocket, queue: asyncio.Queue[str]) -> None:
@@ -134,21 +125,14 @@ async def write(socket: WebSocket, queue: asyncio.Queue[str]) -> None:
             await socket.send_text(await queue.get())
 
 
-async def main(name: str, port: str, *seeds: str) -> None:
-    async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=int(port))) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, map_size=64 << 20))
-        listener, chat = node.listen_tcp(), Chat(pool)
-        page = HTMLResponse(Path(__file__).with_suffix(".html").read_bytes())
-        app = Starlette(routes=[Route("/", page), WebSocketRoute("/socket", chat.serve)])
-        # Before the first client, so that it misses nothing.
-        publications = await pool.subscribe("room:", prefix=True)
-        relays = [asyncio.create_task(relay) for relay in (chat.relay_messages(publications), chat.relay_presence())]
-        print("http://{}:{}".format(*node.address), flush=True)
-        # After SIGTERM it closes the WebSockets. The end of the block then delivers the last publications.
-        await uvicorn.serve(app, listener, ws_max_size=16 << 10, log_level="warning")
-    await asyncio.gather(*relays)
+@asynccontextmanager
+async def lifespan(app: Starlette) -> AsyncIterator[dict[str, asyncio.Event]]:
+    # The end of the block delivers the last publications, and leaves.
+    async with pool, asyncio.TaskGroup() as tasks:
+        relay = tasks.create_task(relay_messages(subscribed := asyncio.Event()))
+        yield {"subscribed": subscribed}
+        relay.cancel()
 
 
-if __name__ == "__main__":
-    with suppress(KeyboardInterrupt):
-        asyncio.run(main(*sys.argv[1:]))
+page = HTMLResponse(Path(__file__).with_suffix(".html").read_bytes())
+app = Starlette(routes=[Route("/", page), WebSocketRoute("/socket", serve)], lifespan=lifespan)

@@ -1,4 +1,4 @@
-/* A member of the chat's lobby: `chat_member SEED`. It publishes each line of its input, and prints each publication. */
+/* A member of the chat's lobby: `chat_member LABEL SEED`. It publishes each line of its input, and prints each publication. */
 #define _POSIX_C_SOURCE 200809L
 
 #include <gossip/gossip.h>
@@ -38,7 +38,8 @@ static void *print_publications(void *queue)
 
 int main(int argc, char **argv)
 {
-    const char *settings[] = {"name", "c", "bind_addr", "127.0.0.1", "bind_port", "0", "seeds", argv[argc - 1], NULL};
+    const char *settings[] = {"name", "c", "bind_addr", "127.0.0.1", "bind_port", "0",
+                              "label", argv[1], "seeds", argv[argc - 1], NULL};
     gossip_t *node;
     gossip_pool_t *pool;
     gossip_queue_t *queue;

@@ -7,7 +7,9 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, suppress
 from pathlib import Path
 from typing import Any
@@ -16,6 +18,7 @@ import gossip
 import pytest
 from dashboard.test_browser import HOSTILE, WAIT
 from dashboard.test_browser import browser as browser_of_module
+from gossip._app_settings import ISOLATED, resolve
 from loops import until
 from support import DEADLINE, ROOT, need, reserved_port
 
@@ -32,24 +35,39 @@ class Copies:
         self.stack = stack
         self.running: dict[str, Process] = {}
 
-    def start(self, name: str, port: int = 0) -> str:
-        process = Process(str(EXAMPLES / "chat.py"), name, str(port), *self.running)
+    def start(self, port: int = 0) -> str:
+        port = port or self.stack.enter_context(reserved_port())
+        uvicorn = [sys.executable, "-m", "uvicorn", "chat:app", f"--app-dir={EXAMPLES}", f"--port={port}"]
+        process = Process(f"{ISOLATED}={os.environ[ISOLATED]}", *uvicorn, "--log-level=warning", program="env")
         self.stack.callback(process.kill)
-        address = process.says("http://").removeprefix("http://")
+        address = f"127.0.0.1:{port}"
+        # In a thread, because Playwright runs a loop in this one.
+        with ThreadPoolExecutor() as thread:
+            thread.submit(asyncio.run, until_ready(address)).result()
         self.running[address] = process
         return address
 
     def stop(self, address: str) -> None:
         process = self.running.pop(address).process
         process.terminate()
-        assert process.wait(DEADLINE) == 0
+        assert process.wait(DEADLINE) == -signal.SIGTERM
+
+
+async def until_ready(address: str) -> None:
+    async with asyncio.timeout(DEADLINE), need("aiohttp").ClientSession() as session:
+        while True:
+            with suppress(OSError):
+                async with session.ws_connect(f"http://{address}/socket?room=probe") as socket:
+                    if isinstance((await socket.receive()).data, str):
+                        return
+            await asyncio.sleep(0.02)
 
 
 @pytest.fixture
 def copies() -> Iterator[Copies]:
-    for package in ("starlette", "uvicorn", "wsproto"):
+    for package in ("starlette", "uvicorn", "wsproto", "aiohttp"):
         need(package)
-    with ExitStack() as stack:
+    with gossip.testing.isolated(), ExitStack() as stack:
         yield Copies(stack)
 
 
@@ -114,14 +132,15 @@ def c_member(tmp_path: Path) -> str:
 
 def test_a_rolling_update_loses_and_repeats_nothing(copies: Copies, c_member: str) -> None:
     aiohttp = need("aiohttp")
-    old = [copies.start("ada"), copies.start("bob")]
-    member = Process(old[0], program=c_member)
+    old = [copies.start(), copies.start()]
+    node, pool = resolve("chat", {})
+    member = Process(pool.label, f"{node.bind_addr[0]}:{node.bind_port}", program=c_member)
     copies.stack.callback(member.kill)
     member.says("subscribed")
 
     def update() -> None:
-        for number, address in enumerate(old):
-            copies.start(f"new{number}")
+        for address in old:
+            copies.start()
             copies.stop(address)
 
     async def main() -> None:
@@ -156,10 +175,10 @@ def test_a_rolling_update_loses_and_repeats_nothing(copies: Copies, c_member: st
     asyncio.run(main())
 
 
-def test_only_the_clients_of_a_frozen_copy_are_told_to_reload(copies: Copies, node: gossip.Gossip) -> None:
+def test_only_the_clients_of_a_frozen_copy_are_told_to_reload(copies: Copies) -> None:
     aiohttp = need("aiohttp")
-    healthy, frozen = copies.start("ada"), copies.start("bob")
-    pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=[healthy, frozen]))
+    healthy, frozen = copies.start(), copies.start()
+    pool = gossip.connect("chat")
 
     def overflow() -> None:
         """Publishes more than a log holds."""
@@ -193,7 +212,7 @@ def browser() -> Iterator[Any]:
 
 def test_browsers_on_two_copies_see_each_others_text(browser: Any, copies: Copies) -> None:
     port = copies.stack.enter_context(reserved_port())
-    addresses = [copies.start("ada"), copies.start("bob", port)]
+    addresses = [copies.start(), copies.start(port)]
     context = browser.new_context()
     copies.stack.callback(context.close)
     context.set_default_timeout(WAIT)
@@ -225,7 +244,7 @@ def test_browsers_on_two_copies_see_each_others_text(browser: Any, copies: Copie
     ann.locator("#reload").wait_for()
     ben.get_by_text("Connecting").wait_for()
     say(ben, "back")
-    copies.start("bob", port)
+    copies.start(port)
     assert lines(ann, 3)[2:] == lines(ben, 3)[2:] == ["Benback"]
     assert not wrong
     assert ben.locator("#reload").is_visible()
@@ -238,7 +257,7 @@ def test_browsers_on_two_copies_see_each_others_text(browser: Any, copies: Copie
 
 def test_a_client_gets_only_the_changes_of_its_room(copies: Copies) -> None:
     aiohttp = need("aiohttp")
-    ada, bob = copies.start("ada"), copies.start("bob")
+    ada, bob = copies.start(), copies.start()
 
     async def main() -> None:
         async with asyncio.timeout(DEADLINE), aiohttp.ClientSession() as session, AsyncExitStack() as stack:
@@ -265,7 +284,7 @@ def test_a_client_gets_only_the_changes_of_its_room(copies: Copies) -> None:
 
 def test_ctrl_c_prints_no_traceback(copies: Copies, capfd: pytest.CaptureFixture[str]) -> None:
     aiohttp = need("aiohttp")
-    address = copies.start("ada")
+    address = copies.start()
     process = copies.running[address].process
 
     async def main() -> None:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import gossip
 import pytest
+from connect.hosts import never_ready
 from support import DEADLINE, eventually, need, reserved_port
 
 from examples.test_examples import ENVIRONMENT, EXAMPLES
@@ -25,7 +26,7 @@ ROOM = "/rooms/tea%20time"
 class Site:
     """It has no time limit for its shutdown, so it stops only if the example ends its streams."""
 
-    def __init__(self, stack: ExitStack, folder: Path, seed_port: int, workers: int) -> None:
+    def __init__(self, stack: ExitStack, folder: Path, workers: int, **variables: str) -> None:
         for package in ("fastapi", "uvicorn"):
             need(package)
         self.stack, self.workers, self.log = stack, workers, folder / "log"
@@ -34,7 +35,7 @@ class Site:
         with self.log.open("w") as log:
             self.process = subprocess.Popen(
                 [sys.executable, "-m", "uvicorn", "rooms:app", f"--app-dir={EXAMPLES}", *options],
-                env={**ENVIRONMENT, "ROOMS_SEEDS": f" 127.0.0.1:{seed_port}, "},
+                env={**ENVIRONMENT, **variables},
                 stdout=log, stderr=log, start_new_session=True,
             )  # fmt: skip
         stack.callback(self.kill)
@@ -71,7 +72,7 @@ def next_event(stream: HTTPResponse) -> bytes:
 @contextmanager
 def frozen(worker: str) -> Iterator[None]:
     """Leaves all new connections to the other worker."""
-    pid = int(worker.rpartition("-")[2])
+    pid = int(worker.split("-")[-2])
     os.kill(pid, signal.SIGSTOP)
     try:
         yield
@@ -80,13 +81,14 @@ def frozen(worker: str) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_workers_share_rooms_and_leave_despite_open_streams(node: gossip.Gossip, tmp_path: Path, number: int) -> None:
-    pool = node.register_pool(gossip.PoolConfig.lan(1, suspicion_mult=100))
-    with ExitStack() as stack:
-        site = Site(stack, tmp_path, node.address[1], workers=2)
-        site.all_log("has joined")
+def test_workers_share_rooms_and_leave_despite_open_streams(tmp_path: Path, number: int) -> None:
+    with gossip.testing.isolated(), gossip.connect("rooms", suspicion_mult=100) as pool, ExitStack() as stack:
+        site = Site(stack, tmp_path, 2, GOSSIP_TEST_ISOLATED=os.environ["GOSSIP_TEST_ISOLATED"])
+        site.all_log("Application startup complete")
         pool.wait_for(3, timeout=DEADLINE)
-        workers, streams = [member.name for member in pool.members() if member.name != "a"], list[HTTPResponse]()
+        assert site.request("/readyz").status == 204
+        workers = [member.name for member in pool.members() if member.name != pool.local_node.name]
+        streams = list[HTTPResponse]()
         for worker in workers:
             with frozen(worker):
                 streams.append(site.request(ROOM))
@@ -105,10 +107,10 @@ def test_workers_share_rooms_and_leave_despite_open_streams(node: gossip.Gossip,
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_worker_without_members_refuses_messages_and_stops(tmp_path: Path, number: int) -> None:
-    with reserved_port() as seed_port, ExitStack() as stack:
-        site = Site(stack, tmp_path, seed_port, workers=1)
+    with ExitStack() as stack:
+        site = Site(stack, tmp_path, 1, **never_ready())
         site.all_log("Uvicorn running")
         stream = site.request(ROOM)
-        assert site.request(ROOM, b"hello").status == 503
-        assert stream.status == 200 and b"waiting for members" in stream.read()
+        assert site.request(ROOM, b"hello").status == site.request("/readyz").status == 503
+        assert stream.status == 200 and b"starting or stopping" in stream.read()
         site.stop(number)
