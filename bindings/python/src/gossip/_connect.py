@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import wraps
 from types import TracebackType
-from typing import Any, Self, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Any, Self, Unpack, cast
 
 from . import _core, _sigterm
 from ._address import Seconds, optional_seconds
@@ -20,8 +20,6 @@ from ._worker import Worker
 from .errors import WritesLostError
 
 __all__ = ["ConnectedPool", "connect"]
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 BLOCK_TIMEOUT = 30.0
 """Seconds that `with` waits for readiness."""
@@ -49,14 +47,16 @@ def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool"
     return ConnectedPool(connection_to(app, settings))
 
 
-def _direct(method: F, worker_of: Callable[[Connection], Worker] = Connection.worker) -> F:
+def _direct(
+    method: Callable[..., Any], worker_of: Callable[[Connection], Worker] = Connection.worker
+) -> Callable[..., Any]:
     """Calls the method of the node's ordinary pool, which doesn't wait for readiness."""
 
     @wraps(method)
     def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
         return getattr(worker_of(self._connection).pool, method.__name__)(*args, **named)
 
-    return cast(F, call)
+    return call
 
 
 class ConnectedPool(Pool):
@@ -70,12 +70,14 @@ class ConnectedPool(Pool):
     node leaves when the process exits.
     """
 
-    doctor = _direct(Pool.doctor)
-    join = _direct(Pool.join)
-    ping = _direct(Pool.ping)
-    serve = _direct(Pool.serve, Connection.held)
-    stats = _direct(Pool.stats)
-    wait_ready = _direct(Pool.wait_ready)
+    # Type checkers see the inherited signatures, which are the same.
+    if not TYPE_CHECKING:
+        doctor = _direct(Pool.doctor)
+        join = _direct(Pool.join)
+        ping = _direct(Pool.ping)
+        serve = _direct(Pool.serve, Connection.held)
+        stats = _direct(Pool.stats)
+        wait_ready = _direct(Pool.wait_ready)
 
     def __init__(self, connection: Connection) -> None:
         known = {name: value for name, value in connection.settings.items() if name in _READ_BY_METHODS}

@@ -30,11 +30,11 @@ class Connection:
     """An application's settings, and its current node. It survives forks, and the end of a node."""
 
     def __init__(self, app: str, settings: Mapping[str, Any]) -> None:
-        self.app = app
-        self.settings = settings
-        self.identity = app, sorted(as_texts(settings)), settings.get("meta"), settings.get("leave_timeout")
-        self.core = LazyCore(self)
-        self.caller = HookCaller(1, None, [], "")
+        self.app: str = app
+        self.settings: Mapping[str, Any] = settings
+        self.identity: object = app, sorted(as_texts(settings)), settings.get("meta"), settings.get("leave_timeout")
+        self.core: LazyCore = LazyCore(self)
+        self.caller: HookCaller = HookCaller(1, None, [], "")
         self.latest: Worker | None = None
         self.ready: Worker | None = None
         """The same while it is ready."""

@@ -22,6 +22,7 @@ from ._signal_mask import with_signals_blocked
 from ._wait import SLICE, deadline_of, monotonic
 from ._wakeups import Wakeups
 from ._weakset import SafeWeakSet
+from .contrib._absent_seeds import tolerate_absent_seeds
 from .errors import ClosedError, NotJoinedError, NotReadyError
 
 __all__ = ["Worker", "why_writes_may_be_lost"]
@@ -40,27 +41,27 @@ class Worker:
     """One application's node in one process."""
 
     def __init__(self, app: str, config: Config, pool_config: PoolConfig) -> None:
-        self.app = app
-        self.grace_end = monotonic() + GRACE
-        self.is_ready = False
+        self.app: str = app
+        self.grace_end: float = monotonic() + GRACE
+        self.is_ready: bool = False
         self.failure: Exception | None = None
         """Why it will never be ready."""
-        self.settled = Wakeups()
+        self.settled: Wakeups = Wakeups()
         """Woken when it is ready, or never will be."""
-        self.ended = Wakeups()
-        self.at_end = ExitStack()
+        self.ended: Wakeups = Wakeups()
+        self.at_end: ExitStack[bool | None] = ExitStack()
         self.async_pools: dict[Any, Any] = {}
         """The pool of `gossip.aio` for each event loop."""
-        self.blocks = 0
+        self.blocks: int = 0
         self._has_lost_last_block = False
         self._blocks_lock = threading.RLock()
         self._closing = threading.Lock()
         self._followed: SafeWeakSet[MapChanges] = SafeWeakSet()
         self._thread: threading.Thread | None = None
-        self.node = Gossip(config)
+        self.node: Gossip = Gossip(config)
         try:
             print_warnings(logger, self.node.node_name.rpartition("-")[0])
-            self.pool = self.node.register_pool(pool_config)
+            self.pool: Pool = self.node.register_pool(pool_config)
             self.node.start()
         except BaseException:
             self.node.close()
@@ -86,8 +87,9 @@ class Worker:
             return self.pool._core
         if self.settled.count:
             raise ClosedError(f"{self.app!r} was closed before it was ready")
-        seeds = ", ".join(map(str, self.pool.config.seeds)) or "none"
-        raise NotReadyError(f"{self.app!r} is not ready: {cause or 'it is still joining'} (seeds: {seeds})")
+        text = f"{self.app!r} is not ready: {cause or 'it is still joining'}"
+        seeds = ", ".join(map(str, self.pool.config.seeds))
+        raise NotReadyError(text if seeds in text else f"{text} (seeds: {seeds})")
 
     def raise_failure(self) -> None:
         """Raises the reason why the node can never be ready, if there is one."""
@@ -161,6 +163,8 @@ class Worker:
         try:
             while not self._becomes_ready():
                 time.sleep(RETRY)
+            # From now on, an absent seed is usually a host that restarts in a deployment.
+            self.at_end.enter_context(tolerate_absent_seeds(self.node.node_name, self.pool.id))
             on_ready()
             self.is_ready = True
         except Exception as error:

@@ -19,9 +19,9 @@ from gossip._connection import open_workers
 from gossip.testing import isolated
 from leaks import sockets_and_threads
 from loops import Main, cancelled
-from support import DEADLINE, ROOT, need
+from support import DEADLINE, ROOT, eventually, need
 
-from connect.hosts import Host, never_ready
+from connect.hosts import Host, never_ready, new_address
 from connect.hosts import host as host
 
 pool = gossip.connect("shop")
@@ -184,6 +184,14 @@ def test_a_leave_before_readiness_does_not_make_the_pool_ready(second_host: obje
         pool.leave()
         with pytest.raises(gossip.NotReadyError, match="left"):
             pool.call("a", b"", timeout=0.1)
+
+
+@pytest.mark.slow
+def test_a_ready_pool_does_not_warn_of_a_host_that_restarts(host: Host, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level("DEBUG", "gossip.pool.1")
+    with gossip.connect("shop", seeds=[new_address()], ready_timeout=0.1, reconnect_interval=0.5):
+        eventually(lambda: "check that the seed is running" in caplog.text)
+    assert {each.levelname for each in caplog.records if "check that the seed is running" in each.message} == {"DEBUG"}
 
 
 def test_tracing_works() -> None:

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from functools import wraps
 from types import TracebackType
-from typing import Any, Self, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Any, Self, Unpack, cast
 
 from .. import _sigterm
 from .._address import Seconds, optional_seconds
@@ -25,8 +25,6 @@ from ._thread import threaded
 
 __all__ = ["ConnectedPool", "connect"]
 
-F = TypeVar("F", bound=Callable[..., Any])
-
 HANDLERS_END = 0.5
 """Seconds after the leave until handlers are cancelled."""
 
@@ -42,22 +40,22 @@ def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool"
     return ConnectedPool(SyncPool(connection_to(app, settings)))
 
 
-def _direct(method: F) -> F:
+def _direct(method: Callable[..., Any]) -> Callable[..., Any]:
     """Awaits the method of the node's ordinary pool, which doesn't wait for readiness."""
 
     @wraps(method)
     async def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
         return await getattr(pool_on_this_loop(self._connection.worker()), method.__name__)(*args, **named)
 
-    return cast(F, call)
+    return call
 
 
-def _within_block(method: F) -> F:
+def _within_block(method: Callable[..., Any]) -> Callable[..., Any]:
     @wraps(method)
     def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
         return method(pool_on_this_loop(self._connection.held()), *args, **named)
 
-    return cast(F, call)
+    return call
 
 
 class ConnectedPool(Pool):
@@ -68,12 +66,14 @@ class ConnectedPool(Pool):
     the loop for those 3 s. The end of the last block leaves, and logs a warning if shared writes may be lost.
     """
 
-    doctor = _direct(Pool.doctor)
-    join = _direct(Pool.join)
-    leave = _direct(Pool.leave)
-    ping = _direct(Pool.ping)
-    serve = _within_block(Pool.serve)
-    wait_ready = _direct(Pool.wait_ready)
+    # Type checkers see the inherited signatures, which are the same.
+    if not TYPE_CHECKING:
+        doctor = _direct(Pool.doctor)
+        join = _direct(Pool.join)
+        leave = _direct(Pool.leave)
+        ping = _direct(Pool.ping)
+        serve = _within_block(Pool.serve)
+        wait_ready = _direct(Pool.wait_ready)
 
     def __init__(self, sync: SyncPool) -> None:
         super().__init__(sync, cast(Calls, AnyLoopCalls(sync._connection)))
