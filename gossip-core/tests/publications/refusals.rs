@@ -54,6 +54,51 @@ fn a_namesake_that_does_not_subscribe_or_has_crashed_is_no_obstacle() {
 }
 
 #[test]
+fn a_namesake_is_an_obstacle_only_while_it_has_a_subscription() {
+    for_each_seed(3, |world| {
+        let [seed, holder] = pool(world);
+        let id = subscribe(world, seed, ALL);
+        let can_publish = |world: &mut World| {
+            let script = world.spawn_as(holder, &seeded(world, &[seed]));
+            let task = world.publish(script, "s", b"", 10 * SECOND).unwrap();
+            world.run_for(SECOND);
+            let has_succeeded = matches!(world.outcome(script, task), Some(Outcome::Updated));
+            world.kill(script);
+            assert_eq!(read(world, seed, id).contains(&"s".to_owned()), has_succeeded);
+            has_succeeded
+        };
+
+        for announced_within in [SECOND, 10 * SECOND] {
+            let [first, last] = [(); 2].map(|()| subscribe(world, holder, ALL));
+            world.unsubscribe(holder, first);
+            world.run_for(SECOND / 2);
+            assert!(!can_publish(world));
+
+            world.unsubscribe(holder, last);
+            world.run_for(announced_within);
+            assert!(can_publish(world));
+        }
+        assert_eq!(world.app(seed).servers_changed, []);
+    });
+}
+
+#[test]
+fn a_refused_publisher_learns_that_the_subscription_of_its_namesake_has_ended() {
+    for_each_seed(3, |world| {
+        let [seed, holder] = pool(world);
+        let [kept, ended] = [seed, holder].map(|host| subscribe(world, host, ALL));
+        let twin = world.spawn_as(holder, &seeded(world, &[seed]));
+        world.run_for(3 * SECOND);
+
+        world.unsubscribe(holder, ended);
+        world.run_for(40 * SECOND);
+        publish(world, twin, "s", b"");
+
+        assert_eq!(read(world, seed, kept), ["s"]);
+    });
+}
+
+#[test]
 fn a_node_whose_name_is_in_use_reports_a_loss_and_recovers_when_the_name_is_free() {
     for_each_seed(3, |world| {
         let [seed, holder] = pool(world);

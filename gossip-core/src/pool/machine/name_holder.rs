@@ -12,7 +12,10 @@ use crate::wire::message::NodeRecord;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct NameHolder {
     pub(super) addr: SocketAddr,
+    /// It has a subscription, according to its announcement with this incarnation.
     pub(super) subscribes: bool,
+    incarnation: u32,
+    has_ever_subscribed: bool,
     /// Otherwise it may be this node's crashed predecessor.
     pub(super) has_responded: bool,
     /// A healthy node responds to the first ping by this time.
@@ -27,17 +30,27 @@ impl Machine {
         let holder = self.name_holder.get_or_insert(NameHolder {
             addr,
             subscribes: false,
+            incarnation: 0,
+            has_ever_subscribed: false,
             has_responded: false,
             response_due,
         });
-        let (topics, _) = record.topics.as_deref().unwrap_or_default().as_chunks();
-        holder.subscribes |= topics.contains(&SUBSCRIBERS.to_be_bytes());
+        let Some(topics) = record.topics.as_deref() else { return };
+        if record.incarnation < holder.incarnation {
+            return;
+        }
+        // A node whose subscriptions have all ended lists the topic twice.
+        let count = topics.as_chunks().0.iter().filter(|hash| **hash == SUBSCRIBERS.to_be_bytes()).count();
+        holder.subscribes = count == 1;
+        holder.incarnation = record.incarnation;
+        holder.has_ever_subscribed |= count > 0;
     }
 
     /// Whether the node must keep joining, because only a join shows that the name has become free.
     pub(super) fn awaits_free_name(&self) -> bool {
-        self.name_holder
-            .is_some_and(|holder| holder.has_responded && (holder.subscribes || self.publications.is_some()))
+        self.name_holder.is_some_and(|holder| {
+            holder.has_responded && (holder.has_ever_subscribed || self.publications.is_some())
+        })
     }
 
     pub(super) fn follow_name_holder(&mut self) {

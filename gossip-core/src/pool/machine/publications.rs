@@ -73,7 +73,7 @@ impl Machine {
         }
         let room = self.context.topic_room().unwrap_or(0) * TOPIC_HASH_LEN;
         fits("announcement of a subscription", TOPIC_HASH_LEN, room)?;
-        self.services.on_subscribe();
+        self.services.on_subscribe(self.context.now());
         self.announce_topics();
         let task = self.context.begin(TaskKind::Publications, None);
         self.with_publications(|part, context| part.subscriber.subscribe(context.now(), task, id, filter));
@@ -82,6 +82,9 @@ impl Machine {
 
     pub(crate) fn unsubscribe(&mut self, id: SubscriptionId) {
         self.with_publications(|part, context| part.subscriber.unsubscribe(context, id));
+        if self.publications.as_ref().is_some_and(|part| part.subscriber.is_idle()) {
+            self.services.on_last_unsubscribe();
+        }
     }
 
     /// The response to a [`QueueAction::Await`].

@@ -73,6 +73,10 @@ impl Subscriber {
         }
     }
 
+    pub(crate) fn is_idle(&self) -> bool {
+        self.waiting.is_empty() && self.subscriptions.len() == 0
+    }
+
     /// A member has come, gone or restarted.
     pub(crate) fn on_member(&mut self) {
         self.sources.review_due = Time::ZERO;
