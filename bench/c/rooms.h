@@ -3,7 +3,8 @@
  *   PROGRAM NUMBER MEMBERS RATE ROOMS WANTED [ADDRESS]
  *
  * On average it publishes RATE times a second, each time to a random one of ROOMS subjects. WANTED has the numbers of the
- * rooms that it subscribes to, separated by commas. ADDRESS is that of the broker, or of member 0.
+ * rooms that it subscribes to, separated by commas. ADDRESS is that of the broker, or of member 0. The variable
+ * BENCH_SIZE sets another size, up to 16 KiB.
  *
  * The program prints its address, and then answers each line of its input with a line of JSON:
  *
@@ -19,7 +20,7 @@
 #include <math.h>
 #include <stdatomic.h>
 
-enum { SIZE = 100, ROOMS_MAX = 10 * MEMBERS_MAX, SUBJECT_MAX = 32, DELIVERIES_MAX = 1 << 18 };
+enum { SIZE = 100, LARGEST = 16 << 10, ROOMS_MAX = 10 * MEMBERS_MAX, SUBJECT_MAX = 32, DELIVERIES_MAX = 1 << 18 };
 
 /* The first bytes of a publication. Each publisher counts its publications for each room. */
 struct head {
@@ -63,14 +64,15 @@ static void publish_for(const struct system *system, double start, double second
 {
     static int32_t next[ROOMS_MAX];
     static char text[SUBJECT_MAX];
-    char data[SIZE];
+    char data[LARGEST];
     long sent = 0;
 
     srand48(number * 7919 + 1);
     for (double at = start; (at -= gap * log(1 - drand48())) < start + seconds; sent++) {
         const int32_t room = (int32_t)(lrand48() % rooms);
         subject = subject_of(room, text);
-        for (size_t i = 0; i < SIZE; i++)
+        /* Filling a large one anew would be a noticeable part of the work. */
+        for (size_t i = 0; i < (sent == 0 ? size : SIZE); i++)
             data[i] = (char)lrand48();
         sleep_until(at);
         const struct head head = {(int32_t)number, room, next[room]++, seconds_on(CLOCK_MONOTONIC)};
@@ -99,7 +101,9 @@ static void read_arguments(int argc, char **argv)
     gap = 1 / atof(argv[3]);
     rooms = atol(argv[4]);
     address = argv[6];
-    size = SIZE;
+    size = getenv("BENCH_SIZE") ? (size_t)atol(getenv("BENCH_SIZE")) : SIZE;
+    if (size < SIZE || size > LARGEST)
+        fail("BENCH_SIZE is out of range");
     publishes = true;
     if (members > MEMBERS_MAX || rooms < 1 || rooms > ROOMS_MAX)
         fail("MEMBERS or ROOMS is out of range");

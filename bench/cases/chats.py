@@ -27,6 +27,8 @@ class Chat:
     members: int
     rate: float
     has_one_room: bool = False
+    size: int = 100
+    """The bytes of a publication. Only the programs in C can change it."""
 
     def rooms(self) -> list[set[int]]:
         """The members of each room. Every member is in the same number of rooms."""
@@ -56,6 +58,8 @@ class Reading(NamedTuple):
     at: float
     cpu: float
     packets: int
+    traffic: int = 0
+    """The bytes of those packets."""
 
 
 class Delivery(NamedTuple):
@@ -82,9 +86,9 @@ def measure(
         deliveries = collect(members, sent * len(chat.rooms()[0]))
     if timing.is_trial:
         # A busy machine may make all deliveries outside the window.
-        return [figures_of(chat, readings[0], readings[-1], deliveries)]
+        return [sample_of(chat, readings[0], readings[-1], deliveries)]
     samples = [
-        figures_of(chat, first, last, [each for each in deliveries if first.at <= each.sent < last.at])
+        sample_of(chat, first, last, [each for each in deliveries if first.at <= each.sent < last.at])
         for first, last in pairwise(readings)
     ]
     if not may_saturate:
@@ -101,7 +105,8 @@ def start_members(stack: ExitStack, chat: Chat, program: Command, servers: Seque
         wanted = ",".join(str(room) for room, present in enumerate(rooms) if number in present)
         address = [first.address for first in [*servers, *members][:1]]
         plan = map(str, (number, chat.members, chat.rate, len(rooms)))
-        members.append(stack.enter_context(serving([*program, *plan, wanted, *address])))
+        command: Command = ["env", f"BENCH_SIZE={chat.size}", *program, *plan, wanted, *address]
+        members.append(stack.enter_context(serving(command)))
     for member in members:
         stack.callback(member.process.kill)
     ask_all(members, "")
@@ -111,8 +116,8 @@ def start_members(stack: ExitStack, chat: Chat, program: Command, servers: Seque
 def read_at(when: float, processes: Sequence[Server]) -> Reading:
     """Waits, and reads the counters from the kernel, which wakes no member."""
     time.sleep(max(0, when - time.monotonic()))
-    packets = int(Path("/proc/net/dev").read_text().partition(" lo:")[2].split()[1])
-    return Reading(time.monotonic(), sum(process.cpu() for process in processes), packets)
+    traffic, packets = map(int, Path("/proc/net/dev").read_text().partition(" lo:")[2].split()[:2])
+    return Reading(time.monotonic(), sum(process.cpu() for process in processes), packets, traffic)
 
 
 def collect(members: Sequence[Server], due: int) -> list[Delivery]:
@@ -125,6 +130,11 @@ def collect(members: Sequence[Server], due: int) -> list[Delivery]:
         if len(deliveries) > due or time.monotonic() > deadline:
             raise Missing(f"{len(deliveries)} deliveries were made instead of {due}")
         time.sleep(0.1)
+
+
+def sample_of(chat: Chat, first: Reading, last: Reading, deliveries: Sequence[Delivery]) -> Figures:
+    """The figures, and the bytes on loopback for each delivery."""
+    return {**figures_of(chat, first, last, deliveries), "bytes": (last.traffic - first.traffic) / len(deliveries)}
 
 
 def figures_of(chat: Chat, first: Reading, last: Reading, deliveries: Sequence[Delivery]) -> Figures:

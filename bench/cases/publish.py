@@ -203,8 +203,8 @@ def add_notes(table: Table) -> None:
         "in C with `CLIENT REPLY OFF`. redis-py parses with hiredis. All Python programs use asyncio's own loop."
     )
     table.note(
-        "With 1 of 4 subscribers, the other three subscribe to another subject. This library sends every publication to "
-        "them too, whereas the others filter before they send. With alternating subjects, the subscriber has two "
+        "With 1 of 4 subscribers, the other three subscribe to another subject. All contenders filter before "
+        "they send. With alternating subjects, the subscriber has two "
         "subscriptions, and one thread gets the publications of both in order."
     )
     table.note(

@@ -22,13 +22,15 @@ HEADLINE = Chat(24, 10)
 GOALS = {
     Chat(8, 20): {"cpu": ratio(1.8)},
     HEADLINE: {"cpu": ratio(3), "packets": value(3.5), "latency": ratio(1.7)},
-    Chat(48, 3): {"cpu": ratio(4)},
+    Chat(48, 3): {"cpu": ratio(4), "bytes": ratio(2.5)},
     Chat(24, 5, has_one_room=True): {"cpu": ratio(2.5)},
+    Chat(24, 10, size=16 << 10): {"bytes": ratio(1)},
 }
 """The loads, with their goals against Redis."""
 FIGURES = (
     ("CPU time per delivery", cost("µs", 1e6), "cpu"),
     ("packets per delivery", cost(), "packets"),
+    ("bytes per delivery", cost(), "bytes"),
     ("one way", duration(), "latency"),
     ("share of a core per member", cost("%", 100), "share"),
 )
@@ -79,10 +81,12 @@ def beside_brokers(table: Table, options: Options, chat: Chat, goals: dict[str, 
     )
     samples = in_series(contenders | {peer: partial(other, name) for peer, name in peers.items()}, 1)
     load = f"{chat.members} members chat in {'one room' if chat.has_one_room else 'rooms of 2'}"
+    if chat.size != HEADLINE.size:
+        load += f", with {chat.size >> 10} KiB"
     for figure, unit, key in FIGURES:
         for peer, name in peers.items():
             table.add(f"{load}: {figure}", unit, samples, key, peer, goals.get(key) if name == "redis" else None)
-            if is_headline and key in ("cpu", "latency"):
+            if is_headline and key in ("cpu", "bytes", "latency"):
                 table.headline(readme="C" if (key, name) == ("cpu", "redis") else "")
 
 
@@ -104,14 +108,15 @@ def add_notes(table: Table) -> None:
     """The conditions of the rows."""
     rates = ", ".join(f"{chat.rate:g}" for chat in GOALS)
     table.note(
-        "Each member is a process that publishes 100 bytes at random times, to a random room. In the order of the loads, "
+        "Each member is a process that publishes at random times, to a random room. A publication has 100 bytes, unless "
+        "the row says otherwise. In the order of the loads, "
         f"each member's publications per second are {rates}. With rooms of 2, there are {ROOMS_PER_MEMBER} rooms for "
         "each member. The processes use loopback, without encryption."
     )
     table.note(
         "Only deliveries to a room's subscribers count, and a missing one would leave the row without a figure. CPU time "
-        "and the share of a core include the broker, or this library's failure detection. Packets are all those on "
-        "loopback. One way is the median time from the call until another member's program has the publication."
+        "and the share of a core include the broker, or this library's failure detection. Packets and bytes are all "
+        "those on loopback. One way is the median time from the call until another member's program has the data."
     )
     table.note(
         "The contenders run one after the other, and each one's samples are consecutive parts of one run. This library "
