@@ -84,10 +84,13 @@ def requests() -> Iterator[bytes]:
 def publications() -> Iterator[bytes]:
     """The batch of `PUBLICATIONS.md`, the two questions, and a hint."""
     page = (RECORDED.parents[1] / "PUBLICATIONS.md").read_text("utf-8")
-    yield bytes.fromhex(page.split("`")[-2])
+    batch = bytes.fromhex(page.split("`")[-2])
+    yield batch
+    yield batch[:14] + b"\x38" + bytes(8) + b"\0\0\0\2" * 2 + batch[15:]  # with an omission
+    yield bytes(17) + b"\0\x68" + b"\x55" * 0x68  # an acknowledgement with a hint
     yield b"\2" + bytes(8) + b"\0\3ada"
     yield b"\3" + bytes(8) + b"\xff" * 8
-    yield b"\4" + bytes(8) + b"\0\3ada" + b"\x55" * (32 + 64)
+    yield b"\5" + bytes(8) + b"\0\3ada" + b"\x55" * (8 + 32 + 64)
 
 
 def main() -> None:

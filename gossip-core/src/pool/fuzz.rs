@@ -17,7 +17,7 @@ use crate::pool::parts::broadcast::envelope::{Envelope, MARK, RelayedBody, Secti
 use crate::pool::parts::map::file::RestoredMap;
 use crate::pool::parts::publications::{JoinState, Publications};
 use crate::wire::nonce::Nonces;
-use crate::wire::publications::{Answer, HiddenRequest};
+use crate::wire::publications::{Acknowledgement, HiddenRequest};
 use crate::wire::rows::RowsMessage;
 
 /// Any bytes as an envelope, as the body of a relayed message, as the section of a push/pull and as a comparison; what
@@ -74,12 +74,16 @@ pub fn map_file(bytes: &[u8]) -> bool {
 pub fn publications(bytes: &[u8]) -> usize {
     let request = Bytes::copy_from_slice(bytes);
     if let Some(decoded) = HiddenRequest::decode(&request) {
-        if let HiddenRequest::Hint { name, interest: Some(interest), .. } = &decoded {
+        if let HiddenRequest::Hint { name, hint, .. } = &decoded
+            && let Some(interest) = &hint.interest
+        {
             std::hint::black_box(interest.may_want(name.as_bytes()));
         }
         debug_assert_eq!(HiddenRequest::decode(&decoded.encode()), Some(decoded));
     }
-    let _answer = Answer::decode(bytes);
+    if let Some(reply) = Acknowledgement::decode(bytes) {
+        debug_assert_eq!(Acknowledgement::decode(&reply.encode(0)), Some(reply));
+    }
     let Some((mut context, mut part)) = subscribed_node() else { return 0 };
     // The second time, everything is a repetition.
     for id in 0..2 {

@@ -126,19 +126,33 @@ fn batches_of_publications_are_delivered_once_or_refused() {
     let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
     let (batch, mut rng) = ((0..hex.len()).step_by(2).map(byte).collect::<Vec<_>>(), Rng::from_seed(7));
 
-    let delivered: Vec<_> = (0..3000).map(|_| pool::fuzz::publications(&mutated(&batch, &mut rng))).collect();
+    // The flags come after 14 bytes. The subscriber's filters have the version 1.
+    let omitting = |flags: u8, version: u64| {
+        [&batch[..14], &[flags], &version.to_be_bytes(), &[0, 0, 0, 2, 0, 0, 0, 99], &batch[15..]].concat()
+    };
 
-    assert_eq!(pool::fuzz::publications(&batch), 1);
-    assert!(
-        delivered.iter().all(|count| *count <= 1) && (50..2950).contains(&delivered.iter().sum::<usize>())
-    );
+    assert_eq!(pool::fuzz::publications(&omitting(0x18, 0)), 0, "its hint is outdated");
+    for batch in [omitting(0x18, 1), omitting(0x38, 0), batch] {
+        let delivered: Vec<_> =
+            (0..3000).map(|_| pool::fuzz::publications(&mutated(&batch, &mut rng))).collect();
+
+        assert_eq!(pool::fuzz::publications(&batch), 1);
+        assert!(
+            delivered.iter().all(|count| *count <= 1)
+                && (50..2950).contains(&delivered.iter().sum::<usize>())
+        );
+    }
 }
 
 #[test]
 fn damaged_hints_survive_a_round_trip_or_are_refused() {
-    let (hint, mut rng) = ([&[4][..], &[0; 8], b"\0\x03ada", &[0x55; 32 + 64]].concat(), Rng::from_seed(8));
+    let (hint, mut rng) = ([0x55; 8 + 32 + 64], Rng::from_seed(8));
+    let announcement = [&[5][..], &[0; 8], b"\0\x03ada", &hint].concat();
+    let acknowledgement = [&[0; 17][..], &[0, hint.len() as u8], &hint].concat();
 
-    assert!((0..500).all(|_| pool::fuzz::publications(&mutated(&hint, &mut rng)) == 0));
+    for bytes in [announcement, acknowledgement] {
+        assert!((0..500).all(|_| pool::fuzz::publications(&mutated(&bytes, &mut rng)) == 0));
+    }
 }
 
 #[test]

@@ -23,11 +23,12 @@ pub enum Check {
     OnePauseOneLoss,
     WantedComesAtOnce,
     LostHintOnlyDelays,
+    UnwantedCostsLittle,
     LogIsBounded,
     Simulator,
 }
 
-pub const CHECKS: [(Check, &str); 14] = [
+pub const CHECKS: [(Check, &str); 15] = [
     (
         Check::Contents,
         "a subscription gets only its subjects, as published, and nothing whose call has failed",
@@ -43,6 +44,10 @@ pub const CHECKS: [(Check, &str); 14] = [
     (Check::OnePauseOneLoss, "a reader that keeps up again after one pause loses nothing more"),
     (Check::WantedComesAtOnce, "a wanted publication is not deferred once its hint has arrived"),
     (Check::LostHintOnlyDelays, "a lost hint delays a publication by at most 5 s"),
+    (
+        Check::UnwantedCostsLittle,
+        "unwanted publications aren't sent, and hold up neither a publisher nor its leave",
+    ),
     (Check::LogIsBounded, "the log keeps to its limit, and is empty some time after the last publication"),
     (Check::Simulator, "the invariants of the simulator hold"),
 ];

@@ -5,10 +5,11 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use gossip_core::Subjects;
+use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::{Outcome, Subjects};
 
-use crate::scenarios::{SECOND, pool, publish, read, subscribe};
+use crate::scenarios::{SECOND, pool, publish, read, subscribe, uncompressed};
 
 /// Publishes ten times a second to a subject without subscribers, and runs `between` after each publication. Returns the
 /// number of frames on all links.
@@ -59,7 +60,7 @@ fn subscriptions_that_change_all_the_time_cost_hardly_any_hints() {
             }
         });
 
-        assert!(frames <= 2 * 200 + 10, "{frames} frames for 200 publications");
+        assert!(frames <= 2 * 200 + 20, "{frames} frames for 200 publications");
     });
 }
 
@@ -93,4 +94,50 @@ fn a_burst_after_deferred_publications_still_waits_for_a_paused_member() {
 
         assert_eq!(read(world, b, id), ["wanted"]);
     });
+}
+
+#[test]
+fn a_member_on_a_slow_link_keeps_its_quiet_subject_beside_a_busy_one() {
+    for_each_seed(1, |world| {
+        // About 1 MB a second reaches the far member, and the busy subject has 4 MB a second.
+        world.set_send_buffer(40 << 10);
+        let [a, near, far] = uncompressed(world);
+        let distant = Quality::lan().with_latency(Latency::Fixed(Duration::from_millis(20)));
+        world.set_quality_between(a, far, distant.clone());
+        world.set_quality_between(far, a, distant);
+        let (busy, quiet) = (subscribe(world, near, "busy".into()), subscribe(world, far, "quiet".into()));
+
+        for _ in 0..60 {
+            publish(world, a, "busy", &vec![0; 200_000]);
+            publish(world, a, "quiet", b"");
+            world.run_for(SECOND / 20);
+            while world.next_publication(near, busy).is_some() {}
+        }
+
+        assert_eq!(read(world, far, quiet), ["quiet"; 60]);
+        assert_eq!(world.machine(a).stats().publish_waits, 0);
+        assert!(world.machine(far).stats().stream_bytes_received < 250_000, "only the first batch is whole");
+    });
+}
+
+#[test]
+fn a_leave_fails_only_over_what_the_latest_hint_matches_and_the_member_reports_a_loss_anyway() {
+    for (subject, succeeds) in [("wanted", false), ("unannounced", true)] {
+        for_each_seed(3, |world| {
+            let [a, other, b] = pool(world);
+            subscribe(world, other, Subjects::Exact("unwanted"));
+            subscribe(world, b, Subjects::Exact("wanted"));
+            chatter(world, a, 1, |_| ());
+            let _cut = (world.cut(a, b), world.cut(b, a));
+            let id = subscribe(world, b, Subjects::Exact(subject));
+            publish(world, a, subject, b"");
+            chatter(world, a, 1, |_| ());
+
+            let leave = world.leave_within(a, 2 * SECOND);
+            world.run_for(5 * SECOND);
+
+            assert_eq!(matches!(world.outcome(a, leave), Some(Outcome::Left)), succeeds);
+            assert_eq!(read(world, b, id), ["lost"]);
+        });
+    }
 }

@@ -1,7 +1,7 @@
 //! The promises of publish and subscribe, checked in simulated pools.
 //!
 //! Each seed is one of the `stories`: a healthy pool, late seeds, faults, or a burst beside a bad member. Every other
-//! seed also has one of the `shapes` of real programs, and every fourth has `rooms`.
+//! seed also has one of the `shapes` of real programs, and each has a story about `rooms` or `readers`.
 //!
 //! A `run` drives the programs of its `process`es and records what
 //! they publish and read, which the `checks` then judge. The other files have scripted tests of single rules.
@@ -16,6 +16,7 @@ mod checks;
 mod hints;
 mod process;
 mod queues;
+mod readers;
 mod refusals;
 mod rooms;
 mod run;

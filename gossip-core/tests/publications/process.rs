@@ -51,6 +51,8 @@ pub struct Reading {
     /// The reader pauses for this long after each so many events. A longer publication counts as several.
     pace: (Duration, usize),
     since_pause: usize,
+    /// It takes up to this many events before it works on them.
+    pub at_once: usize,
     pub resumes: Time,
     /// The reader publishes a result for each publication of another process, and waits for that call.
     pub forwards: bool,
@@ -126,6 +128,7 @@ impl Process {
             until: Time::FAR,
             pace,
             since_pause: 0,
+            at_once: 1,
             resumes: Time::ZERO,
             forwards: false,
             events: Vec::new(),
@@ -240,7 +243,8 @@ fn data_of((process, index): Key, sender: &str, subject: &str, len: usize) -> St
 
 /// Returns whether the reader must publish a result before it goes on.
 fn read(world: &mut World, (host, own): (HostId, usize), reading: &mut Reading) -> bool {
-    while reading.resumes <= world.now()
+    let mut taken = 0;
+    while (reading.resumes <= world.now() || taken % reading.at_once > 0)
         && let Some(received) = world.next_publication(host, reading.id)
     {
         let key = if let Received::Publication(publication) = received {
@@ -259,7 +263,8 @@ fn read(world: &mut World, (host, own): (HostId, usize), reading: &mut Reading) 
         };
         reading.events.push((world.now(), key));
         let (pause, events) = reading.pace;
-        reading.resumes = world.now() + pause * (reading.since_pause / events) as u32;
+        taken += 1;
+        reading.resumes = reading.resumes.max(world.now()) + pause * (reading.since_pause / events) as u32;
         reading.since_pause %= events;
         if reading.forwards && key.is_some_and(|(publisher, _)| publisher != own) {
             return true;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::sim::{HostId, Received, World, for_each_seed};
+use gossip_core::sim::{HostId, Received, SubscriptionId, World, for_each_seed};
 use gossip_core::{PoolConfig, Subjects};
 
 use crate::scenarios::{ALL, SECOND, pool, publish, read, subscribe};
@@ -72,6 +72,63 @@ fn a_stuck_reader_with_a_large_queue_delays_the_publisher_by_a_second() {
 
         assert!(took > SECOND && took < SECOND * 3 / 2, "{took:?}");
     });
+}
+
+/// The sizes are 1,024 times smaller than on a real node. Publishes 300 "MiB" in pieces of a quarter, to a queue of 64.
+fn stream_to_a_large_queue(world: &mut World, copies: usize) -> (HostId, SubscriptionId) {
+    let [a, b] = pair_with_queues_of(world, 4);
+    for host in [a, b] {
+        world.set_publication_limits(host, 4 << 10, 256);
+    }
+    world.set_subscription_room(b, 64 << 10);
+    let id = subscribe(world, b, ALL);
+    for _ in 1..copies {
+        world.subscribe_with_queue(b, ALL, Some(id)).unwrap();
+    }
+    for _ in 0..1200 {
+        world.publish(a, "s", &[0; 183], 600 * SECOND).unwrap();
+    }
+    world.run_until(SECOND, |world| world.subscription_counts(b, id).unwrap().pending == 256);
+    (b, id)
+}
+
+#[test]
+fn a_reader_that_empties_a_large_queue_may_work_for_longer_than_a_batch_stays_open() {
+    for_each_seed(3, |world| {
+        let (host, id) = stream_to_a_large_queue(world, 1);
+
+        let mut count = 0;
+        for _ in 0..5 {
+            let taken: Vec<_> = std::iter::from_fn(|| world.next_publication(host, id)).collect();
+            assert!(taken.iter().all(|event| matches!(event, Received::Publication(_))));
+            count += taken.len();
+            world.run_for(16 * SECOND);
+        }
+
+        assert_eq!(count, 1200);
+    });
+}
+
+#[test]
+fn a_reader_of_a_large_queue_that_hangs_or_is_too_slow_is_given_up_within_two_seconds() {
+    // A healthy reader takes 16 a second. Many subscriptions to the same publications don't earn a multiple of the time.
+    for (copies, pause) in [(1, 2 * SECOND), (1, SECOND / 6), (20, SECOND / 20)] {
+        for_each_seed(1, |world| {
+            let (host, id) = stream_to_a_large_queue(world, copies);
+            for _ in 0..300 * copies {
+                assert!(matches!(world.next_publication(host, id), Some(Received::Publication(_))));
+                world.run_for(SECOND / 16 / copies as u32);
+            }
+
+            let end = world.now() + 2 * SECOND;
+            while world.now() < end {
+                world.next_publication(host, id);
+                world.run_for(pause);
+            }
+
+            assert!(world.machine(host).stats().publications_unread > 0, "{copies}, {pause:?}");
+        });
+    }
 }
 
 #[test]

@@ -49,7 +49,7 @@ pub struct Run {
     pub processes: Vec<Process>,
     /// The hosts that are restarted, and whether they subscribe and publish. The first two are the seeds.
     servers: Vec<(HostId, bool, bool)>,
-    config: PoolConfig,
+    pub config: PoolConfig,
     pub batch: usize,
     /// What may happen as soon as a `subscribe` has returned.
     pub reactions: &'static [Act],

@@ -265,7 +265,7 @@ fn flood(world: &mut World, publishers: &[HostId], subscribers: &[HostId], pause
     }
 }
 
-fn uncompressed<const N: usize>(world: &mut World) -> [HostId; N] {
+pub fn uncompressed<const N: usize>(world: &mut World) -> [HostId; N] {
     let hosts = world.spawn(N, &PoolConfig { enable_compression: false, ..PoolConfig::wan(1) });
     world.acquaint(&hosts);
     hosts.try_into().unwrap()
@@ -313,15 +313,19 @@ fn a_distant_subscriber_delays_the_others_only_once_if_it_is_slow_or_frozen() {
             let distant = Quality::lan().with_latency(Latency::Fixed(Duration::from_millis(150)));
             world.set_quality_between(a, far, distant.clone());
             world.set_quality_between(far, a, distant);
-            for host in [near, far] {
-                subscribe(world, host, Subjects::Exact("other"));
-            }
+            let readers = [near, far].map(|host| (host, subscribe(world, host, ALL)));
             publish(world, a, "first", b"");
             if is_frozen {
                 world.pause(far);
             }
 
-            let took: Duration = (0..120).map(|_| publish(world, a, "s", &vec![0; 250 << 10])).sum();
+            let mut took = Duration::ZERO;
+            for _ in 0..120 {
+                took += publish(world, a, "s", &vec![0; 250 << 10]);
+                for (host, id) in readers {
+                    while world.next_publication(host, id).is_some() {}
+                }
+            }
 
             assert!(took < most, "{took:?}");
         });

@@ -11,7 +11,7 @@ use crate::checks::{Check, Findings};
 use crate::process::ROOM;
 use crate::run::Act::{self, *};
 use crate::run::Run;
-use crate::{rooms, shapes};
+use crate::{readers, rooms, shapes};
 
 const HEALTHY: [Act; 10] = [
     Client,
@@ -26,6 +26,21 @@ const HEALTHY: [Act; 10] = [
     HiccupAndClient,
 ];
 const FAULTS: [Act; 8] = [Loss, Partition, Isolate, Freeze, Freeze, Kill, Kill, PowerOff];
+
+const SIDE_STORIES: [fn(&mut Run, &mut Findings); 12] = [
+    readers::healthy,
+    rooms::changes,
+    rooms::false_death,
+    rooms::bursts,
+    readers::hanging,
+    rooms::changes,
+    readers::healthy,
+    rooms::bursts,
+    rooms::reply_subjects,
+    rooms::changes,
+    rooms::bystander,
+    rooms::restless_member,
+];
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -42,10 +57,9 @@ pub fn play(seed: u64, is_replay: bool) -> Outcome<Check> {
         let played = Failure::catch(|| shapes::play(&mut Run::new(seed, is_replay), &mut findings, seed / 2));
         findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
     }
-    if seed % 4 == 1 {
-        let played = Failure::catch(|| rooms::play(&mut Run::new(seed, is_replay), &mut findings));
-        findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
-    }
+    let story = SIDE_STORIES[seed as usize % SIDE_STORIES.len()];
+    let played = Failure::catch(|| story(&mut Run::new(seed, is_replay), &mut findings));
+    findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
     findings.outcome(run.processes.len())
 }
 

@@ -196,12 +196,37 @@ fn nodes_that_share_a_queue_fill_it_in_the_order_of_arrival() {
     let (events, nodes) = (Events::new(1), ["ada", "bob"].map(|name| started_with(name, PoolConfig::wan(1))));
     let _kept = nodes.each_ref().map(|(_, pool, _)| pool.subscribe_to("s", &events, 0).unwrap());
 
-    for number in 0..10_u32 {
-        nodes[number as usize % 2].1.publish("s", &number.to_be_bytes(), PATIENCE).unwrap();
+    // In strict turns, a counter for each node would give the same order.
+    for (number, node) in (0_u32..).zip([1, 1, 1, 1, 0, 1, 0, 0, 0, 1]) {
+        nodes[node].1.publish("s", &number.to_be_bytes(), PATIENCE).unwrap();
         eventually("it is queued", || events.stats().pending == number as usize + 1);
     }
 
     assert!((0..10).all(|expected| number(&next(&events)) == expected));
+}
+
+#[test]
+fn a_reader_earns_time_for_all_subscriptions_of_its_queue() {
+    let (_node, pool, _) =
+        started_with("ada", PoolConfig { subscription_queue_size: 1 << 20, ..PoolConfig::wan(1) });
+    let (events, data) = (Events::new(1), vec![0; MAX_PUBLICATION_LEN]);
+    for subject in (0..40).map(|number| number.to_string()) {
+        pool.subscribe_to(&*subject, &events, 0).unwrap().detach();
+        pool.publish(&subject, &data, PATIENCE).unwrap();
+    }
+    eventually("all are queued", || events.stats().pending == 40);
+    assert_eq!(events.take(99, None).unwrap().len(), 40);
+
+    // A reader that has earned nothing is given up after a quarter of a second.
+    let stuck = Events::new(1);
+    let _kept = pool.subscribe_to("s", &events, 0).unwrap();
+    let _other = pool.subscribe_to(Subjects::Prefix("s"), &stuck, 0).unwrap();
+    for _ in 0..2 {
+        pool.publish("s", &data, PATIENCE).unwrap();
+    }
+    eventually("the stuck reader has lost one", || stuck.stats().dropped > 0);
+
+    assert!((0..2).all(|_| next(&events).subject() == "s"));
 }
 
 #[test]

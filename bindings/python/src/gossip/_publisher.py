@@ -44,12 +44,12 @@ class Publisher:
         The empty prefix matches all subjects. Each publication that is made after the return arrives, or a later
         `PublicationsLost` does, unless its publisher ends while it can't reach this node.
 
-        The first call waits up to 4 s, for the join and until the members know of it. From then on, this node receives
-        all publications of the pool, and further subscriptions begin at once. Raises `NotStartedError` before the
-        node has started.
+        The first call waits up to 4 s, for the join and until the members know of it. Further subscriptions begin at
+        once. Raises `NotStartedError` before the node has started.
 
-        A subscription holds `subscription_queue_size` bytes. When it is full, publishers wait up to a second, and then
-        `PublicationsLost` replaces its contents. So close a subscription that you no longer read.
+        A subscription holds `subscription_queue_size` bytes. When it is full, publishers wait for a reader that takes
+        4 MiB a second. For a slower one they wait about a second, and then `PublicationsLost` replaces its contents. So
+        close a subscription that you no longer read.
 
             >>> import gossip
             >>> with gossip.Gossip(gossip.Config(name="a", bind_addr="127.0.0.1", bind_port=0)) as node:

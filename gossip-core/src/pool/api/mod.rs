@@ -14,6 +14,7 @@ pub mod migration;
 #[cfg_attr(doc, doc(hidden))]
 pub mod publication;
 pub(crate) mod publication_queue;
+pub(crate) mod reader_credit;
 pub mod readiness;
 #[cfg_attr(doc, doc(hidden))]
 pub mod rendezvous;

@@ -9,6 +9,7 @@ use std::collections::{BinaryHeap, VecDeque};
 use hashbrown::HashTable;
 
 use crate::pool::api::publication::SubscriptionId;
+use crate::pool::api::reader_credit::ReaderCredit;
 use crate::pool::api::selection::{QueueItem, Selection};
 
 /// What a host keeps with the events of a subscription.
@@ -26,6 +27,9 @@ pub(crate) struct PublicationQueue<T> {
     /// The turn of each lane. Those of cleared lanes stay for a while, but never at the top.
     turns: BinaryHeap<Turn>,
     len: usize,
+    /// The size of all that was pushed so far.
+    pushed: u64,
+    pub(crate) credit: ReaderCredit,
 }
 
 type Turn = Reverse<(u64, SubscriptionId)>;
@@ -105,7 +109,13 @@ fn hash(id: SubscriptionId) -> u64 {
 
 impl<T> Default for PublicationQueue<T> {
     fn default() -> Self {
-        Self { lanes: HashTable::new(), turns: BinaryHeap::new(), len: 0 }
+        Self {
+            lanes: HashTable::new(),
+            turns: BinaryHeap::new(),
+            len: 0,
+            pushed: 0,
+            credit: ReaderCredit::default(),
+        }
     }
 }
 
@@ -116,10 +126,12 @@ impl<T: Owner> PublicationQueue<T> {
 
     /// Appends an item that `precedes` the host's event with that number. Returns the number of its events.
     pub(crate) fn push(&mut self, owner: &T, precedes: u64, item: QueueItem) -> usize {
-        let (end, len) = match &item {
-            QueueItem::Publications(selection, first) => (selection.end(), selection.places.len() - first),
-            QueueItem::Lost(position) => (*position, 1),
+        let (end, len, size) = match &item {
+            QueueItem::Publications(it, first) => (it.end(), it.places.len() - first, it.size()),
+            QueueItem::Lost(position) => (*position, 1, 0),
         };
+        self.pushed += size;
+        self.credit.on_queued(size, self.len == 0);
         self.push_span(owner, Span { item, end, len, precedes });
         len
     }
@@ -157,13 +169,17 @@ impl<T: Owner> PublicationQueue<T> {
 
     /// Removes the oldest event, and passes it to `read`.
     #[inline]
-    pub(crate) fn pop<R>(&mut self, read: impl FnOnce(&T, Popped<'_>) -> R) -> Option<R> {
+    pub(crate) fn pop<R>(&mut self, read: impl FnOnce(&T, Popped<'_>, &mut ReaderCredit) -> R) -> Option<R> {
         let mut turn = self.turns.peek_mut()?;
         let Reverse((_, id)) = *turn;
         let mut entry = self.lanes.find_entry(hash(id), |lane| lane.owner.id() == id).ok()?;
         let lane = entry.get_mut();
         let span = lane.spans.front_mut()?;
-        let event = Some(read(&lane.owner, span.first()));
+        let popped = span.first();
+        if let Some((selection, record)) = popped.record {
+            self.credit.on_taken(popped.position, selection.size_of(record));
+        }
+        let event = Some(read(&lane.owner, popped, &mut self.credit));
         span.remove_first();
         lane.spans.pop_front_if(|span| span.len == 0);
         if let Some(next) = lane.turn() {
@@ -202,6 +218,7 @@ impl<T: Owner> PublicationQueue<T> {
 
     /// Appends the events of `later`, which then precede the host's event with that number.
     pub(crate) fn append(&mut self, precedes: u64, later: Self) {
+        self.credit.on_queued(later.pushed, self.len == 0);
         for Lane { owner, spans } in later.lanes {
             for span in spans {
                 self.push_span(&owner, Span { precedes, ..span });

@@ -50,6 +50,13 @@ impl Selection {
         Publication::at(&self.records, self.places.get(record)?.offset as usize, &self.sender)
     }
 
+    #[inline]
+    pub(crate) fn size_of(&self, record: usize) -> u64 {
+        let offset =
+            |record: usize| self.places.get(record).map_or(self.records.len(), |it| it.offset as usize);
+        size_of_records(offset(record + 1) - offset(record), 1) as u64
+    }
+
     /// The position of its last record.
     pub(crate) fn end(&self) -> u64 {
         self.position(self.places.len() - 1)
@@ -102,9 +109,11 @@ pub(crate) struct Progress {
     pub(crate) position: u64,
     /// The number of the publications that it has read.
     pub(crate) publications: u64,
+    /// The end of the time that the reader of its queue has earned.
+    pub(crate) busy_until: Time,
 }
 
 impl Progress {
     /// For a subscription that the host has already ended. The machine never waits for it.
-    pub(crate) const ENDED: Self = Self { position: u64::MAX, publications: 0 };
+    pub(crate) const ENDED: Self = Self { position: u64::MAX, publications: 0, busy_until: Time::ZERO };
 }

@@ -233,6 +233,11 @@ impl Backlog {
 
     /// Returns the overflow report if one is due, otherwise the oldest entry.
     pub(crate) fn pop(&mut self) -> Option<Event> {
+        self.publications.credit.begin_call();
+        self.pop_next()
+    }
+
+    fn pop_next(&mut self) -> Option<Event> {
         // Never two reports in a row while entries wait, or a slow reader would get nothing else during a flood.
         self.just_reported = self.dropped > 0 && (!self.just_reported || self.pending() == 0);
         if self.just_reported {
@@ -248,7 +253,7 @@ impl Backlog {
         }
         if has_publication {
             self.others_read += 1;
-            return self.publications.pop(|feed, event| feed.read(event));
+            return self.publications.pop(|feed, event, credit| feed.read(event, credit));
         }
         let entry = self.queue.front()?;
         let number = self.front;
@@ -274,17 +279,23 @@ impl Backlog {
 
     /// Appends the oldest events, until `events` has this length.
     pub(super) fn pop_into(&mut self, events: &mut Vec<Event>, len: usize) {
+        if events.is_empty() {
+            self.publications.credit.begin_call();
+        }
         // Publications need no turns if nothing else waits. Building them in the vector saves two moves of an event.
         if self.dropped == 0 && self.pending() == self.publications.len() {
             self.just_reported = false;
             while events.len() < len
-                && self.publications.pop(|feed, event| events.push(feed.read(event))).is_some()
+                && self
+                    .publications
+                    .pop(|feed, event, credit| events.push(feed.read(event, credit)))
+                    .is_some()
             {
                 self.others_read += 1;
             }
         }
         while events.len() < len
-            && let Some(event) = self.pop()
+            && let Some(event) = self.pop_next()
         {
             events.push(event);
         }

@@ -226,7 +226,7 @@ impl SubscriptionQueue {
     ) -> Self {
         let queue = Subscriber::new(Arc::clone(events), options, Asks::default());
         Self {
-            feed: Arc::new(Feed::new(id, clock.origin(), queue.source(pool_id), pool)),
+            feed: Arc::new(Feed::new(id, clock, queue.source(pool_id), pool, Arc::clone(&events.busy_until))),
             queue_and_tag: (events.id, options.tag),
             queue,
         }

@@ -49,7 +49,8 @@ interruptible!(
     /// [`Event::PublicationsLost`](crate::Event::PublicationsLost) follows.
     ///
     /// The queue's capacity doesn't apply. Instead, the subscription may have `subscription_queue_size` bytes in it.
-    /// Publishers then wait up to a second for the reader, after which `PublicationsLost` replaces the queued publications.
+    /// Publishers then wait for a reader that takes 4 MiB a second. For a slower one they wait about a second, after which
+    /// `PublicationsLost` replaces the queued publications.
     /// Subscriptions that share a queue get each publisher's publications in order.
     ///
     /// The node's first call waits up to 2 s for its join, and up to 2 s for the members. The subscription ends when you

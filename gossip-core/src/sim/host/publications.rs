@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::time::Time;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::publication_queue::{Owner, PublicationQueue};
 use crate::pool::api::selection::{Progress, QueueAction};
@@ -36,6 +37,8 @@ pub(crate) struct SimQueues {
     feeds: BTreeMap<SubscriptionId, SimFeed>,
     /// A queue has the id of its first subscription.
     queues: BTreeMap<SubscriptionId, PublicationQueue<SubscriptionId>>,
+    /// The queue that was read last, and when. Reads without anything between them stand for one call of a real program.
+    last_read: Option<(SubscriptionId, Time)>,
 }
 
 #[derive(Debug)]
@@ -68,7 +71,7 @@ impl SimQueues {
         let Some(feed) = self.feeds.remove(&id) else { return false };
         let queue = self.queues.entry(feed.queue).or_default();
         queue.clear(id);
-        if queue.len() == 0 {
+        if queue.len() == 0 && !self.feeds.contains_key(&feed.queue) {
             self.queues.remove(&feed.queue);
         }
         true
@@ -79,8 +82,21 @@ impl SimQueues {
     }
 
     /// The oldest event of a queue, and whether the machine has waited for it.
-    pub(crate) fn pop(&mut self, queue: SubscriptionId) -> Option<(Received, bool)> {
-        self.queues.get_mut(&queue)?.pop(|id, event| {
+    pub(crate) fn pop(
+        &mut self,
+        queue: SubscriptionId,
+        now: Time,
+        log_size: usize,
+    ) -> Option<(Received, bool)> {
+        let is_new_call = self.last_read.replace((queue, now)) != Some((queue, now));
+        let queue = self.queues.get_mut(&queue)?;
+        if is_new_call {
+            queue.credit.begin_call();
+        }
+        queue.pop(|id, event, credit| {
+            if credit.is_payment_due(log_size) {
+                credit.pay(now.as_nanos(), log_size);
+            }
             let feed = self.feeds.get_mut(id)?;
             feed.counts.pending -= 1;
             feed.progress.position = event.position;
@@ -97,8 +113,12 @@ impl Host {
     /// Returns false if there was nothing to do.
     pub(super) fn flush_publications(&mut self, fabric: &mut Fabric) -> bool {
         let Some(core) = &mut self.core else { return false };
-        let SimQueues { feeds, queues } = &mut self.calls.subscriptions;
-        let read = |id| feeds.get(&id).map_or(Progress::ENDED, |feed| feed.progress);
+        let SimQueues { feeds, queues, .. } = &mut self.calls.subscriptions;
+        let read = |id| {
+            let Some(feed) = feeds.get(&id) else { return Progress::ENDED };
+            let busy_until = queues.get(&feed.queue).map_or(0, |queue| queue.credit.busy_until);
+            Progress { busy_until: Time::from_nanos(busy_until), ..feed.progress }
+        };
         if !core.machine.flush_publications(fabric.now, &read) {
             return false;
         }

@@ -64,8 +64,9 @@ impl World {
 
     /// Reads the oldest event of a subscription. As on a real node, publishers wait for a full queue.
     pub fn next_publication(&mut self, host: HostId, id: SubscriptionId) -> Option<Received> {
-        let state = &mut self.hosts[host.index()];
-        let (received, ends_wait) = state.calls.subscriptions.pop(id)?;
+        let (now, state) = (self.now(), &mut self.hosts[host.index()]);
+        let limits = state.core.as_ref().map_or(PublicationLimits::USUAL, |it| it.machine.publication_limits);
+        let (received, ends_wait) = state.calls.subscriptions.pop(id, now, limits.log)?;
         if ends_wait && state.is_up() {
             self.command(host, |machine, _| machine.on_read());
         }
@@ -83,5 +84,11 @@ impl World {
         self.command(host, |machine, _| {
             machine.publication_limits = PublicationLimits { log: room, batch, queue: room }
         });
+    }
+
+    /// Gives the subscriptions another size than the log. Call it directly after
+    /// [`set_publication_limits`](Self::set_publication_limits).
+    pub fn set_subscription_room(&mut self, host: HostId, room: usize) {
+        self.command(host, |machine, _| machine.publication_limits.queue = room);
     }
 }

@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 
+use crate::wire::publications::records::Record;
+
 /// It begins with one bit for each length that a prefix can have.
 const LENGTHS: usize = 32;
 
@@ -62,6 +64,30 @@ impl Interest {
         }
         contains(hash)
     }
+
+    /// Finds the `records` that may be wanted. Each item has the bytes of consecutive ones, and their number.
+    pub(crate) fn select<'a>(&self, mut records: &'a [u8]) -> impl Iterator<Item = (&'a [u8], usize)> {
+        std::iter::from_fn(move || {
+            loop {
+                let (subject, bytes, count) = split_off_run(&mut records)?;
+                if self.may_want(subject) {
+                    return Some((bytes, count));
+                }
+            }
+        })
+    }
+}
+
+/// Removes the first records that have one subject, and so need one test. Returns that subject, their bytes and their number.
+fn split_off_run<'a>(records: &mut &'a [u8]) -> Option<(&'a [u8], &'a [u8], usize)> {
+    let mut rest = *records;
+    let first = Record::read(&mut rest)?;
+    let (mut len, mut count) = (first.len(), 1);
+    while let Some(record) = Record::read(&mut rest).filter(|record| record.subject == first.subject) {
+        len += record.len();
+        count += 1;
+    }
+    Some((first.subject, records.split_off(..len)?, count))
 }
 
 #[cfg(test)]

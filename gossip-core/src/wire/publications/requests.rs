@@ -9,21 +9,23 @@ use crate::wire::headers::Headers;
 use crate::wire::publications::interest::Interest;
 use crate::wire::publications::records::{MAX_PUBLICATION_LEN, Record, is_subject};
 
-/// The first byte of a request.
+/// The first byte of a request. Version 0.1.5 uses 4 for hints without a version.
 const BATCH: u8 = 1;
 const LISTS_ME: u8 = 2;
 const LISTS_OTHERS: u8 = 3;
-const HINT: u8 = 4;
+const HINT: u8 = 5;
 
-/// The flags of a batch. Unknown flags are ignored.
+/// The flags of a batch. Unknown flags are ignored, like the two for the hints of 0.1.5.
 const IS_LAST: u8 = 1;
-const TAKES_HINTS: u8 = 2;
-const HAS_HINT: u8 = 4;
+const TAKES_HINTS: u8 = 8;
+const HAS_OMISSION: u8 = 0x10;
+const IS_SETTLED: u8 = 0x20;
 
 /// The longest name of a node, as in the hello of a link.
 const NAME_MAX: usize = 1024;
 
 const GROUP_LEN: usize = 12;
+const ANSWER_LEN: usize = 17;
 
 /// A request with the [hidden topic](super::HIDDEN_TOPIC).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,8 +36,40 @@ pub(crate) enum HiddenRequest {
     ListsMe { instance: u64, name: NodeName },
     /// Does it know a subscriber whose name has none of these ascending hashes?
     ListsOthers(Vec<u64>),
-    /// Which publications this process wants at once. Without an interest, it wants all at once.
-    Hint { instance: u64, name: NodeName, interest: Option<Interest> },
+    /// This process has new filters.
+    Hint { instance: u64, name: NodeName, hint: Hint },
+}
+
+/// Which publications a subscriber wants. Without an interest, it wants all.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Hint {
+    /// It rises with each change of the subscriber's filters.
+    pub(crate) version: u64,
+    pub(crate) interest: Option<Interest>,
+}
+
+impl Hint {
+    fn write(&self, out: &mut Vec<u8>) {
+        out.put_u64(self.version);
+        out.put_slice(self.interest.as_ref().map_or(&[], |interest| &interest.0));
+    }
+
+    fn read(mut bytes: &[u8]) -> Option<Self> {
+        let version = bytes.try_get_u64().ok()?;
+        let interest = if bytes.is_empty() { None } else { Some(Interest::decode(bytes)?) };
+        Some(Self { version, interest })
+    }
+}
+
+/// What a batch leaves out, because the hint with this version doesn't match it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Omission {
+    pub(crate) version: u64,
+    /// The number of the omitted records, and their bytes.
+    pub(crate) count: u32,
+    pub(crate) len: u32,
+    /// All of it was published before the subscriber confirmed that hint, so no later subscription is owed any of it.
+    pub(crate) is_settled: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,9 +79,10 @@ pub(crate) struct Batch {
     pub(crate) sender: NodeName,
     /// The publisher is leaving, and has no further publication.
     pub(crate) is_last: bool,
-    /// Whether the publisher has a hint from this subscriber. `None` if it accepts none.
-    pub(crate) has_hint: Option<bool>,
-    /// The number of the first record. A process counts from 1.
+    pub(crate) takes_hints: bool,
+    /// `None` unless the publisher has an interest of this subscriber.
+    pub(crate) omission: Option<Omission>,
+    /// The number of the first publication, which may be omitted. A process counts from 1.
     pub(crate) first: u64,
     /// The age of the publication before it.
     pub(crate) age_before: Duration,
@@ -62,26 +97,37 @@ pub(crate) struct Group {
 }
 
 impl Batch {
-    /// The number after that of the last record.
+    /// The number of its records.
+    pub(crate) fn count(&self) -> u64 {
+        self.groups.iter().map(|group| u64::from(group.count)).sum()
+    }
+
+    /// The number after that of the last publication, which may be omitted.
     pub(crate) fn end(&self) -> u64 {
-        self.groups.iter().fold(self.first, |end, group| end.saturating_add(group.count.into()))
+        self.first.saturating_add(self.count() + self.omission.map_or(0, |it| u64::from(it.count)))
     }
 
     /// The bytes before the records, at most.
     pub(crate) fn head_len(&self) -> usize {
-        32 + self.sender.as_bytes().len() + self.groups.len() * GROUP_LEN
+        48 + self.sender.as_bytes().len() + self.groups.len() * GROUP_LEN
     }
 
     /// Writes everything before the records.
     pub(crate) fn write_head(&self, out: &mut Vec<u8>) {
         out.put_u8(BATCH);
         put_process(out, self.instance, &self.sender);
-        let hint = match self.has_hint {
-            None => 0,
-            Some(false) => TAKES_HINTS,
-            Some(true) => TAKES_HINTS | HAS_HINT,
-        };
-        out.put_u8(if self.is_last { hint | IS_LAST } else { hint });
+        let flags = [
+            (IS_LAST, self.is_last),
+            (TAKES_HINTS, self.takes_hints),
+            (HAS_OMISSION, self.omission.is_some()),
+            (IS_SETTLED, self.omission.is_some_and(|it| it.is_settled)),
+        ];
+        out.put_u8(flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag)).sum());
+        if let Some(Omission { version, count, len, .. }) = self.omission {
+            out.put_u64(version);
+            out.put_u32(count);
+            out.put_u32(len);
+        }
         out.put_u64(self.first);
         put_age(out, self.age_before);
         out.put_u32(self.groups.len() as u32);
@@ -94,16 +140,21 @@ impl Batch {
     fn read(bytes: &mut &[u8]) -> Option<Self> {
         let (instance, sender) = process(bytes)?;
         let flags = bytes.try_get_u8().ok()?;
-        let (is_last, has_hint) =
-            (flags & IS_LAST != 0, (flags & TAKES_HINTS != 0).then_some(flags & HAS_HINT != 0));
+        let [is_last, takes_hints, has_omission, is_settled] =
+            [IS_LAST, TAKES_HINTS, HAS_OMISSION, IS_SETTLED].map(|flag| flags & flag != 0);
+        let mut omission = None;
+        if has_omission {
+            let (version, count) = (bytes.try_get_u64().ok()?, bytes.try_get_u32().ok()?);
+            omission = Some(Omission { version, count, len: bytes.try_get_u32().ok()?, is_settled });
+        }
         let (first, age_before) = (bytes.try_get_u64().ok()?, age(bytes)?);
         let groups = (0..bytes.try_get_u32().ok()?)
             .map(|_| {
                 Some(Group { count: bytes.try_get_u32().ok().filter(|count| *count > 0)?, age: age(bytes)? })
             })
             .collect::<Option<_>>()?;
-        let batch = Self { instance, sender, is_last, has_hint, first, age_before, groups };
-        (first > 0 && batch.end() < u64::MAX && count_valid(bytes)? == batch.end() - first).then_some(batch)
+        let batch = Self { instance, sender, is_last, takes_hints, omission, first, age_before, groups };
+        (first > 0 && batch.end() < u64::MAX && count_valid(bytes)? == batch.count()).then_some(batch)
     }
 }
 
@@ -137,10 +188,10 @@ impl HiddenRequest {
                 out.put_u8(LISTS_ME);
                 put_process(&mut out, *instance, name);
             }
-            Self::Hint { instance, name, interest } => {
+            Self::Hint { instance, name, hint } => {
                 out.put_u8(HINT);
                 put_process(&mut out, *instance, name);
-                out.put_slice(interest.as_ref().map_or(&[], |interest| &interest.0));
+                hint.write(&mut out);
             }
             Self::ListsOthers(hashes) => {
                 out.put_u8(LISTS_OTHERS);
@@ -162,30 +213,39 @@ impl HiddenRequest {
             }
             HINT => {
                 let (instance, name) = process(&mut bytes)?;
-                let interest = if bytes.is_empty() { None } else { Some(Interest::decode(bytes)?) };
-                Some(Self::Hint { instance, name, interest })
+                Some(Self::Hint { instance, name, hint: Hint::read(bytes)? })
             }
             _ => None,
         }
     }
 }
 
-/// The reply to a batch. It has the layout of an [`Answer`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The reply to a batch. It has the layout of an [`Answer`], and then that of a hint with its length.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Acknowledgement {
     /// Whether the batch has waited for a reader.
     pub(crate) was_held: bool,
-    /// The next number that the subscriber wants.
+    /// The next number that the subscriber wants. It is below the end of a batch that it has rejected.
     pub(crate) wanted: u64,
+    /// `None` if the batch has shown that the publisher has the current one.
+    pub(crate) hint: Option<Hint>,
 }
 
 impl Acknowledgement {
-    pub(crate) fn encode(self, instance: u64) -> Bytes {
-        Answer { is_yes: self.was_held, instance, next: self.wanted }.encode()
+    pub(crate) fn encode(&self, instance: u64) -> Bytes {
+        let answer = Answer { is_yes: self.was_held, instance, next: self.wanted }.encode();
+        let Some(hint) = &self.hint else { return answer };
+        let mut bytes = Vec::new();
+        hint.write(&mut bytes);
+        [&answer[..], &(bytes.len() as u16).to_be_bytes(), &bytes].concat().into()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        Answer::decode(bytes).map(|fields| Self { was_held: fields.is_yes, wanted: fields.next })
+        let fields = Answer::decode(bytes)?;
+        let mut rest = bytes.get(ANSWER_LEN..)?;
+        let len = if rest.is_empty() { 0 } else { usize::from(rest.try_get_u16().ok()?) };
+        let hint = if len == 0 { None } else { Some(Hint::read(rest.get(..len)?)?) };
+        Some(Self { was_held: fields.is_yes, wanted: fields.next, hint })
     }
 }
 
@@ -247,7 +307,8 @@ mod tests {
             instance: 7,
             sender: "ada".into(),
             is_last: true,
-            has_hint: None,
+            takes_hints: false,
+            omission: None,
             first: 8,
             age_before,
             groups,
@@ -269,6 +330,36 @@ mod tests {
         assert_eq!((publication.subject(), publication.data()), ("a/1", &b"hi"[..]));
         assert_eq!((publication.headers().get("id"), batch.end()), (Some("42"), 9));
         assert_eq!(publication.into_data(), "hi");
+    }
+
+    #[test]
+    fn omitted_publications_have_numbers_but_no_records() {
+        let Some(HiddenRequest::Batch(batch, records)) = HiddenRequest::decode(&batch_of(&[SAMPLE])) else {
+            panic!()
+        };
+        let omission = Some(Omission { version: 3, count: 4, len: 500, is_settled: true });
+        let batch = Batch { takes_hints: true, omission, ..batch };
+        assert_eq!((batch.count(), batch.end()), (1, 13));
+
+        let beyond = HiddenRequest::Batch(Batch { first: u64::MAX - 3, ..batch.clone() }, records.clone());
+        let valid = HiddenRequest::Batch(batch, records);
+
+        assert_eq!(HiddenRequest::decode(&beyond.encode()), None);
+        assert_eq!(HiddenRequest::decode(&valid.encode()), Some(valid));
+    }
+
+    #[test]
+    fn a_truncated_hint_does_not_confirm_the_former_one() {
+        for interest in [None, Some(Interest::of(1, [(&b"a"[..], true)].into_iter()))] {
+            let reply =
+                Acknowledgement { was_held: true, wanted: 9, hint: Some(Hint { version: 3, interest }) };
+            let bytes = reply.encode(7);
+
+            assert!(
+                (ANSWER_LEN + 1..bytes.len()).all(|len| Acknowledgement::decode(&bytes[..len]).is_none())
+            );
+            assert_eq!(Acknowledgement::decode(&[&bytes[..], b"later"].concat()), Some(reply));
+        }
     }
 
     #[test]

@@ -38,8 +38,7 @@ pub(super) enum Purpose {
     ListsOthers,
     /// Does the member still respond, although this batch is open?
     Holds(NodeName, TaskId),
-    /// For the publisher with this instance.
-    Hint(u64),
+    Hint,
 }
 
 #[derive(Debug, Default)]

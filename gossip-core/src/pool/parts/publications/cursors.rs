@@ -16,7 +16,7 @@ use crate::pool::parts::publications::distance::Distance;
 use crate::pool::parts::publications::log::{Entry, KEPT_FOR, Log, Receiver, SentBatch};
 use crate::pool::parts::publications::questions::ask_if_listed;
 use crate::swim::node::State;
-use crate::wire::publications::{Acknowledgement, Interest};
+use crate::wire::publications::{Acknowledgement, Hint};
 
 /// How long a full log waits for a member.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -51,8 +51,11 @@ struct Cursor {
     /// When the member is asked next, and when it last answered, while the latest batch is open.
     question_due: Time,
     answered: Option<Time>,
-    /// `None` without a hint.
+    /// `None` without an interest.
     deferral: Option<Deferral>,
+    hint_version: u64,
+    /// The member has confirmed a hint since the publications before this number were made.
+    settled: u64,
     is_deferred: bool,
     has_goodbye: bool,
     not_awaited_until: Time,
@@ -67,22 +70,33 @@ impl Cursor {
     }
 
     /// Until when its next batch can wait.
-    fn defer(&mut self, context: &Context, log: &Log, limits: PublicationLimits) -> Option<Time> {
-        self.deferral.take_if(|deferral| deferral.valid_until <= context.now() || context.swim.has_left());
-        // Neither the report of a gap nor the repetition of a failed batch may wait.
-        if self.next < log.start().max(self.sent.end) {
+    fn defer(&self, context: &Context, log: &Log, limits: PublicationLimits) -> Option<Time> {
+        // Neither the report of a gap, nor the repetition of a batch, nor a leave may wait.
+        if self.next < log.start().max(self.sent.end) || context.swim.has_left() {
             return None;
         }
-        self.deferral.as_mut()?.defer(context.now(), log, self.next, limits.batch / 8)
+        self.deferral.as_ref()?.defer(context.now(), log, self.next, limits.log / 4)
+    }
+
+    /// Announcements and acknowledgements use different connections, so they can overtake each other.
+    fn on_hint(&mut self, Hint { version, interest }: Hint) {
+        if version >= self.hint_version {
+            (self.hint_version, self.deferral) = (version, interest.map(Deferral::new));
+        }
+    }
+
+    /// The latest answer was followed by no acknowledgement, so the batch was waiting for a reader then.
+    fn count_answer(&mut self) {
+        if let Some(answered) = self.answered.take() {
+            (self.excused_until, self.responded) = (answered, answered);
+        }
     }
 
     /// Finds out whether the open `batch` waits for a reader. Returns when there is more to do.
     fn ask(&mut self, context: &mut Context, calls: &mut Calls, name: &NodeName, batch: TaskId) -> Time {
         if self.question_due <= context.now() {
             // On a slow link, the answer can come just before the acknowledgement. So it counts only now.
-            if let Some(answered) = self.answered.take() {
-                (self.excused_until, self.responded) = (answered, answered);
-            }
+            self.count_answer();
             ask_if_listed(context, calls, Purpose::Holds(name.clone(), batch), name.clone());
             self.question_due = Time::FAR;
         }
@@ -155,25 +169,9 @@ impl Cursors {
         }
     }
 
-    fn of_process(&mut self, member: &NodeName, instance: u64) -> Option<&mut Cursor> {
-        self.by_member.get_mut(member).filter(|cursor| cursor.boot_id == boot_id_of(instance))
-    }
-
-    pub(super) fn on_hint(
-        &mut self,
-        now: Time,
-        member: &NodeName,
-        instance: u64,
-        interest: Option<Interest>,
-    ) {
-        if let Some(cursor) = self.of_process(member, instance) {
-            cursor.deferral = interest.map(|interest| Deferral::new(now, interest));
-        }
-    }
-
-    pub(super) fn renew_hint(&mut self, now: Time, member: &NodeName, instance: u64) {
-        if let Some(Cursor { deferral: Some(deferral), .. }) = self.of_process(member, instance) {
-            deferral.renew(now);
+    pub(super) fn on_hint(&mut self, member: &NodeName, instance: u64, hint: Hint) {
+        if let Some(cursor) = self.by_member.get_mut(member).filter(|it| it.boot_id == boot_id_of(instance)) {
+            cursor.on_hint(hint);
         }
     }
 
@@ -219,6 +217,9 @@ impl Cursors {
             if cursor.next == log.end && !needs_goodbye {
                 continue;
             }
+            if let Some(deferral) = &mut cursor.deferral {
+                deferral.follow(log, cursor.next);
+            }
             if let Some(batch) = cursor.attempts.open {
                 due = due.min(cursor.ask(context, calls, name, batch));
                 continue;
@@ -233,12 +234,15 @@ impl Cursors {
                 due = due.min(until);
                 continue;
             }
+            cursor.skip_dropped(context, name, log);
             let receiver = Receiver {
                 is_own: name == context.swim.name(),
                 needs_goodbye,
-                has_hint: cursor.deferral.is_some(),
+                is_repeated: cursor.next < cursor.sent.end,
+                interest: cursor.deferral.as_ref().map(|deferral| &deferral.interest),
+                hint_version: cursor.hint_version,
+                settled: cursor.settled,
             };
-            cursor.skip_dropped(context, name, log);
             let (data, sent) = log.batch(context, cursor.next, receiver, cursor.distance.batch_size(limits));
             cursor.distance.on_batch(sent.at, sent.size, sent.end < log.end);
             (cursor.sent, cursor.question_due, cursor.answered) = (sent, sent.at + ASKED_AFTER, None);
@@ -262,7 +266,9 @@ impl Cursors {
         reply: Option<Acknowledgement>,
     ) {
         let Some(cursor) = self.with_batch(member, batch) else { return };
-        let Some(Acknowledgement { was_held, wanted }) = reply else {
+        let Some(Acknowledgement { was_held, wanted, hint }) = reply else {
+            // A reader that has emptied a large queue can be busy for longer than a batch stays open.
+            cursor.count_answer();
             return cursor.attempts.on_failure(now);
         };
         cursor.responded = now;
@@ -271,7 +277,14 @@ impl Cursors {
         } else {
             cursor.distance.on_acknowledged(now.since(cursor.sent.at));
         }
-        (cursor.next, cursor.has_goodbye) = (cursor.sent.end.max(wanted), cursor.sent.is_last);
+        if cursor.sent.had_hint || hint.is_some() {
+            cursor.settled = cursor.sent.log_end;
+        }
+        if let Some(hint) = hint {
+            cursor.on_hint(hint);
+        }
+        cursor.next = cursor.next.max(wanted);
+        cursor.has_goodbye = cursor.sent.is_last && cursor.sent.end <= wanted;
         cursor.attempts = Attempts::default();
     }
 
@@ -282,9 +295,14 @@ impl Cursors {
         }
     }
 
-    /// Whether each member has acknowledged a batch that ends at the number `end` or later.
-    pub(super) fn have_reached(&self, end: u64) -> bool {
-        self.by_member.values().all(|cursor| cursor.next >= end)
+    pub(super) fn have_first_batch(&self) -> bool {
+        self.by_member.values().all(|cursor| cursor.next > 0)
+    }
+
+    /// Whether each member has acknowledged all publications that its latest hint matches.
+    pub(super) fn have_all_wanted(&self, log: &Log) -> bool {
+        let mut behind = self.by_member.values().filter(|cursor| cursor.next < log.end);
+        behind.all(|cursor| cursor.deferral.as_ref().is_some_and(|it| it.wants_none(log, cursor.next)))
     }
 
     pub(super) fn have_goodbye(&self) -> bool {
@@ -306,13 +324,19 @@ mod tests {
     #[test]
     fn an_answer_just_before_the_acknowledgement_gives_a_member_no_more_time() {
         let (name, batch, later) = (NodeName::from("slow"), TaskId(1), Time::ZERO + 2 * ASKED_AFTER);
-        let entry = Entry { first: 9, records: Records::default(), made: Time::ZERO, sent: Some(Time::ZERO) };
+        let entry = Entry {
+            first: 9,
+            records: Records::default(),
+            made: Time::ZERO,
+            sent: Some(Time::ZERO),
+            offset: 0,
+        };
         for (was_held, since) in [(false, Time::ZERO), (true, later)] {
             let mut cursors = Cursors::default();
             cursors.by_member.entry(name.clone()).or_default().attempts.open = Some(batch);
 
             cursors.on_answer(later, &name, batch, true);
-            cursors.on_result(later, &name, batch, Some(Acknowledgement { was_held, wanted: 2 }));
+            cursors.on_result(later, &name, batch, Some(Acknowledgement { was_held, wanted: 2, hint: None }));
 
             assert_eq!(cursors.awaited_until(later, &entry, PublicationLimits::USUAL), since + PATIENCE);
         }

@@ -1,57 +1,49 @@
-//! Rule 3, at the publisher: publications that a member's hint doesn't match wait for that member's next batch.
+//! Hints, at the publisher: publications that a member doesn't want begin no batch. Its next batch omits them.
 
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::pool::exchange::IDLE_TIMEOUT;
 use crate::pool::parts::publications::log::Log;
-use crate::wire::publications::{Interest, Record};
+use crate::wire::publications::Interest;
 
-/// The longest such wait.
+/// A member learns of an omission after this time at the latest. So a lost hint only delays.
 pub(super) const DEFERRED_FOR: Duration = Duration::from_millis(4500);
-
-/// A hint lapses this long after its member's last hint or batch. The member's link would close soon after, and its next
-/// hint would then be late by a handshake.
-const VALID_FOR: Duration = IDLE_TIMEOUT.saturating_sub(Duration::from_secs(1));
 
 #[derive(Debug)]
 pub(super) struct Deferral {
-    interest: Interest,
-    pub(super) valid_until: Time,
-    /// The number after the deferred publications, their size, and when they must be sent.
-    end: u64,
-    size: usize,
-    due: Time,
+    pub(super) interest: Interest,
+    /// The interest matches no publication from the number `wanted_end` up to `checked_end`.
+    wanted_end: u64,
+    checked_end: u64,
 }
 
 impl Deferral {
-    pub(super) fn new(now: Time, interest: Interest) -> Self {
-        Self { interest, valid_until: now + VALID_FOR, end: 0, size: 0, due: Time::FAR }
+    pub(super) fn new(interest: Interest) -> Self {
+        Self { interest, wanted_end: 0, checked_end: 0 }
     }
 
-    pub(super) fn renew(&mut self, now: Time) {
-        self.valid_until = now + VALID_FOR;
+    /// Checks the entries that are new since the last call, as far as they aren't before the number `next`.
+    pub(super) fn follow(&mut self, log: &Log, next: u64) {
+        let first = std::mem::replace(&mut self.checked_end, log.end).max(next);
+        let wanted =
+            log.newest(first).find(|entry| self.interest.select(&entry.records.bytes).next().is_some());
+        if let Some(entry) = wanted {
+            self.wanted_end = entry.end();
+        } else if first < log.start() {
+            // Those that were dropped without a check may have been wanted.
+            self.wanted_end = log.start();
+        }
+    }
+
+    /// Whether the member wants no publication from the number `next` on.
+    pub(super) fn wants_none(&self, log: &Log, next: u64) -> bool {
+        self.wanted_end <= next && self.checked_end == log.end
     }
 
     /// Until when the publications from the number `next` on can wait. `None` if a batch must begin now.
-    pub(super) fn defer(&mut self, now: Time, log: &Log, next: u64, size_max: usize) -> Option<Time> {
-        if self.end <= next {
-            (self.end, self.size, self.due) = (next, 0, Time::FAR);
-        }
-        // Unless this call defers them, the next one begins afresh.
-        for entry in log.newest(std::mem::take(&mut self.end)) {
-            self.size += entry.records.size();
-            self.due = self.due.min(entry.made + DEFERRED_FOR);
-            let mut rest = &*entry.records.bytes;
-            let mut records = std::iter::from_fn(|| Record::read(&mut rest));
-            if self.size > size_max || records.any(|record| self.interest.may_want(record.subject)) {
-                return None;
-            }
-        }
-        if self.due <= now {
-            return None;
-        }
-        self.end = log.end;
-        Some(self.due.min(self.valid_until))
+    pub(super) fn defer(&self, now: Time, log: &Log, next: u64, size_max: usize) -> Option<Time> {
+        let (made, size) = log.backlog(next)?;
+        let can_wait = self.wants_none(log, next) && size <= size_max as u64;
+        (can_wait && now < made + DEFERRED_FOR).then_some(made + DEFERRED_FOR)
     }
 }

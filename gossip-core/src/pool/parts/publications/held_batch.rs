@@ -21,6 +21,8 @@ pub(super) struct HeldBatch {
     pub(super) has_waited: bool,
     /// `None` until it is the oldest batch of its publisher.
     pub(super) shares: Option<Vec<Share>>,
+    /// Its publisher must make it anew.
+    pub(super) is_rejected: bool,
 }
 
 /// What one audience gets of a batch.
@@ -40,9 +42,18 @@ impl HeldBatch {
         size_of::<Self>() + 2 * self.batch.head_len() + self.records.len()
     }
 
+    /// Whether a node that wants the number `next` must reject it.
+    pub(super) fn is_unusable(&self, filters: &SubjectIndex, next: u64) -> bool {
+        let Some(omission) = self.batch.omission.filter(|it| it.count > 0) else { return false };
+        let is_outdated = !omission.is_settled && omission.version < filters.complete_from;
+        // The batch doesn't say where it omits, so the records that are new can't be told from the others.
+        let is_partly_seen = self.batch.first < next;
+        next < self.batch.end() && (is_outdated || is_partly_seen)
+    }
+
     /// Divides the records from the number `next` on.
     pub(super) fn divide(&self, filters: &SubjectIndex, next: u64) -> Vec<Share> {
-        let count = (self.batch.end() - self.batch.first) as usize;
+        let count = self.batch.count() as usize;
         let seen = next.saturating_sub(self.batch.first).min(count as u64) as usize;
         let (mut places, mut runs) = (Vec::with_capacity(count), Vec::new());
         let mut add_run = |subject, records: Range<usize>| {

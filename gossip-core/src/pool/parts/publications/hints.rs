@@ -1,9 +1,8 @@
-//! Rule 3, at the subscriber: hints tell each publisher which publications this node wants at once.
+//! Hints, at the subscriber: they tell each publisher which publications this node wants.
 //!
-//! A hint costs a request, as a batch does. So each publisher has an account, counted in requests. Its unwanted
+//! An acknowledgement has the hint whenever its batch has shown another one. But a new filter must be announced, which
+//! costs a request, as a batch does. So each publisher has an account, counted in requests. Its unwanted
 //! publications pay in, and changes of the subscriptions draw on it. A publisher has a hint only while that pays.
-
-use std::time::Duration;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -11,15 +10,11 @@ use crate::pool::context::Context;
 use crate::pool::parts::publications::calls::{Calls, Purpose};
 use crate::pool::parts::publications::deferral::DEFERRED_FOR;
 use crate::pool::parts::publications::held_batch::HeldBatch;
-use crate::pool::parts::publications::sources::Sources;
 use crate::pool::parts::publications::subject_index::SubjectIndex;
-use crate::wire::publications::{HINTED_MAX, HiddenRequest};
+use crate::wire::publications::{HINTED_MAX, HiddenRequest, Hint};
 
-/// After an announcement of new filters, further ones are gathered for this long.
-const GATHERED_FOR: Duration = Duration::from_millis(40);
-
-/// A batch that arrives within this time of a hint may have been sent before that hint arrived.
-const CROSSING: Duration = Duration::from_secs(1);
+/// So many unwanted bytes cost about as much as a request.
+const BYTES_PER_REQUEST: i64 = 16 << 10;
 
 /// Balances, in hints: the lowest, the one at which a publisher gets a hint, and the highest.
 const BALANCE_MIN: i64 = -4;
@@ -31,6 +26,17 @@ fn price(filters: &SubjectIndex) -> i64 {
     2 + filters.len() as i64 / 512
 }
 
+/// What the unwanted publications of a batch cost without a hint. Each might then come in a batch of its own.
+fn unwanted_cost(held: &HeldBatch) -> i64 {
+    let (mut count, mut len) = (held.batch.groups.len(), held.records.len());
+    for share in held.shares.iter().flatten() {
+        count = count.saturating_sub(share.selection.places.len());
+        len = len.saturating_sub(share.selection.records.len());
+    }
+    let omitted = held.batch.omission.unwrap_or_default();
+    count as i64 + i64::from(omitted.count) + (len as i64 + i64::from(omitted.len)) / BYTES_PER_REQUEST
+}
+
 /// What this node knows about its hint at one publisher.
 #[derive(Debug)]
 pub(super) struct HintAccount {
@@ -38,104 +44,63 @@ pub(super) struct HintAccount {
     /// A batch that arrives from this time on would be needed with a hint too.
     batch_due: Time,
     has_hint: bool,
-    /// The version of the filters in the latest hint, unless that hint has failed.
-    pub(super) version: Option<u64>,
-    crossing_until: Time,
+    /// The publisher may still use a hint, because a withdrawal can be lost.
+    pub(super) has_had_hint: bool,
 }
 
 impl HintAccount {
     /// With this balance, a publisher's second unwanted publication earns a short hint.
-    pub(super) const NEW: Self = Self {
-        balance: 3,
-        batch_due: Time::ZERO,
-        has_hint: false,
-        version: None,
-        crossing_until: Time::ZERO,
-    };
+    pub(super) const NEW: Self =
+        Self { balance: 3, batch_due: Time::ZERO, has_hint: false, has_had_hint: false };
 
-    /// Sends a hint if the batch shows that its publisher needs one.
+    /// Returns the hint, unless the batch shows that its publisher has it already.
     pub(super) fn on_batch(
         &mut self,
-        context: &mut Context,
-        calls: &mut Calls,
+        now: Time,
         held: &HeldBatch,
         filters: &mut SubjectIndex,
-    ) {
-        let (now, batch) = (context.now(), &held.batch);
-        let Some(has_hint) = batch.has_hint else { return };
-        // Without a hint, each group might have come in a batch of its own.
-        let wanted = held.shares.iter().flatten().map(|share| share.selection.places.len()).sum();
-        let mut saved = batch.groups.len().saturating_sub(wanted) as i64;
+    ) -> Option<Hint> {
+        if !held.batch.takes_hints {
+            return None;
+        }
+        let mut saved = if held.is_rejected { 0 } else { unwanted_cost(held) };
         if saved > 0 && self.batch_due <= now {
             saved -= 1;
             self.batch_due = now + DEFERRED_FOR;
         }
         self.balance = (self.balance + saved).min(BALANCE_MAX * price(filters));
-        if held.arrived < self.crossing_until || batch.is_last {
-            return;
-        }
-        self.has_hint = has_hint;
         let is_worthwhile =
             saved > 0 && self.balance >= WORTHWHILE * price(filters) && filters.len() <= HINTED_MAX;
-        let is_needed = if has_hint { self.version != Some(filters.version) } else { is_worthwhile };
-        if is_needed {
-            self.pay(filters);
-            self.send(context, calls, batch.instance, &batch.sender, filters);
+        if is_worthwhile && !self.has_hint {
+            (self.has_hint, self.has_had_hint) = (true, true);
+            self.balance -= price(filters);
         }
+        let is_current = held.batch.omission.map(|it| it.version) == self.has_hint.then_some(filters.version);
+        (!is_current).then(|| self.current(filters))
     }
 
-    fn pay(&mut self, filters: &SubjectIndex) {
+    /// Returns whether the publisher needs an announcement. That is a withdrawal if hints no longer pay.
+    pub(super) fn on_new_filters(&mut self, filters: &SubjectIndex) -> bool {
+        // An account without a hint pays too, so that its balance shows whether a hint would be worthwhile.
         self.balance = (self.balance - price(filters)).max(BALANCE_MIN * price(filters));
+        let had_hint = self.has_hint;
+        self.has_hint &= self.balance >= 0 && filters.len() <= HINTED_MAX;
+        had_hint
     }
 
-    /// Sends the current hint, or withdraws the former one if hints no longer pay.
-    fn send(
-        &mut self,
+    pub(super) fn announce(
+        &self,
         context: &mut Context,
         calls: &mut Calls,
-        instance: u64,
         publisher: &NodeName,
         filters: &mut SubjectIndex,
     ) {
-        self.has_hint = self.balance >= 0 && filters.len() <= HINTED_MAX;
-        self.version = Some(filters.version);
-        self.crossing_until = context.now() + CROSSING;
-        let interest = self.has_hint.then(|| filters.interest());
-        let hint =
-            HiddenRequest::Hint { instance: context.instance(), name: context.swim.name().clone(), interest };
-        calls.begin(context, Purpose::Hint(instance), vec![publisher.clone()], hint.encode());
+        let (instance, name) = (context.instance(), context.swim.name().clone());
+        let request = HiddenRequest::Hint { instance, name, hint: self.current(filters) };
+        calls.begin(context, Purpose::Hint, vec![publisher.clone()], request.encode());
     }
-}
 
-/// Announces new filters to the publishers that have a hint. Ended filters can wait for a publisher's next batch.
-#[derive(Debug, Default)]
-pub(super) struct Announcements {
-    paused_until: Time,
-}
-
-impl Announcements {
-    /// Returns when there is more to do.
-    pub(super) fn advance(
-        &mut self,
-        context: &mut Context,
-        calls: &mut Calls,
-        sources: &mut Sources,
-        filters: &mut SubjectIndex,
-    ) -> Time {
-        if !filters.has_unannounced {
-            return Time::FAR;
-        }
-        if context.now() < self.paused_until {
-            return self.paused_until;
-        }
-        (filters.has_unannounced, self.paused_until) = (false, context.now() + GATHERED_FOR);
-        for (instance, source) in sources.open() {
-            // The others pay too, so that their balances show whether a hint would be worthwhile.
-            source.hint.pay(filters);
-            if source.hint.has_hint {
-                source.hint.send(context, calls, instance, &source.name, filters);
-            }
-        }
-        Time::FAR
+    fn current(&self, filters: &mut SubjectIndex) -> Hint {
+        Hint { version: filters.version, interest: self.has_hint.then(|| filters.interest()) }
     }
 }

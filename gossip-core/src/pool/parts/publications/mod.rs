@@ -76,15 +76,14 @@ impl Publications {
             Some(HiddenRequest::Batch(batch, records)) => {
                 let Some(part) = part else { return Some(Err(Refusal::UnknownTopic)) };
                 part.is_dirty = true;
-                part.publisher.cursors.renew_hint(context.now(), &batch.sender, batch.instance);
                 return part.subscriber.on_batch(context, id, batch, records).err().map(Err);
             }
             Some(HiddenRequest::ListsMe { instance, name }) => questions::lists(context, &name, instance),
             Some(HiddenRequest::ListsOthers(hashes)) => questions::lists_others(context, &hashes),
-            Some(HiddenRequest::Hint { instance, name, interest }) => {
+            Some(HiddenRequest::Hint { instance, name, hint }) => {
                 if let Some(part) = part {
                     part.is_dirty = true;
-                    part.publisher.cursors.on_hint(context.now(), &name, instance, interest);
+                    part.publisher.cursors.on_hint(&name, instance, hint);
                 }
                 true
             }
@@ -125,8 +124,8 @@ impl Publications {
                 let knows_none = Answer::decode(&reply).is_some_and(|answer| !answer.is_yes);
                 self.publisher.survey.on_answer(now, task, knows_none || is_older_version);
             }
-            Some(Purpose::Hint(instance)) if reply.is_empty() => self.subscriber.on_hint_failed(instance),
-            Some(Purpose::Hint(_)) | None => {}
+            // If a hint has failed, the next acknowledgement repeats it.
+            Some(Purpose::Hint) | None => {}
         }
     }
 

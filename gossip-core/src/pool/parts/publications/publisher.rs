@@ -113,7 +113,7 @@ impl Publisher {
             self.cursors.excuse_deferred(now);
         }
         if self.first_call != FirstCall::Done
-            && (self.first_call.due(join) <= now || self.cursors.have_reached(1))
+            && (self.first_call.due(join) <= now || self.cursors.have_first_batch())
         {
             self.first_call = FirstCall::Done;
         }
@@ -190,7 +190,7 @@ impl Publisher {
 
     pub(crate) fn leave_work(&self) -> LeaveWork {
         let has_published = self.log.end > 1;
-        let is_delivered = self.cursors.have_reached(self.log.end) && self.survey.is_done(self.log.size > 0);
+        let is_delivered = self.cursors.have_all_wanted(&self.log) && self.survey.is_done(self.log.size > 0);
         if !self.waiting.is_empty() || has_published && !is_delivered {
             LeaveWork::Required
         } else if self.cursors.have_goodbye() {

@@ -6,7 +6,10 @@ use std::time::Duration;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::{Context, boot_id_of};
+use crate::pool::parts::publications::calls::Calls;
 use crate::pool::parts::publications::hints::HintAccount;
+use crate::pool::parts::publications::subject_index::SubjectIndex;
+use crate::swim::roster::Record;
 
 /// How many are remembered. One that has ended may be back after a partition or a leave, and repeat its log.
 const SOURCES_MAX: usize = 4096;
@@ -24,8 +27,8 @@ pub(super) struct Sources {
 
 #[derive(Debug)]
 pub(super) struct Source {
-    pub(super) name: NodeName,
-    pub(super) hint: HintAccount,
+    name: NodeName,
+    hint: HintAccount,
     /// The number of the next publication that this node hasn't seen.
     pub(super) next: u64,
     heard: Time,
@@ -34,17 +37,25 @@ pub(super) struct Source {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SourceState {
-    /// It has sent no batch yet, has said goodbye, or has been reported as gone.
+    /// It has sent no batch yet, or has said goodbye.
     Closed,
     Unlisted,
     Listed,
+    /// Its end has been reported, but it may have been declared dead by mistake.
+    Gone,
+}
+
+impl Source {
+    fn is_open(&self) -> bool {
+        matches!(self.state, SourceState::Unlisted | SourceState::Listed)
+    }
 }
 
 impl Sources {
     /// Finds or adds a source. `None` if there are too many open ones.
     pub(super) fn insert(&mut self, now: Time, instance: u64, name: &NodeName) -> Option<&mut Source> {
         if self.by_instance.len() >= SOURCES_MAX && !self.by_instance.contains_key(&instance) {
-            let closed = self.by_instance.iter().filter(|(_, source)| source.state == SourceState::Closed);
+            let closed = self.by_instance.iter().filter(|(_, source)| !source.is_open());
             let (&oldest, _) = closed.min_by_key(|(_, source)| source.heard)?;
             self.by_instance.remove(&oldest);
         }
@@ -64,10 +75,16 @@ impl Sources {
         self.by_instance.get_mut(&instance).map(|source| &mut source.hint)
     }
 
-    /// Those that may still publish.
-    pub(super) fn open(&mut self) -> impl Iterator<Item = (u64, &mut Source)> {
-        let open = self.by_instance.iter_mut().filter(|(_, source)| source.state != SourceState::Closed);
-        open.map(|(instance, source)| (*instance, source))
+    /// Announces new filters to the publishers that have a hint. Ended filters can wait for an acknowledgement.
+    pub(super) fn announce(&mut self, context: &mut Context, calls: &mut Calls, filters: &mut SubjectIndex) {
+        if !std::mem::take(&mut filters.has_unannounced) {
+            return;
+        }
+        for source in self.by_instance.values_mut().filter(|source| source.is_open()) {
+            if source.hint.on_new_filters(filters) {
+                source.hint.announce(context, calls, &source.name, filters);
+            }
+        }
     }
 
     /// A batch that ends before the number `end` has been delivered. Returns the next number that this node wants.
@@ -76,14 +93,22 @@ impl Sources {
         source.next = source.next.max(end);
         if is_last {
             source.state = SourceState::Closed;
-        } else if source.state == SourceState::Closed {
+            source.hint = HintAccount::NEW;
+        } else if !source.is_open() {
             (source.state, self.review_due) = (SourceState::Unlisted, Time::ZERO);
         }
         source.next
     }
 
-    /// Closes the sources that have gone without a goodbye, except those whose batch `is_held`. Returns their names.
-    pub(super) fn review(&mut self, context: &Context, is_held: impl Fn(u64) -> bool) -> Vec<NodeName> {
+    /// Follows the member list. Returns the names of the sources that have gone without a goodbye, except those whose batch
+    /// `is_held`.
+    pub(super) fn review(
+        &mut self,
+        context: &mut Context,
+        calls: &mut Calls,
+        filters: &mut SubjectIndex,
+        is_held: impl Fn(u64) -> bool,
+    ) -> Vec<NodeName> {
         let (now, mut gone) = (context.now(), Vec::new());
         if now < self.review_due {
             return gone;
@@ -93,16 +118,26 @@ impl Sources {
             self.by_instance.iter_mut().filter(|(_, it)| it.state != SourceState::Closed)
         {
             let record = context.swim.roster().get(source.name.as_bytes()).filter(|it| it.state.is_live());
+            let boot_id = record.map(Record::last_boot_id);
+            if source.state == SourceState::Gone {
+                if boot_id != Some(boot_id_of(instance)) {
+                    continue;
+                }
+                // It has missed the announcements since its end was reported.
+                if source.hint.has_had_hint {
+                    source.hint.announce(context, calls, &source.name, filters);
+                }
+            }
             let gone_at =
                 if source.state == SourceState::Listed { now } else { source.heard + LISTED_WITHIN };
-            if record.is_some_and(|record| [0, boot_id_of(instance)].contains(&record.last_boot_id())) {
+            if boot_id == Some(0) || boot_id == Some(boot_id_of(instance)) {
                 source.state = SourceState::Listed;
             } else if now < gone_at {
                 self.review_due = self.review_due.min(gone_at);
             } else if is_held(instance) {
                 self.review_due = self.review_due.min(now + HELD_REVIEW);
             } else {
-                source.state = SourceState::Closed;
+                source.state = SourceState::Gone;
                 gone.push(source.name.clone());
             }
         }

@@ -14,6 +14,8 @@ pub(super) struct SubjectIndex {
     tables: BTreeMap<Option<usize>, BTreeMap<Box<[u8]>, AudienceId>>,
     /// Counts the changes.
     pub(super) version: u64,
+    /// A hint before this version may lack a filter.
+    pub(super) complete_from: u64,
     /// A filter has been added since the last announcement.
     pub(super) has_unannounced: bool,
     interest: Option<Interest>,
@@ -30,6 +32,7 @@ impl SubjectIndex {
             *self.tables.entry(key_of(filter)).or_default().entry(filter.text.clone()).or_insert(new);
         if audience == new {
             (self.version, self.interest, self.has_unannounced) = (self.version + 1, None, true);
+            self.complete_from = self.version;
         }
         audience
     }

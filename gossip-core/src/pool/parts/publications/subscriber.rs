@@ -17,7 +17,6 @@ use crate::pool::exchange::Refusal;
 use crate::pool::parts::publications::calls::{Calls, HiddenOutput};
 use crate::pool::parts::publications::first_call::{FirstCall, JoinState};
 use crate::pool::parts::publications::held_batch::HeldBatch;
-use crate::pool::parts::publications::hints::Announcements;
 use crate::pool::parts::publications::questions::Confirmations;
 use crate::pool::parts::publications::sources::Sources;
 use crate::pool::parts::publications::subscriptions::{Read, Subscriptions};
@@ -34,7 +33,6 @@ pub(crate) struct Subscriber {
     waiting: BTreeMap<SubscriptionId, (TaskId, SubjectFilter)>,
     pub(crate) subscriptions: Subscriptions,
     sources: Sources,
-    announcements: Announcements,
     /// The batches that aren't acknowledged yet, in the order in which they get room, and the sum of their sizes.
     held: VecDeque<HeldBatch>,
     held_size: usize,
@@ -52,7 +50,6 @@ impl Subscriber {
             waiting: BTreeMap::new(),
             subscriptions: Subscriptions::new(limits),
             sources: Sources::default(),
-            announcements: Announcements::default(),
             held: VecDeque::new(),
             held_size: 0,
             was_away: false,
@@ -105,13 +102,6 @@ impl Subscriber {
         }
     }
 
-    /// The next batch of that publisher makes this node repeat the hint.
-    pub(super) fn on_hint_failed(&mut self, instance: u64) {
-        if let Some(hint) = self.sources.hint(instance) {
-            hint.version = None;
-        }
-    }
-
     pub(super) fn on_batch(
         &mut self,
         context: &mut Context,
@@ -122,7 +112,9 @@ impl Subscriber {
         if self.first_call == FirstCall::NotMade {
             return Err(Refusal::UnknownTopic);
         }
-        let held = HeldBatch { id, batch, records, arrived: context.now(), has_waited: false, shares: None };
+        let arrived = context.now();
+        let held =
+            HeldBatch { id, batch, records, arrived, has_waited: false, shares: None, is_rejected: false };
         let Batch { instance, sender, .. } = &held.batch;
         if self.held_size >= HELD_MAX || self.sources.insert(held.arrived, *instance, sender).is_none() {
             context.stats.publication_requests_refused += 1;
@@ -151,9 +143,12 @@ impl Subscriber {
         if std::mem::take(&mut self.was_away) {
             self.subscriptions.report_loss(context, Time::FAR, read);
         }
-        let due = self.begin_subscriptions(context, calls, join).min(self.deliver(context, calls, read));
+        let due = self.begin_subscriptions(context, calls, join);
+        // Before any acknowledgement, so that a withdrawal has a higher version than every hint that it may overtake.
+        self.sources.announce(context, calls, &mut self.subscriptions.index);
+        let due = due.min(self.deliver(context, calls, read));
         let is_held = |instance| self.held.iter().any(|held| held.batch.instance == instance);
-        let gone = self.sources.review(context, is_held);
+        let gone = self.sources.review(context, calls, &mut self.subscriptions.index, is_held);
         // A node that has left no longer gets goodbyes.
         if !gone.is_empty()
             && !context.swim.has_announced_leave()
@@ -167,9 +162,7 @@ impl Subscriber {
                 );
             }
         }
-        let announced =
-            self.announcements.advance(context, calls, &mut self.sources, &mut self.subscriptions.index);
-        due.min(self.sources.review_due).min(announced)
+        due.min(self.sources.review_due)
     }
 
     fn begin_subscriptions(&mut self, context: &mut Context, calls: &mut Calls, join: &JoinState) -> Time {
@@ -248,21 +241,23 @@ impl Subscriber {
                 member = %Line(sender), missed = first - next
             );
         }
-        held.shares = Some(held.divide(&subscriptions.index, next));
+        held.is_rejected = held.is_unusable(&subscriptions.index, next);
+        held.shares =
+            Some(if held.is_rejected { Vec::new() } else { held.divide(&subscriptions.index, next) });
     }
 
     fn accept(&mut self, context: &mut Context, calls: &mut Calls, held: HeldBatch, read: Read<'_>) {
         self.held_size -= held.size();
-        if let Some(hint) = self.sources.hint(held.batch.instance) {
-            hint.on_batch(context, calls, &held, &mut self.subscriptions.index);
-        }
-        let end = held.batch.end();
-        let base = self.subscriptions.reserve(context.now(), end - held.batch.first);
+        let account = self.sources.hint(held.batch.instance);
+        let hint = account.and_then(|it| it.on_batch(context.now(), &held, &mut self.subscriptions.index));
+        let end = if held.is_rejected { held.batch.first } else { held.batch.end() };
+        let base = self.subscriptions.reserve(context.now(), held.batch.count());
         for share in held.shares.into_iter().flatten() {
             self.subscriptions.append(context, share, base, read);
         }
-        let wanted = self.sources.on_batch(held.batch.instance, end, held.batch.is_last);
-        let reply = Acknowledgement { was_held: held.has_waited, wanted }.encode(context.instance());
+        let is_last = held.batch.is_last && !held.is_rejected;
+        let wanted = self.sources.on_batch(held.batch.instance, end, is_last);
+        let reply = Acknowledgement { was_held: held.has_waited, wanted, hint }.encode(context.instance());
         calls.outputs.push_back(HiddenOutput::Reply(held.id, reply));
     }
 }

@@ -11,15 +11,13 @@ use crate::base::time::Time;
 use crate::pool::api::publication::{
     PublicationLimits, SUBSCRIPTIONS_PER_STEP, SubjectFilter, SubscriptionId,
 };
+use crate::pool::api::reader_credit::READER_PATIENCE;
 use crate::pool::api::selection::{Progress, QueueAction, QueueItem};
 use crate::pool::context::Context;
 use crate::pool::parts::publications::audience::Audience;
 use crate::pool::parts::publications::cursors::NOT_AWAITED_FOR;
 use crate::pool::parts::publications::held_batch::Share;
 use crate::pool::parts::publications::subject_index::{AudienceId, SubjectIndex};
-
-/// A healthy reader takes as much as a whole log in this time.
-const READER_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Asks the host how far a subscription has been read.
 pub(crate) type Read<'a> = &'a dyn Fn(SubscriptionId) -> Progress;
@@ -33,11 +31,32 @@ pub(crate) struct Subscriptions {
     all: BTreeMap<(AudienceId, SubscriptionId), Subscription>,
     /// The highest position so far.
     position: u64,
+    patience: Patience,
     /// How many subscriptions the present step has visited.
     pub(super) visited: usize,
     /// When a `publish` of this node last waited for room.
     pub(super) publish_waited: Option<Time>,
     pub(crate) actions: Vec<(SubscriptionId, QueueAction)>,
+}
+
+/// How long the node waits for a reader that has earned no time. Each wait in vain costs half of its length. So all such
+/// waits together last at most twice as long as the first, and some time is always left for a reader to wake up.
+#[derive(Debug)]
+struct Patience {
+    left: Duration,
+    charged: Time,
+}
+
+impl Patience {
+    fn at(&self, now: Time) -> Duration {
+        if now < self.charged + NOT_AWAITED_FOR { self.left } else { READER_PATIENCE }
+    }
+
+    fn charge(&mut self, now: Time, waited: Duration) {
+        // Simultaneous waits delay a publisher only once.
+        self.left = self.at(now).saturating_sub(waited.min(now.since(self.charged)) / 2);
+        self.charged = now;
+    }
 }
 
 #[derive(Debug, Default)]
@@ -93,6 +112,7 @@ impl Subscriptions {
             audience_of: BTreeMap::new(),
             all: BTreeMap::new(),
             position: 0,
+            patience: Patience { left: READER_PATIENCE, charged: Time::ZERO },
             visited: 0,
             publish_waited: None,
             actions: Vec::new(),
@@ -151,8 +171,8 @@ impl Subscriptions {
         let needed = audience.last_beyond(queue, size)?.end;
         // A full queue fills at the pace of its reader. So its newest part shows that pace, whatever its size.
         let newest = queue.min(log);
-        let until =
-            audience.last_beyond(newest, size)?.queued + READER_PATIENCE.mul_f64(newest as f64 / log as f64);
+        let queued = audience.last_beyond(newest, size)?.queued;
+        let patience = self.patience.at(now).min(READER_PATIENCE.mul_f64(newest as f64 / log as f64));
         let first = if needed <= audience.checked.1 { audience.checked.0 } else { SubscriptionId(0) };
         for (&(_, id), subscription) in self.all.range_mut(keys(share.audience, first)) {
             audience.checked = (id, needed);
@@ -163,9 +183,16 @@ impl Subscriptions {
             if needed <= progress.position.max(subscription.passed) {
                 continue;
             }
-            if now < until && subscription.is_awaited(now, progress) {
-                self.actions.push((id, QueueAction::Await(needed)));
-                return Some(until);
+            let until = progress.busy_until.max(queued + patience);
+            if subscription.is_awaited(now, progress) {
+                if now < until {
+                    self.actions.push((id, QueueAction::Await(needed)));
+                    return Some(until);
+                }
+                // A queue that has filled slowly, long after its reader stopped, has delayed nobody.
+                if now < until + READER_PATIENCE {
+                    self.patience.charge(now, patience);
+                }
             }
             let is_publish_waiting = self.publish_waited.is_some_and(|at| now < at + READER_PATIENCE);
             subscription.overflow(context, lost, progress, is_publish_waiting);
