@@ -33,7 +33,9 @@ impl Context {
     /// Whether `ip` is known to lead to this host. Members with different loopback addresses count as different hosts.
     pub(crate) fn is_own_host(&self, ip: IpAddr) -> bool {
         let own = self.own_host();
-        ip == own || ip.is_loopback() && (!own.is_loopback() || own.is_ipv4() != ip.is_ipv4())
+        ip == own
+            || ip.is_unspecified()
+            || ip.is_loopback() && (!own.is_loopback() || own.is_ipv4() != ip.is_ipv4())
     }
 
     pub(crate) fn is_seed_port(&self, port: u16) -> bool {

@@ -34,28 +34,41 @@ impl Machine {
         if !self.rejoin.outlook().needs_witnesses || self.rejoin.is_ready() || self.context.swim.has_left() {
             return;
         }
+        // This runs after every datagram, and the wait may be long.
+        let version = self.context.swim.version();
+        let has_map_advanced = self.map.as_mut().is_some_and(|map| map.take_advanced());
+        if self.counted_version.replace(version) == Some(version) && !has_map_advanced {
+            return;
+        }
         self.count_listed_members();
         self.count_hosts();
         self.serve_rejoin();
         self.serve_map();
+        self.ask_for_maps();
+    }
 
+    fn ask_for_maps(&mut self) {
         let lacks_maps = self.members_missing == 0 && self.lacks_members();
         let outlook = self.rejoin.outlook();
         // An older worker stops waiting for silent seeds earlier, and then has a complete map.
         let is_incomplete = self.map.as_ref().is_some_and(|map| !map.is_loaded());
         let needs_ready_member = self.context.is_worker() && outlook.has_doubts && is_incomplete;
-        let is_wanted = |record: &&Record| {
-            let host = host_of(record);
+        let hosts = self.hosts();
+        let mut needed = Vec::new();
+        let mut polled = Vec::new();
+        for record in self.live_peers().filter(|record| record.has_map()) {
+            let may_add_host = self.rejoin.lacks_hosts()
+                && !hosts.contains(&host_of(record))
+                && self.rejoin.speaks_for_seed(&self.context, &record.node);
             let may_complete =
                 if outlook.withholds_map { self.may_vouch(record) } else { needs_ready_member };
-            let may_add_host = self.rejoin.lacks_hosts()
-                && !self.counted_hosts.contains(&host)
-                && self.rejoin.speaks_for_seed(&self.context, &record.node);
-            record.has_map() && (may_complete || may_add_host || lacks_maps && !self.counts_as_member(record))
-        };
-        let wanted: Vec<_> =
-            self.live_peers().filter(is_wanted).map(|record| Arc::clone(&record.node)).collect();
-        self.with_map(|map, context| map.ask_witnesses(context, &wanted));
+            if may_add_host || lacks_maps && !self.counts_as_member(record) {
+                needed.push(Arc::clone(&record.node));
+            } else if may_complete {
+                polled.push(Arc::clone(&record.node));
+            }
+        }
+        self.with_map(|map, context| map.ask_witnesses(context, &needed, &polled));
     }
 
     pub(super) fn live_peers(&self) -> impl Iterator<Item = &Record> {

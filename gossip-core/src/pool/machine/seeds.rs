@@ -63,6 +63,7 @@ impl Machine {
         if !self.rejoin.must_advance() {
             return;
         }
+        self.counted_version = None;
         while self.rejoin.must_advance() {
             for JoinAttempt { target, timeout } in self.rejoin.advance(&mut self.context) {
                 let addr = target.addr;

@@ -177,3 +177,20 @@ fn a_worker_without_seeds_waits_for_those_that_are_added_first() {
         assert!(has(world, new, "flag"));
     });
 }
+
+#[test]
+fn a_host_that_starts_is_found_although_the_only_other_seed_port_is_frozen() {
+    for_each_seed(10, |world| {
+        let [a, b] = two_hosts(world, &seeded(2));
+        stop(world, &b);
+        put(world, a[0], "flag");
+        world.run_for(SECOND * 400);
+        world.pause(a[0]);
+        world.run_for(SECOND * 10);
+
+        let new = world.spawn_workers(ip(2), 1, &seeded(2))[0];
+
+        assert_eq!(wait(world, new, SECOND * 5), Readiness::Joined);
+        assert!(has(world, new, "flag"));
+    });
+}

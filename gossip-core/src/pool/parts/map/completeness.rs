@@ -143,6 +143,7 @@ impl SharedMap {
     /// Applies the rule, and shows the result to readers.
     pub(super) fn update_completeness(&mut self, context: &Context) {
         let joining = &mut self.joining;
+        joining.has_advanced = true;
         let is_over = joining.loaded == MapLoaded::Yes || context.swim.has_left();
         // The other workers probably share the doubts of one that has gone.
         if let Some(doubter) = joining.doubter.as_mut().filter(|_| context.is_worker())

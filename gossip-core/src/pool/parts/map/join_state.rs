@@ -21,6 +21,7 @@ pub(super) struct Joining {
     pub(super) outlook: Outlook,
     pub(super) doubter: Option<Doubter>,
     pub(super) witnesses: Witnesses,
+    pub(super) has_advanced: bool,
     /// Since the node last joined without having members: when it met another node, when a seed first responded, and
     /// whether a member that had loaded the map has sent its retired tombstones.
     pub(super) met: Option<Time>,

@@ -9,17 +9,15 @@ use std::time::Duration;
 
 use super::SharedMap;
 use super::comparison::{Compared, Comparison};
-use super::join_state::MapLoaded;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Timer};
 use crate::swim::node::Node;
 
-/// The first pause before a member is asked again for its map, and the longest. It doubles.
-const PAUSE: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The shortest pause after a member that was still loading, or didn't respond.
+const PAUSE: Duration = Duration::from_millis(20);
 
-/// Members that have supplied their maps are asked in turn whether they are ready by now, one in this time.
+/// Members that may become ready are asked in turn, at most one in this time.
 const TURN: Duration = Duration::from_millis(250);
 
 /// Empty while the node is ready.
@@ -30,6 +28,7 @@ pub(super) struct Witness {
     is_merged: bool,
     is_ready: bool,
     asked: Time,
+    /// The pause that its last comparison calls for.
     pause: Duration,
 }
 
@@ -44,6 +43,11 @@ impl SharedMap {
         self.joining.witnesses.get(name).is_some_and(|witness| witness.is_ready)
     }
 
+    /// Whether a comparison may have ended or become due since the last call.
+    pub(crate) fn take_advanced(&mut self) -> bool {
+        std::mem::take(&mut self.joining.has_advanced)
+    }
+
     pub(super) fn note_witness(&mut self, context: &Context, ended: &Comparison) {
         if !self.joining.outlook.needs_witnesses {
             return;
@@ -54,38 +58,39 @@ impl SharedMap {
         witness.is_ready |= ended.is_confirmed();
         witness.is_merged |= ended.is_confirmed() || matches!(ended.result, Compared::Whole | Compared::Full);
         witness.asked = context.now();
-        witness.pause = (witness.pause * 2).clamp(PAUSE, PAUSE_MAX);
+        witness.pause = (witness.pause * 2).clamp(PAUSE, TURN).max(ended.rest(context.now()));
     }
 
-    /// Begins the comparisons with `members` that are due, and sets the timer for the next.
-    pub(crate) fn ask_witnesses(&mut self, context: &mut Context, members: &[Arc<Node>]) {
+    /// Begins the next comparison if it is due, or sets the timer. The maps of the `needed` members are missing, and the
+    /// `polled` ones matter only once they are ready. One runs at a time, because all workers of a host do the same.
+    pub(crate) fn ask_witnesses(
+        &mut self,
+        context: &mut Context,
+        needed: &[Arc<Node>],
+        polled: &[Arc<Node>],
+    ) {
         if self.load.is_some() || self.overflow.is_some() {
             return;
         }
-        let mut retries = Vec::new();
-        let mut merged = Vec::new();
-        for member in members {
-            if self.comparisons.values().any(|running| running.peer == member.name) {
-                continue;
-            }
-            match self.joining.witnesses.get(&member.name) {
-                Some(witness) if witness.is_merged => merged.push((witness.asked, member)),
-                Some(witness) => retries.push((witness.asked + witness.pause, member)),
-                None => retries.push((Time::ZERO, member)),
-            }
+        let witnesses = &self.joining.witnesses;
+        let after_failures = witnesses.values().filter(|it| !it.is_merged).map(|it| it.asked + it.pause);
+        let after_all = witnesses.values().map(|it| it.asked + it.pause.max(TURN));
+        let (members, pause_ends) =
+            if needed.is_empty() { (polled, after_all.max()) } else { (needed, after_failures.max()) };
+        let idle = members
+            .iter()
+            .filter(|member| self.comparisons.values().all(|running| running.peer != member.name));
+        let Some(member) = idle.min_by_key(|member| witnesses.get(&member.name).map(|it| it.asked)) else {
+            return;
+        };
+
+        let mut due = pause_ends.unwrap_or_default().max(self.free_at(context, false));
+        if due <= context.now() {
+            self.compare(context, member);
+            due = self.free_at(context, false);
         }
-        if let Some((_, member)) = merged.into_iter().min_by_key(|(asked, _)| *asked) {
-            let merged = self.joining.witnesses.values().filter(|witness| witness.is_merged);
-            retries.push((merged.map(|witness| witness.asked).fold(Time::ZERO, Time::max) + TURN, member));
-        }
-        for (retry, member) in retries {
-            let due = retry.max(self.free_at(context, self.joining.loaded == MapLoaded::Yes));
-            if due <= context.now() {
-                self.joining.witnesses.entry(member.name.clone()).or_default().asked = context.now();
-                self.compare(context, member);
-            } else if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
-                context.timers.set(due, Timer::Map);
-            }
+        if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
+            context.timers.set(due, Timer::Map);
         }
     }
 }

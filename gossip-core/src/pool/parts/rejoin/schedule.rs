@@ -44,6 +44,8 @@ struct Urgency {
     /// It also joins seeds that are members: gossip brings neither all their members nor their map.
     wants_members: bool,
     has_no_seed: bool,
+    /// The holder of this worker's seed port is frozen, so a host that starts can't find the pool by itself.
+    is_hidden: bool,
     /// From when on the other address family is tried.
     fallback_at: Time,
     /// The longest wait.
@@ -128,13 +130,15 @@ impl Rejoin {
             _ => Time::ZERO,
         };
         let mut kept = self.seeds.table.values().filter(|seed| seed.origin != SeedOrigin::Called);
+        let is_held = |seed: &Seed| seed.is_own_seed_port(context) && seed.contact == SeedContact::Itself;
+        let has_no_seed =
+            !kept.any(|seed| seed.is_own_address(context) || is_held(seed) || seed.is_member(context));
         Urgency {
             is_alone,
             is_starting: is_starting || is_awaited,
             wants_members: self.wants_responses(),
-            has_no_seed: !kept.any(|seed| {
-                seed.is_own_address(context) || seed.is_own_seed_port(context) || seed.is_member(context)
-            }),
+            has_no_seed,
+            is_hidden: has_no_seed && self.seeds.table.values().any(|seed| seed.is_own_seed_port(context)),
             fallback_at: first_family.map(fails_at).min().unwrap_or(Time::ZERO),
             longest,
         }
@@ -170,7 +174,11 @@ impl Rejoin {
             seed.backoff.every(interval * QUIET_INTERVALS)
         } else if is_itself && !context.tasks.has(TaskKind::Ready) {
             seed.backoff.due(interval)
-        } else if urgency.has_no_seed && context.now() < seed.backoff.since + RESTART_TIME {
+        } else if seed.is_own_seed_port(context) {
+            seed.backoff.due(urgency.longest)
+        } else if urgency.is_hidden
+            || urgency.has_no_seed && context.now() < seed.backoff.since + RESTART_TIME
+        {
             seed.backoff.due(urgency.longest.min(EAGER_WAIT))
         } else {
             seed.backoff.due(urgency.longest)
