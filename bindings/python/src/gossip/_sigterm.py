@@ -25,7 +25,9 @@ _blocks = 0
 
 
 class Stoppable(Protocol):
-    """The methods of `Worker` that this module needs."""
+    """The parts of `Worker` that this module needs."""
+
+    closing_thread: int | None
 
     @property
     def stop_timeout(self) -> float: ...
@@ -55,6 +57,9 @@ class _Handler:
             _in_thread(self._stop)
         except RuntimeError:
             _die()
+        if any(worker.closing_thread == threading.get_ident() for worker in self.workers()):
+            # The signal has interrupted a leave, which must finish.
+            return
         asyncio: Any = sys.modules.get("asyncio")
         # An event loop must go on, because the leave waits for its handlers.
         if asyncio is None or asyncio._get_running_loop() is None:

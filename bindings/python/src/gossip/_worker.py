@@ -53,6 +53,7 @@ class Worker:
         self.async_pools: dict[Any, Any] = {}
         """The pool of `gossip.aio` for each event loop."""
         self.blocks: int = 0
+        self.closing_thread: int | None = None
         self._has_lost_last_block = False
         self._blocks_lock = threading.RLock()
         self._closing = threading.Lock()
@@ -133,16 +134,23 @@ class Worker:
         if not self._closing.acquire(blocking=False):
             return None
         try:
+            self.closing_thread = threading.get_ident()
             with self.at_end:
                 self.at_end.callback(self._join_thread)
                 if stop is None:
                     self.node.__exit__(None, None, None)
                 else:
                     stop()
+            cause = why_writes_may_be_lost(self.pool)
+            loss = cause and f"writes to the map of {self.app!r} may be lost: {cause}"
+            if not _lifecycle.is_exiting():
+                return loss
+            # After SIGTERM, the process ends before the caller could report it.
+            self.warn(loss)
+            return None
         finally:
+            self.closing_thread = None
             self.ended.wake()
-        cause = why_writes_may_be_lost(self.pool)
-        return cause and f"writes to the map of {self.app!r} may be lost: {cause}"
 
     def warn(self, loss: str | None) -> None:
         """Logs the result of `close`."""

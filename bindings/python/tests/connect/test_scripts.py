@@ -94,6 +94,15 @@ def test_sigterm_finishes_the_handlers_leaves_and_then_kills(host: Host, kind: s
     assert not departures.get(DEADLINE).failed and pool.map["last"] == b"words"
 
 
+def test_sigterm_during_the_leave_still_reports_lost_writes(host: Host) -> None:
+    script = host.script("""
+        with pool:
+            pool.map['tea'] = b'4'
+            pool._worker().at_end.callback(signal.raise_signal, signal.SIGTERM)
+    """)
+    assert script.end() == -signal.SIGTERM and "writes to the map of 'shop' may be lost" in script.output
+
+
 def test_the_programs_own_handler_stays(host: Host) -> None:
     code = "signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))\nwith pool: signal.raise_signal(signal.SIGTERM)"
     assert host.script(code).end() == 7
