@@ -128,7 +128,7 @@ async def write(socket: WebSocket, queue: asyncio.Queue[str]) -> None:
 @asynccontextmanager
 async def lifespan(app: Starlette) -> AsyncIterator[dict[str, asyncio.Event]]:
     # The end of the block delivers the last publications, and leaves.
-    async with pool, asyncio.TaskGroup() as tasks:
+    async with pool.lifespan(app), asyncio.TaskGroup() as tasks:
         relay = tasks.create_task(relay_messages(subscribed := asyncio.Event()))
         yield {"subscribed": subscribed}
         relay.cancel()

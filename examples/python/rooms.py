@@ -96,7 +96,7 @@ def on_stop_signal(callback: Callable[[], None]) -> Iterator[None]:
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[None]:
     # The end of the block delivers the last publications, and leaves.
-    async with pool:
+    async with pool.lifespan(app):
         with on_stop_signal(end_streams):
             yield
 

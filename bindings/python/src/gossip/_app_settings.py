@@ -4,6 +4,7 @@ import logging
 import os
 from base64 import b64encode
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from . import _core
@@ -11,7 +12,7 @@ from ._config import CONFIG_KEYS, POOL_KEYS, Config, Key, PoolConfig
 from ._log_records import get_logger, log
 from ._logging import print_warnings
 
-__all__ = ["ISOLATED", "as_texts", "logger", "resolve"]
+__all__ = ["ISOLATED", "as_given_now", "as_texts", "logger", "resolve"]
 
 ISOLATED = "GOSSIP_TEST_ISOLATED"
 """The variable that names the folder of `gossip.testing.isolated`."""
@@ -29,6 +30,16 @@ _KEYS = {key.name: key for key in [*POOL_KEYS, *CONFIG_KEYS, Key("allow_unencryp
 
 _DEPLOYMENT = "seeds keys key_file min_hosts min_members worker_ports advertise_addr cidrs_allowed".split()
 """The settings that an isolated test ignores."""
+
+
+def as_given_now(settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Omits `None`, and makes paths absolute, because the program may change its directory before the node opens."""
+    given = {name: value for name, value in settings.items() if value is not None}
+    for name in ("key_file", "map_file"):
+        path: Any = given.get(name)
+        if isinstance(path, os.PathLike) or isinstance(path, str) and path.strip():
+            given[name] = str(Path(path).absolute())
+    return given
 
 
 def as_texts(settings: Mapping[str, Any]) -> list[tuple[str, str]]:

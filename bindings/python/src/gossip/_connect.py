@@ -17,7 +17,6 @@ from ._map import SharedMap
 from ._pool import Pool
 from ._wait import deadline_of, seconds_until
 from ._worker import Worker
-from .errors import WritesLostError
 
 __all__ = ["ConnectedPool", "connect"]
 
@@ -66,8 +65,8 @@ class ConnectedPool(Pool):
     list wait until 3 s after the opening. Then they raise `NotReadyError`. Only `map.watch` keeps waiting.
 
     Use `with pool:` in a script. It waits 30 s for readiness, and makes SIGTERM leave first unless you handle that signal.
-    The end of the last block leaves, and raises `WritesLostError` if shared writes may be lost. Without a block, the
-    node leaves when the process exits.
+    The end of the last block leaves, and raises `WritesLostError` if shared writes may be lost. Without a block, or if
+    another thread has opened the node outside a block, it leaves when the process exits.
     """
 
     # Type checkers see the inherited signatures, which are the same.
@@ -126,11 +125,7 @@ class ConnectedPool(Pool):
             loss = worker.release()
         finally:
             _sigterm.end_block()
-        has_succeeded = error is None or isinstance(error, SystemExit) and not error.code
-        if loss and has_succeeded:
-            raise WritesLostError(loss)
-        # The block's own exception matters more.
-        worker.warn(loss)
+        worker.report(loss, error)
 
     def __repr__(self) -> str:
         return f"<gossip.ConnectedPool {self._connection.app!r}>"

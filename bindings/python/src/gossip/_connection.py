@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from . import _core, _lifecycle
-from ._app_settings import as_texts, resolve
+from ._app_settings import as_given_now, as_texts, resolve
 from ._caller import HookCaller
 from ._wait import deadline_of, seconds_until
 from ._worker import Worker
@@ -47,6 +47,12 @@ class Connection:
         return worker
 
     def worker(self) -> Worker:
+        """The node for a call of the program."""
+        if (worker := self.opened()).blocks == 0:
+            worker.outside_threads.add(threading.get_ident())
+        return worker
+
+    def opened(self) -> Worker:
         """Opens the node if necessary, and doesn't wait for the network."""
         if worker := self.current():
             return worker
@@ -55,7 +61,7 @@ class Connection:
 
     def hold(self) -> Worker:
         """Begins a block, which `Worker.release` ends."""
-        while not (worker := self.worker()).hold():
+        while not (worker := self.opened()).hold():
             worker.ended.wait(0, None)
         return worker
 
@@ -138,7 +144,9 @@ def connection_to(app: str, settings: Mapping[str, Any]) -> Connection:
     """Returns the same connection for the same arguments."""
     if not isinstance(app, str):
         raise TypeError(f"the name of the application must be str, not {type(app).__name__}")
-    new = Connection(app, settings)
+    new = Connection(app, as_given_now(settings))
+    # The program's later `atexit` functions then run before the leave.
+    _lifecycle.register_exit()
     with _lock:
         for connection in _connections:
             if connection.identity == new.identity:

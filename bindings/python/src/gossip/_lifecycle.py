@@ -15,7 +15,7 @@ from . import _core
 from ._wait import monotonic
 from ._weakset import SafeWeakSet
 
-__all__ = ["begin_exit", "call_before_leave", "cancel_before_leave", "is_exiting", "opened"]
+__all__ = ["begin_exit", "call_before_leave", "cancel_before_leave", "is_exiting", "opened", "register_exit"]
 
 
 class OpenNode(Protocol):
@@ -33,6 +33,7 @@ _open: SafeWeakSet[OpenNode] = SafeWeakSet()
 _before_leave: dict[Callable[[], None], None] = {}
 
 _is_exiting = False
+_is_registered = False
 
 _prepared = False
 """Whether the end of this process will close its nodes."""
@@ -71,15 +72,23 @@ def cancel_before_leave(close: Callable[[], None]) -> None:
     atexit.unregister(close)
 
 
+def register_exit() -> None:
+    """Takes the nodes' place among the functions of `atexit`, once in each process."""
+    global _is_registered
+    if not _is_registered:
+        _is_registered = True
+        # A forked child may have the registration of its parent.
+        atexit.unregister(_at_exit)
+        atexit.register(_at_exit)
+
+
 def _prepare() -> None:
     """Registers the exit handlers, once in each process."""
     global _prepared
     if _prepared:
         return
     _prepared = True
-    # A forked child may have the registration of its parent.
-    atexit.unregister(_at_exit)
-    atexit.register(_at_exit)
+    register_exit()
     # These end their workers by `os._exit`, without `atexit`: multiprocessing before Python 3.13, and billiard,
     # which is Celery's copy of it. Both run their own finalizers before.
     for package in ("multiprocessing", "billiard"):
@@ -129,13 +138,13 @@ def _leave_gracefully() -> None:
 
 
 def _in_child() -> None:
-    global _prepared, _is_exiting
+    global _prepared, _is_exiting, _is_registered
     _core.after_fork_in_child()
     for node in _open:
         node._close_in_child()
     _open.clear()
     _before_leave.clear()
-    _prepared = _is_exiting = False
+    _prepared = _is_registered = _is_exiting = False
 
 
 os.register_at_fork(after_in_child=_in_child)

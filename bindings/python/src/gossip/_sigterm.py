@@ -10,7 +10,6 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
-from functools import partial
 from typing import Any, Protocol
 
 from . import _lifecycle
@@ -52,7 +51,7 @@ class _Handler:
         _lifecycle.begin_exit()
         # The main thread may reach the end of the program first.
         atexit.register(await_death)
-        threading.excepthook = partial(_report_other_errors, threading.excepthook)
+        _hide_errors_of_the_leave()
         try:
             _in_thread(self._stop)
         except RuntimeError:
@@ -116,10 +115,11 @@ def _in_thread(call: Callable[[], None]) -> threading.Thread:
     return thread
 
 
-def _report_other_errors(report: Callable[[Any], object], failure: threading.ExceptHookArgs) -> None:
-    """A thread that loses its pool just before the process ends has done nothing wrong."""
-    if not issubclass(failure.exc_type, ClosedError | NotJoinedError):
-        report(failure)
+def _hide_errors_of_the_leave() -> None:
+    """Code that loses its pool just before the process ends has done nothing wrong."""
+    expected, in_thread, in_main = (ClosedError, NotJoinedError), threading.excepthook, sys.excepthook
+    threading.excepthook = lambda failure: issubclass(failure.exc_type, expected) or in_thread(failure)
+    sys.excepthook = lambda kind, error, trace: issubclass(kind, expected) or in_main(kind, error, trace)
 
 
 def _die() -> None:

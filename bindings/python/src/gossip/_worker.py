@@ -23,7 +23,7 @@ from ._wait import SLICE, deadline_of, monotonic
 from ._wakeups import Wakeups
 from ._weakset import SafeWeakSet
 from .contrib._absent_seeds import tolerate_absent_seeds
-from .errors import ClosedError, NotJoinedError, NotReadyError
+from .errors import ClosedError, NotJoinedError, NotReadyError, WritesLostError
 
 __all__ = ["Worker", "why_writes_may_be_lost"]
 
@@ -53,6 +53,8 @@ class Worker:
         self.async_pools: dict[Any, Any] = {}
         """The pool of `gossip.aio` for each event loop."""
         self.blocks: int = 0
+        self.outside_threads: set[int] = set()
+        """The threads that have opened or watched it while it had no block."""
         self.closing_thread: int | None = None
         self._has_lost_last_block = False
         self._blocks_lock = threading.RLock()
@@ -114,14 +116,15 @@ class Worker:
             self.blocks += 1
             return True
 
-    def end_block(self) -> bool:
-        """Returns whether this was the last block, so that the caller must call `close`."""
+    def end_block(self, *, ends_program: bool = False) -> bool:
+        """Returns whether the caller must call `close`. A short block must not end the work of other threads."""
         # The block of a parent process doesn't count in its child.
         if self.node.state == "forked":
             return False
         with self._blocks_lock:
             self.blocks -= 1
-            is_last = self.blocks == 0 and not self._has_lost_last_block
+            is_needed = not ends_program and self.outside_threads - {threading.get_ident()}
+            is_last = self.blocks == 0 and not is_needed and not self._has_lost_last_block
             self._has_lost_last_block |= is_last
             return is_last
 
@@ -156,6 +159,13 @@ class Worker:
         """Logs the result of `close`."""
         if loss is not None:
             log(logger, logging.WARNING, "writes may be lost", loss, node=self.node.node_name, pool_id=self.pool.id)
+
+    def report(self, loss: str | None, error: BaseException | None) -> None:
+        """Raises the result of `close` at the end of a block, or logs it if the block has its own `error`."""
+        has_succeeded = error is None or isinstance(error, SystemExit) and not error.code
+        if loss and has_succeeded:
+            raise WritesLostError(loss)
+        self.warn(loss)
 
     def finish(self) -> None:
         """Closes the node despite its blocks, or waits for the thread that is closing it."""

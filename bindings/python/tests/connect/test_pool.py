@@ -64,7 +64,7 @@ def test_arguments_win_and_the_ports_do_not_depend_on_the_name(host: Host) -> No
         "shop", map_file=Path("a.map"), seeds=[("127.0.0.1", 1)], keys=[bytes(32)], meta=b"\xff",
         tcp_timeout=timedelta(seconds=2), sticky_keys=True,
     ).config  # fmt: skip
-    assert (config.map_file, config.seeds, config.keys) == ("a.map", ("127.0.0.1:1",), (bytes(32),))
+    assert (config.map_file, config.seeds, config.keys) == (os.path.abspath("a.map"), ("127.0.0.1:1",), (bytes(32),))
     assert (config.meta, config.tcp_timeout, config.sticky_keys) == (b"\xff", 2, True)
 
 
@@ -74,6 +74,7 @@ def test_mistakes_are_named(host: Host, caplog: pytest.LogCaptureFixture) -> Non
         connect("shop", seed="a")
     with pytest.raises(TypeError, match="min_hosts must be int"):
         connect("shop", min_hosts="2")
+    assert connect("shop", map_file=None).config == pool.config
     host.set(GOSSIP_MAPFILE="a.map")
     earlier = connect("shop", sticky_keys=True)
     with pool:
@@ -121,6 +122,21 @@ def test_the_last_block_leaves_and_the_next_use_opens_again(host: Host) -> None:
     pool.leave()
     pool.shutdown()
     assert not open_workers()
+
+
+def test_a_short_block_does_not_end_the_watch_of_another_thread(caplog: pytest.LogCaptureFixture) -> None:
+    async def serve() -> None:
+        async with async_pool.lifespan(None):
+            pass
+
+    states = pool.map.watch("tea")
+    with ThreadPoolExecutor(1) as thread:
+        assert thread.submit(lambda: next(states)).result() is None
+        with pool:
+            pool.map["tea"] = b"4"
+        assert thread.submit(lambda: next(states)).result() == b"4"
+    asyncio.run(serve())
+    assert not open_workers() and "writes to the map" in caplog.text
 
 
 def test_only_shared_writes_that_nobody_keeps_are_reported(caplog: pytest.LogCaptureFixture) -> None:

@@ -32,7 +32,7 @@ WRITERS = {
 @pytest.mark.parametrize("kind", WRITERS)
 def test_a_script_is_silent_unless_its_write_is_lost(host: Host, kind: str) -> None:
     script = host.script(WRITERS[kind])
-    assert script.end() == (kind == "block") and "may be lost" in script.output
+    assert script.end() == (kind != "plain") and "may be lost" in script.output
     with pool:
         script = host.script(WRITERS[kind])
         assert (script.end(), script.output, pool.map["tea"]) == (0, "", b"4")
@@ -101,6 +101,25 @@ def test_sigterm_during_the_leave_still_reports_lost_writes(host: Host) -> None:
             pool._worker().at_end.callback(signal.raise_signal, signal.SIGTERM)
     """)
     assert script.end() == -signal.SIGTERM and "writes to the map of 'shop' may be lost" in script.output
+
+
+def test_sigterm_after_start_prints_nothing(host: Host) -> None:
+    script = host.script("""
+        import asyncio
+        async def main(pool):
+            pool.start()
+            while True:
+                await pool.publish('a', b'')
+                signal.raise_signal(signal.SIGTERM)
+        asyncio.run(main(gossip.aio.connect('shop')))
+    """)
+    assert (script.end(), script.output) == (-signal.SIGTERM, "")
+
+
+def test_an_exit_function_can_use_the_pool(host: Host) -> None:
+    host.set(GOSSIP_MAP_FILE="shop.map")
+    script = host.script("import atexit; atexit.register(pool.map.put, 'tea', b'4'); len(pool)")
+    assert (script.end(), script.output, pool.map["tea"]) == (0, "", b"4")
 
 
 def test_the_programs_own_handler_stays(host: Host) -> None:

@@ -17,7 +17,7 @@ from connect.hosts import host as host
 
 pytestmark = pytest.mark.slow
 
-pool = gossip.connect("shop", map_file="shop.map")
+pool = gossip.connect("shop")
 
 COMMON = """
 import gossip, os

@@ -63,7 +63,7 @@ class ConnectedPool(Pool):
 
     It waits for readiness like `gossip.ConnectedPool`. `async with pool:` awaits that for 3 s, and then continues, so
     that a server can start and stop while its pool isn't ready. Without a block, the map and the member list can block
-    the loop for those 3 s. The end of the last block leaves, and logs a warning if shared writes may be lost.
+    the loop for those 3 s. The end of the last block leaves, and raises `WritesLostError` if shared writes may be lost.
     """
 
     # Type checkers see the inherited signatures, which are the same.
@@ -101,9 +101,13 @@ class ConnectedPool(Pool):
 
     @asynccontextmanager
     async def lifespan(self, app: object) -> AsyncIterator[None]:
-        """`async with pool:` for FastAPI and Starlette. Without it, a worker of uvicorn ends like a crash."""
-        async with self:
+        """A block for FastAPI and Starlette, which only warns of lost writes. Without it, uvicorn ends like a crash."""
+        await self.__aenter__()
+        try:
             yield
+        finally:
+            worker = self._held.pop()
+            worker.warn(await _end_block(worker, ends_program=True))
 
     async def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Closes the node, even within a block. Call `leave` first. The next use opens a new node."""
@@ -120,29 +124,47 @@ class ConnectedPool(Pool):
         await super().wait_for(condition, timeout=timeout)
 
     async def __aenter__(self) -> Self:
-        while not (worker := self._connection.worker()).hold():
+        while not (worker := self._connection.opened()).hold():
             await worker.ended.wait_async(0)
         try:
             self._held.append(worker)
             _sigterm.begin_block(open_workers)
             await settle(worker, worker.grace_end)
             worker.raise_failure()
-        except BaseException:
-            await self.__aexit__(None, None, None)
+        except BaseException as error:
+            await self.__aexit__(type(error), error, None)
             raise
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
     ) -> None:
-        try:
-            if (worker := self._held.pop()).end_block():
-                await shielded(_close(worker, worker.finish))
-        finally:
-            _sigterm.end_block()
+        worker = self._held.pop()
+        worker.report(await _end_block(worker, ends_program=False), error)
 
     def __repr__(self) -> str:
         return f"<gossip.aio.ConnectedPool {self._connection.app!r}>"
+
+
+async def _end_block(worker: Worker, *, ends_program: bool) -> str | None:
+    """Returns why shared writes may be lost."""
+    loss: str | None = None
+
+    def close() -> None:
+        nonlocal loss
+        loss = worker.close()
+        # After SIGTERM another thread leaves, and needs this loop until then.
+        worker.finish()
+
+    try:
+        if worker.end_block(ends_program=ends_program):
+            await shielded(_close(worker, close))
+    except asyncio.CancelledError:
+        worker.warn(loss)
+        raise
+    finally:
+        _sigterm.end_block()
+    return loss
 
 
 async def _close(worker: Worker, close: Callable[[], None]) -> None:
