@@ -32,7 +32,7 @@ STATUSES = {
     DONE: "success; agent: it left gracefully",
     FAILED: "the command failed; doctor: it found a problem",
     USAGE: "invalid option, file or environment variable",
-    UNREACHABLE: "no agent responded, or it has stopped",
+    UNREACHABLE: "no agent responded, or it has stopped; with --app, the workers cannot be joined",
     REFUSED: "the agent denied access",
     HANDLER_FAILED: "request, call: the handler failed",
     NOT_TAKEN: "request, call: not taken, so it is safe to repeat",

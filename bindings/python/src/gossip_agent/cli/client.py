@@ -1,5 +1,6 @@
 """Talking to a running agent: over its control socket, or over HTTP on its gossip port."""
 
+import argparse
 import http.client
 import ipaddress
 import json
@@ -16,7 +17,7 @@ from ..config.settings import given
 from ..config.tokens import parse_token, read_token
 from ..status import FAILED, REFUSED, UNREACHABLE, USAGE, Failure
 
-__all__ = ["Agent", "Busy", "Unsupported", "find"]
+__all__ = ["Agent", "Busy", "Unsupported", "agent_of", "find"]
 
 DEFAULT = "127.0.0.1:7946"
 TIMEOUT = 20.0
@@ -48,6 +49,7 @@ class Agent:
         if "://" in where:
             raise Failure(f"agent: {where} is not supported; use ADDR:PORT or the path of a control socket", USAGE)
         self.where = where
+        self.title = f"the agent at {where}"
         self._is_known = is_known
         self._token = token
         is_file = os.path.exists(where) and Path(where).is_socket()
@@ -126,7 +128,7 @@ class Agent:
                 raise ConnectionError("the response is incomplete")
             return line
         except (OSError, http.client.HTTPException) as error:
-            raise Failure(f"the connection to the agent at {self.where} was lost: {error}", UNREACHABLE) from None
+            raise Failure(f"the connection to {self.title} was lost: {error}", UNREACHABLE) from None
 
     def command(self, command: str, *, extra_time: float = 0.0, **fields: Any) -> dict[str, Any]:
         """Sends a command and returns its result. `extra_time` extends the timeout, in seconds."""
@@ -146,7 +148,7 @@ class Agent:
                 why = f"the agent has sent nothing for {QUIET:g} s"
             except (OSError, http.client.HTTPException) as error:
                 why = str(error)
-        raise Failure(f"the connection to the agent at {self.where} was lost: {why}", UNREACHABLE)
+        raise Failure(f"the connection to {self.title} was lost: {why}", UNREACHABLE)
 
     def events(self) -> Iterator[dict[str, Any]]:
         """A snapshot, then events, until the agent exits or disconnects this client for being slow."""
@@ -190,12 +192,12 @@ class Agent:
         if response.status != 200:
             text = self._read(response).decode("utf-8", "backslashreplace").strip() or response.reason
             if response.status == 404 and text.startswith(UNKNOWN_TO_AGENT):
-                raise Unsupported(f"the agent at {self.where} is too old for this command; it says: {text}")
+                raise Unsupported(f"{self.title} is too old for this command; it says: {text}")
             if response.status == 503 and "Retry-After" in response.headers:
-                raise Busy(f"the agent at {self.where} says: {text}")
+                raise Busy(f"{self.title} says: {text}")
             refused = response.status in (401, 403, 421)
             hint = "; give it with --token-file or GOSSIP_TOKEN" if response.status == 401 else ""
-            raise Failure(f"the agent at {self.where} says: {text}{hint}", REFUSED if refused else FAILED)
+            raise Failure(f"{self.title} says: {text}{hint}", REFUSED if refused else FAILED)
         return response
 
     def _connection(self, timeout: float) -> http.client.HTTPConnection:
@@ -212,7 +214,7 @@ class Agent:
                     raise ConnectionError("the response is incomplete")
                 return body
         except (OSError, http.client.HTTPException) as error:
-            raise Failure(f"the connection to the agent at {self.where} was lost: {error}", UNREACHABLE) from None
+            raise Failure(f"the connection to {self.title} was lost: {error}", UNREACHABLE) from None
 
     def _object(self, text: bytes, *fields: str) -> dict[str, Any]:
         """A JSON object with these fields. A program that shares its gossip port may answer with any other JSON."""
@@ -237,6 +239,12 @@ class _UnixConnection(http.client.HTTPConnection):
         self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self.sock.settimeout(self.timeout)
         self.sock.connect(self._unix_path)
+
+
+def agent_of(arguments: argparse.Namespace) -> Agent:
+    """The agent that a command's options select. With `--app`, this process joins and is its own agent."""
+    agent: Agent = arguments.join_app() if "join_app" in arguments else find(arguments.agent, arguments.token_file)
+    return agent
 
 
 def find(where: str | None, token_file: str | None) -> Agent:

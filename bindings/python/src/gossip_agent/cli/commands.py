@@ -15,7 +15,7 @@ from ..config.keys import ROTATION_LONGEST, ROTATION_TIMEOUT, keys_in, read_keys
 from ..output.table import print_table
 from ..output.terminal import STATES, clean, complain, spinner
 from ..status import DONE, FAILED, USAGE, Failure
-from .client import Agent, find
+from .client import Agent, agent_of
 
 __all__ = [
     "broadcast", "done", "explain", "forget", "generate", "join", "keys", "leave", "lines_of", "members", "meta", "metrics", "ping", "read_input", "read_some", "rotate", "send",
@@ -29,7 +29,7 @@ MESSAGE_LIMIT = 48 << 10
 def members(arguments: argparse.Namespace) -> int:
     """`gossip members`"""
     asked = _states(arguments.state) if arguments.state else None
-    snapshot = _agent(arguments).members()
+    snapshot = agent_of(arguments).members()
     # Scripts use the JSON and the exit status to find live members, so only the table adds the dead by default.
     rows = select(snapshot, arguments, asked or LIVE)
     if arguments.json:
@@ -101,7 +101,7 @@ def cells_of(row: dict[str, Any]) -> list[str]:
 def send(arguments: argparse.Namespace) -> int:
     """`gossip send`"""
     data = _message(arguments)
-    agent = _agent(arguments)
+    agent = agent_of(arguments)
     answer = agent.command(
         "send", pool=arguments.pool, to=arguments.to, data=_base64(data), reliable=arguments.reliable
     )
@@ -111,7 +111,7 @@ def send(arguments: argparse.Namespace) -> int:
 def broadcast(arguments: argparse.Namespace) -> int:
     """`gossip broadcast`"""
     data = _message(arguments)
-    answer = _agent(arguments).command("broadcast", pool=arguments.pool, data=_base64(data))
+    answer = agent_of(arguments).command("broadcast", pool=arguments.pool, data=_base64(data))
     text = (
         f"queued a broadcast of {answer['bytes']} bytes in pool {answer['pool']}, which has {answer['members']} members"
     )
@@ -120,19 +120,19 @@ def broadcast(arguments: argparse.Namespace) -> int:
 
 def ping(arguments: argparse.Namespace) -> int:
     """`gossip ping`"""
-    answer = _agent(arguments).command("ping", pool=arguments.pool, to=arguments.to)
+    answer = agent_of(arguments).command("ping", pool=arguments.pool, to=arguments.to)
     return done(arguments, answer, f"{clean(answer['to'])} answered in {answer['rtt_ms']:.2f} ms")
 
 
 def explain(arguments: argparse.Namespace) -> int:
     """`gossip explain`"""
-    answer = _agent(arguments).command("explain", pool=arguments.pool, to=arguments.to)
+    answer = agent_of(arguments).command("explain", pool=arguments.pool, to=arguments.to)
     return done(arguments, answer, lines_of(answer["text"]))
 
 
 def forget(arguments: argparse.Namespace) -> int:
     """`gossip forget`"""
-    answer = _agent(arguments).command("forget", pool=arguments.pool, to=arguments.to)
+    answer = agent_of(arguments).command("forget", pool=arguments.pool, to=arguments.to)
     return done(arguments, answer, f"pool {answer['pool']} will forget {clean(answer['to'])}, unless it still responds")
 
 
@@ -144,7 +144,7 @@ def lines_of(text: str) -> str:
 def join(arguments: argparse.Namespace) -> int:
     """`gossip join`"""
     with spinner("joining"):
-        answer = _agent(arguments).command("join", pool=arguments.pool, seeds=arguments.seeds)
+        answer = agent_of(arguments).command("join", pool=arguments.pool, seeds=arguments.seeds)
     failed = "".join(f"; could not join {clean(seed)}: {clean(why)}" for seed, why in answer["failed"].items())
     return done(arguments, answer, f"joined through {', '.join(answer['joined'])}{failed}")
 
@@ -155,25 +155,25 @@ def meta(arguments: argparse.Namespace) -> int:
         data = arguments.meta.encode()
     except UnicodeEncodeError:
         raise Failure("the metadata is not UTF-8", USAGE) from None
-    answer = _agent(arguments).command("meta", pool=arguments.pool, data=_base64(data))
+    answer = agent_of(arguments).command("meta", pool=arguments.pool, data=_base64(data))
     return done(arguments, answer, f"announced {answer['bytes']} bytes in pool {answer['pool']}")
 
 
 def leave(arguments: argparse.Namespace) -> int:
     """`gossip leave`"""
-    agent = _agent(arguments)
+    agent = agent_of(arguments)
     return done(arguments, agent.command("leave"), f"the agent at {agent.where} is leaving")
 
 
 def metrics(arguments: argparse.Namespace) -> int:
     """`gossip metrics`"""
-    sys.stdout.write(_agent(arguments).metrics())
+    sys.stdout.write(agent_of(arguments).metrics())
     return DONE
 
 
 def keys(arguments: argparse.Namespace) -> int:
     """`gossip keys list`, `install`, `use`, `remove`"""
-    agent = _agent(arguments)
+    agent = agent_of(arguments)
     if arguments.action != "list":
         agent.check_known()
     fields: dict[str, Any] = {"action": arguments.action}
@@ -198,7 +198,7 @@ def keys(arguments: argparse.Namespace) -> int:
 
 def rotate(arguments: argparse.Namespace) -> int:
     """`gossip keys rotate`"""
-    agent = _agent(arguments)
+    agent = agent_of(arguments)
     agent.check_known()
     timeout = ROTATION_TIMEOUT if arguments.timeout is None else arguments.timeout
     if not 0 < timeout <= ROTATION_LONGEST:
@@ -247,10 +247,6 @@ def generate(arguments: argparse.Namespace) -> int:
     """`gossip keys generate`"""
     print(_base64(os.urandom(arguments.bits // 8)))
     return DONE
-
-
-def _agent(arguments: argparse.Namespace) -> Agent:
-    return find(arguments.agent, arguments.token_file)
 
 
 def _message(arguments: argparse.Namespace) -> bytes:

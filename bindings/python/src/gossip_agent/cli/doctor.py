@@ -14,7 +14,7 @@ from ..daemon.control import DOCTOR_LONGEST, DOCTOR_TIMEOUT, diagnosed
 from ..output.terminal import complain, spinner
 from ..state import endpoint
 from ..status import DONE, FAILED, USAGE, Failure
-from .client import find
+from .client import agent_of
 from .commands import lines_of
 
 __all__ = ["run"]
@@ -28,10 +28,10 @@ def run(arguments: argparse.Namespace) -> int:
     timeout = DOCTOR_TIMEOUT if arguments.timeout is None else arguments.timeout
     if not 0 < timeout <= DOCTOR_LONGEST:
         raise Failure(f"--timeout is {timeout:g}, must be more than 0 and at most {DOCTOR_LONGEST:g} seconds", USAGE)
-    with spinner("diagnosing"):
-        if arguments.alone is None:
-            answer = _by_agent(arguments, timeout)
-        else:
+    if arguments.alone is None:
+        answer = _by_agent(arguments, timeout)
+    else:
+        with spinner("diagnosing"):
             answer = _alone(arguments, timeout)
     print(json.dumps(answer, separators=(",", ":")) if arguments.json else lines_of(answer["text"]))
     if not arguments.json:
@@ -42,9 +42,12 @@ def run(arguments: argparse.Namespace) -> int:
 
 def _by_agent(arguments: argparse.Namespace, timeout: float) -> dict[str, Any]:
     if arguments.key_file is not None:
-        raise Failure("--key-file requires --as; a running agent uses its own keys", USAGE)
-    agent = find(arguments.agent, arguments.token_file)
-    return agent.command("doctor", pool=arguments.pool, to=arguments.to, timeout=timeout)
+        raise Failure(
+            "--key-file requires --as; a running agent uses its own keys, and --app uses GOSSIP_KEY_FILE", USAGE
+        )
+    agent = agent_of(arguments)
+    with spinner("diagnosing"):
+        return agent.command("doctor", pool=arguments.pool, to=arguments.to, timeout=timeout)
 
 
 def _alone(arguments: argparse.Namespace, timeout: float) -> dict[str, Any]:

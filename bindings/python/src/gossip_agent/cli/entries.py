@@ -19,7 +19,7 @@ from ..output.table import print_table
 from ..output.terminal import complain
 from ..status import DONE, FAILED, REFUSED, USAGE, Failure
 from . import map_changes
-from .client import Agent, Unsupported, find
+from .client import Agent, Unsupported, agent_of
 from .commands import lines_of
 from .saved_map import numbered
 
@@ -35,7 +35,7 @@ BLANK_MAX = 4096
 def run(arguments: argparse.Namespace) -> int:
     """A listing fails if no entry matches."""
     _check_options(arguments)
-    agent = find(arguments.agent, arguments.token_file)
+    agent = agent_of(arguments)
     if arguments.get is not None:
         return _get(agent, arguments)
     if arguments.set is not None:

@@ -84,6 +84,8 @@ def parse(argv: Sequence[str] | None) -> argparse.Namespace:
     # In `publish -- SUBJECT --`, Python 3.11 drops the data, as if it were a second separator.
     if words[:1] == ["publish"] and arguments.message is None and words.count("--") > 1 + (arguments.subject == "--"):
         arguments.message = "--"
+    if "command" in arguments and arguments.app is not None:
+        arguments.run_command, arguments.run = arguments.run, _lazily(".app_member")
     return arguments
 
 
@@ -111,6 +113,7 @@ def build() -> argparse.ArgumentParser:
     _add_keys(commands)
     _add_demo(commands)
     _add_help(commands)
+    _add_app(commands)
     parser.description = f"Run a gossip node, or inspect and control a running one.\n{_in_groups(commands)}"
     return parser
 
@@ -167,6 +170,7 @@ def _add_agent(commands: Any) -> None:
     agent.epilog = f"environment:\n{environment}\n{agent.epilog}"
     node = agent.add_argument_group("the node")
     node.add_argument("--config", metavar="FILE", help="configuration file (TOML); see examples/agent.toml")
+    node.add_argument("--app", metavar="NAME", help="be a worker of this application, with the defaults of connect")
     node.add_argument("--name", metavar="NAME", help="node name, unique in each pool (default: the host name)")
     node.add_argument("--bind", metavar="ADDR:PORT", help="address for TCP and UDP (default: all addresses, 7946)")
     node.add_argument(
@@ -520,6 +524,15 @@ def _add_help(commands: Any) -> None:
         "When redirected, it prints the source: gossip man > ~/.local/share/man/man1/gossip.1",
         LOCAL,
     )
+
+
+def _add_app(commands: Any) -> None:
+    for name in ("members", "map", "publish", "subscribe", "call", "doctor"):
+        command = commands.choices[name]
+        command.set_defaults(command=name)
+        command.add_argument(
+            "--app", metavar="NAME", help="use no agent, but join the workers of this application, with their variables"
+        )
 
 
 def _add_target(command: Any, pool: bool = True) -> None:

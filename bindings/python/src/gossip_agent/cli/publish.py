@@ -7,7 +7,7 @@ from typing import Any
 
 from ..daemon.publications import NO_SUBJECT, PUBLISH_LONGEST, PUBLISH_TIMEOUT
 from ..status import USAGE, Failure
-from .client import Agent, Busy, find
+from .client import Agent, Busy, agent_of
 from .commands import done
 from .payload import data_of, headers_of, input_lines
 from .subjects import quoted, subject_of
@@ -32,7 +32,7 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.lines:
         return _publish_lines(arguments, fields)
     data = data_of(arguments.message, "a publication")
-    agent = find(arguments.agent, arguments.token_file)
+    agent = agent_of(arguments)
     if len(data) > SHORT:
         # An agent that refuses a long request only says that it is too long.
         _check_access(agent, arguments.pool)
@@ -44,7 +44,7 @@ def _publish_lines(arguments: argparse.Namespace, fields: dict[str, Any]) -> int
     """Stops at the first line that fails, so that subscribers never get a sequence with a gap."""
     if arguments.message not in (None, "-"):
         raise Failure("--lines reads standard input, so leave out DATA", USAGE)
-    agent = find(arguments.agent, arguments.token_file)
+    agent = agent_of(arguments)
     # The first line may come hours later.
     _check_access(agent, arguments.pool)
     pool, count, size = arguments.pool, 0, 0

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..daemon.requests import REQUEST_LONGEST, REQUEST_TIMEOUT
 from ..status import DONE, HANDLER_FAILED, IN_DOUBT, NOT_TAKEN, USAGE, Failure
-from .client import find
+from .client import agent_of
 from .commands import lines_of
 from .payload import data_of, headers_of
 
@@ -33,7 +33,7 @@ def ask(arguments: argparse.Namespace, command: str, **more: Any) -> dict[str, A
     is_empty = arguments.message is None and sys.stdin.isatty()
     data = "" if is_empty else base64.b64encode(data_of(arguments.message, "a request")).decode()
     fields = {"pool": arguments.pool, "topic": arguments.topic, "data": data, "timeout": timeout, **more}
-    return find(arguments.agent, arguments.token_file).command(command, extra_time=timeout, **fields)
+    return agent_of(arguments).command(command, extra_time=timeout, **fields)
 
 
 def print_result(arguments: argparse.Namespace, answer: dict[str, Any], replied: str = "replied") -> int:

@@ -11,7 +11,7 @@ from typing import Any
 from ..output.lines import clock
 from ..output.terminal import clean, has_colour, paint
 from ..status import DONE
-from .client import find
+from .client import agent_of
 from .subjects import quoted, subject_of
 
 __all__ = ["run"]
@@ -22,7 +22,7 @@ LOST = "publications lost: this reader was too slow, or a publisher failed or co
 def run(arguments: argparse.Namespace) -> int:
     """Follows a subscription until Ctrl-C, or until the output is closed. Fails when the agent exits."""
     subject = subject_of(arguments.subject, is_prefix=arguments.prefix)
-    agent = find(arguments.agent, arguments.token_file)
+    agent = agent_of(arguments)
     colour, dated = has_colour(sys.stdout), not sys.stdout.isatty()
     for event in agent.subscribe(pool=arguments.pool, subject=subject, prefix=arguments.prefix):
         if event is None:

@@ -9,7 +9,7 @@ from typing import Any
 
 from gossip import Config, GossipError, PoolConfig
 
-from ..binding import CONFIG_KEYS, POOL_KEYS, Key, parse_amount, parse_word
+from ..binding import CONFIG_KEYS, POOL_KEYS, Key, app_configs, parse_amount, parse_word
 from ..status import USAGE, Failure
 from .files import access_warnings, group_warnings, resolve_path
 from .hints import meant_by
@@ -27,6 +27,13 @@ ACCESS = ("local", "token", "open", "off")
 
 MESSAGE_TEXT = ("auto", "always", "never")
 """When the output shows the start of each message. Messages may contain secrets, and logs are kept."""
+
+OF_WORKERS = {
+    "GOSSIP_WORKER_PORTS": "with --app: the ports of a host's workers",
+    "GOSSIP_MAP_FILE": "with --app: the file in which they save the map",
+    "GOSSIP_MIN_HOSTS": "with --app: the number of hosts whose maps a worker needs",
+    "GOSSIP_ALLOW_UNENCRYPTED": "with --app: true allows seeds on other hosts without a key",
+}
 
 ENVIRONMENT = {
     "GOSSIP_CONFIG": "the configuration file",
@@ -46,6 +53,7 @@ ENVIRONMENT = {
     "GOSSIP_LOG_LEVEL": "the lowest log level to print",
     "GOSSIP_MESSAGE_TEXT": "when to print the start of each message",
     "GOSSIP_READY_TIMEOUT": "how long an agent that finds no other node waits until it is ready",
+    **OF_WORKERS,
 }
 
 PRESETS = {"lan": PoolConfig.lan, "wan": PoolConfig.wan, "local": PoolConfig.local}
@@ -134,12 +142,14 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
     pools = _file_pools(table.get("pool", []), path)
     agent = _agent(table.get("agent", {}), path)
 
+    if app := given(arguments.app, "", {}, "--app"):
+        _drop_overridden([node, *pools.values()], environ)
     _flags_of_node(node, arguments, environ)
     flags = [_pool_flag(text, "--pool") for text in arguments.pool]
     _put_pools(pools, flags, arguments, environ)
     named = dict.fromkeys(name for values in (node, *pools.values()) for name in values if name in UNUSED)
     ignored = [f"{name} has no effect in the agent; leave it out" for name in named]
-    ignored += ignored_variables(environ, ENVIRONMENT)
+    ignored += ignored_variables(environ, ENVIRONMENT, () if app else OF_WORKERS)
     for name in ("http", "control", "log_level", "message_text"):
         if value := given(getattr(arguments, name), f"GOSSIP_{name.upper()}", environ):
             agent[name] = value
@@ -154,14 +164,26 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
         for id, values in sorted(pools.items()):
             if id not in kept and values.pop("ready_timeout", None):
                 ignored.append(f"ready_timeout of pool {id} has no effect, because {source} overrides it")
+    if (app or node.get("worker_ports")) and "ready_timeout" in agent:
+        # Only this setting makes a worker give up its seeds.
+        for values in pools.values():
+            values.setdefault("ready_timeout", min(agent["ready_timeout"], READY_LONGEST))
     if (ready_timeout := agent.pop("ready_timeout", READY_TIMEOUT)) > READY_LONGEST:
         ignored.append("the agent's ready_timeout is limited to 24 h; to wait without a limit, set min_members")
     return replace(
-        _checked(node, pools, agent, token, reader),
+        _checked(node, pools, agent, token, reader, app),
         ready_timeout=ready_timeout,
         ignored=tuple(ignored),
         token_files=tuple(path for path in (token_file, reader_file) if path),
     )
+
+
+def _drop_overridden(tables: Iterable[dict[str, Any]], environ: Mapping[str, str]) -> None:
+    """`connect` prefers its arguments to its variables, but the agent prefers variables to its file."""
+    for values in tables:
+        for variable in OF_WORKERS:
+            if environ.get(variable, "").strip():
+                values.pop(variable.removeprefix("GOSSIP_").lower(), None)
 
 
 def one_pool(text: str, key_file: str | None, environ: Mapping[str, str]) -> PoolConfig:
@@ -416,6 +438,7 @@ def _checked(
     agent: dict[str, Any],
     token: str | None,
     read_token: str | None,
+    app: str | None,
 ) -> Settings:
     if (http := parse_word(agent.get("http", "local"))) not in ACCESS:
         raise Failure(f"http is {http!r}, must be one of {', '.join(ACCESS)}", USAGE)
@@ -428,8 +451,7 @@ def _checked(
     if token is not None and read_token is not None and bare_token(token) == bare_token(read_token):
         raise Failure("the read token is the same as the token, which allows commands; use different tokens", USAGE)
     try:
-        config = Config(**node)
-        made = tuple(_pool(values) for _, values in sorted(pools.items()))
+        config, made = _configs(node, pools, app)
     except (GossipError, TypeError, ValueError) as error:
         raise Failure(str(error), USAGE) from None
     _refuse_shared_map_file(made)
@@ -456,7 +478,30 @@ def _refuse_shared_map_file(pools: Iterable[PoolConfig]) -> None:
             raise Failure(f"pools {first} and {pool.id} have the map_file {pool.map_file}; give each its own", USAGE)
 
 
+def _configs(
+    node: dict[str, Any], pools: Mapping[int, dict[str, Any]], app: str | None
+) -> tuple[Config, tuple[PoolConfig, ...]]:
+    if app is None:
+        return Config(**node), tuple(_pool(values) for _, values in sorted(pools.items()))
+    (id, preset, values), *others = map(_pool_arguments, pools.values())
+    if others or (id, preset) != (1, "lan"):
+        raise Failure(
+            "with --app, the agent has only pool 1 with the preset lan; leave out other pools and presets", USAGE
+        )
+    config, pool = app_configs(app, node | values)
+    return config, (pool,)
+
+
 def _pool(values: dict[str, Any]) -> PoolConfig:
+    id, preset, values = _pool_arguments(values)
+    try:
+        return PRESETS[preset](id, **values)
+    except (GossipError, TypeError, ValueError) as error:
+        raise Failure(f"pool {id}: {error}", USAGE) from None
+
+
+def _pool_arguments(values: dict[str, Any]) -> tuple[int, str, dict[str, Any]]:
+    """The id, the preset, and the keywords of `PoolConfig`."""
     values = dict(values)
     id, preset, seeds = values.pop("id"), values.pop("preset", "lan"), values.get("seeds", [])
     if not isinstance(preset, str) or (preset := parse_word(preset)) not in PRESETS:
@@ -475,7 +520,4 @@ def _pool(values: dict[str, Any]) -> PoolConfig:
     if isinstance(meta := values.get("meta"), str):
         # Keeps the shell's bytes, even if they are not valid in this locale.
         values["meta"] = meta.encode("utf-8", "surrogateescape")
-    try:
-        return PRESETS[preset](id, **values)
-    except (GossipError, TypeError, ValueError) as error:
-        raise Failure(f"pool {id}: {error}", USAGE) from None
+    return id, preset, values

@@ -27,15 +27,17 @@ OTHER_NAMES = {
 MEANINGS = {other: name for name, others in OTHER_NAMES.items() for other in others.split()}
 
 
-def ignored_variables(environ: Mapping[str, str], known: Collection[str]) -> list[str]:
+def ignored_variables(environ: Mapping[str, str], known: Collection[str], need_app: Collection[str]) -> list[str]:
     """A warning for each one. It never contains the value, which may be a key."""
-    warnings = []
+    warnings = [
+        f"the variable {name} is ignored without --app; {_option(name)}" for name in need_app if name in environ
+    ]
     for name, value in sorted(environ.items()):
         found = NAME.match(name)
         if not found or name in known or OF_OTHER_TOOLS.fullmatch(name) or _is_of_kubernetes(name, value):
             continue
         if found[1] == name:
-            hint = _hint(name[len(PREFIX) :].lower(), known)
+            hint = _hint(name, known)
         else:
             hint = "remove the spaces or other characters around its name, and write NAME=VALUE"
         warnings.append(f"the variable {found[1]} is ignored; {hint}")
@@ -47,10 +49,19 @@ def _is_of_kubernetes(name: str, value: str) -> bool:
     return is_link or OF_KUBERNETES.fullmatch(name) is not None
 
 
-def _hint(word: str, known: Collection[str]) -> str:
-    words = [name.removeprefix(PREFIX).lower() for name in known]
+def _word(name: str) -> str:
+    return name[len(PREFIX) :].lower()
+
+
+def _hint(name: str, known: Collection[str]) -> str:
+    word, words = _word(name), list(map(_word, known))
     if meant := word if word in words else meant_by(word, [*words, *MEANINGS]):
         return f"did you mean {PREFIX}{MEANINGS.get(meant, meant).upper()}?"
+    return _option(name)
+
+
+def _option(name: str) -> str:
+    word = _word(name)
     if meant := meant_by(word, [key.name for key in CONFIG_KEYS]):
         return f"use --set {meant}=VALUE"
     if meant := meant_by(word, ["preset", *(key.name for key in POOL_KEYS)]):

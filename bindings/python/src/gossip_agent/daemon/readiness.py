@@ -18,7 +18,7 @@ REPEAT = 1.0
 
 def is_ready_at_once(pools: Collection[Pool]) -> bool:
     """Whether no pool has other nodes to wait for."""
-    if any(pool.config.seeds or pool.config.min_members > 1 for pool in pools):
+    if any(pool.config.seeds or pool.config.min_members > 1 or pool.config.min_hosts > 1 for pool in pools):
         return False
     return all(pool.wait_ready(REPEAT) is not Readiness.INCOMPLETE for pool in pools)
 
@@ -42,7 +42,8 @@ async def wait_until_ready(view: View, pools: Collection[Pool], default: float) 
         while found is Readiness.INCOMPLETE:
             found = await loop.run_in_executor(threads, pool.wait_ready, REPEAT)
         view.pool(pool.id).is_ready = True
-        if found is Readiness.ALONE and pool.config.seeds:
+        # A worker may be alone without having waited, and otherwise logs this itself.
+        if found is Readiness.ALONE and pool.config.seeds and not view.node.config.worker_ports:
             text = (
                 f"pool {pool.id} counts as ready after {timeout:g} s, although no other member has responded; "
                 "unless this is the first node, check its seeds"

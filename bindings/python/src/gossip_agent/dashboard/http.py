@@ -138,6 +138,11 @@ class Server:
         """Begins to accept from a listening UNIX socket."""
         self._servers.append(await asyncio.start_unix_server(self._accept, sock=listener, limit=self._limits.head))
 
+    async def serve_connected(self, connection: socket.socket) -> None:
+        """Begins to serve one end of a socket pair."""
+        protocol = asyncio.StreamReaderProtocol(asyncio.StreamReader(self._limits.head), self._accept)
+        await asyncio.get_running_loop().connect_accepted_socket(lambda: protocol, connection)
+
     async def close(self) -> None:
         """Stops accepting, and closes the open connections."""
         for server in self._servers:

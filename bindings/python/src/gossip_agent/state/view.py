@@ -19,7 +19,7 @@ from gossip import (
     __version__,
 )
 
-from ..binding import members_by_name
+from ..binding import members_by_name, why_not_ready
 from .bus import RECENT, EventBus
 from .formats import Event, endpoint, now
 from .pool import PoolView
@@ -50,8 +50,12 @@ class View(EventBus):
     def register_pool(self, config: PoolConfig) -> Pool:
         """Adds a pool to the node, and shows it."""
         pool = self.node.register_pool(config, _Hooks(self, config.id))
-        self._pools[config.id] = PoolView(pool)
+        self.show_pool(pool)
         return pool
+
+    def show_pool(self, pool: Pool) -> None:
+        """Shows the state of a pool. Its events appear only if it comes from `register_pool`."""
+        self._pools[pool.id] = PoolView(pool)
 
     def pool(self, id: int) -> PoolView:
         """The records of a pool."""
@@ -73,6 +77,11 @@ class View(EventBus):
             for id, view in sorted(self._pools.items())
             if (missing := view.members_missing)
         ]
+        pools = (
+            pool for pool in self.node.pools.values() if self.node.config.worker_ports or pool.config.min_hosts > 1
+        )
+        with suppress(GossipError):
+            needs += [f"pool {pool.id}: {why}" for pool in pools if (why := why_not_ready(pool))]
         return "; ".join([JOINING, *needs])
 
     def snapshot(self) -> Event:

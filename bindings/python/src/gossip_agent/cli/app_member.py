@@ -1,0 +1,87 @@
+"""`--app`: a command joins the workers of an application for as long as it runs."""
+
+import argparse
+import io
+import sys
+from collections.abc import Callable
+from contextlib import ExitStack, redirect_stdout
+from functools import partial
+
+from gossip import ConfigError, GossipError, NotReadyError, Pool
+
+from ..binding import app_worker
+from ..output.terminal import complain, spinner
+from ..status import UNREACHABLE, USAGE, Failure
+from .client import Agent
+from .own_agent import own_agent
+
+__all__ = ["run"]
+
+READY_TIMEOUT = 15.0
+"""Seconds, unless the command has `--timeout`. A worker waits 10 s for seeds that are down."""
+DOCTOR_WAIT = 2.0
+"""Seconds in which the doctor's node may learn the members' names. It must also work if it cannot join."""
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """Runs `arguments.command`. The node opens when that asks for its agent, so after it has checked its options."""
+    if not arguments.app.strip():
+        raise Failure("--app is blank; give it the name that the application passes to connect", USAGE)
+    for name, option in (("agent", "--agent"), ("token_file", "--token-file"), ("alone", "--as")):
+        if getattr(arguments, name, None) is not None:
+            raise Failure(f"{option} cannot be combined with --app", USAGE)
+    result = io.StringIO()
+    try:
+        with ExitStack() as stack:
+            if _writes(arguments):
+                # Only the leave shows whether the data outlives this process.
+                stack.enter_context(redirect_stdout(result))
+            arguments.join_app = partial(_join, arguments, stack)
+            status: int = arguments.run_command(arguments)
+    except GossipError as error:
+        raise Failure(str(error)) from None
+    sys.stdout.write(result.getvalue())
+    return status
+
+
+def _writes(arguments: argparse.Namespace) -> bool:
+    if arguments.command == "map":
+        return any(option is not None for option in (arguments.set, arguments.delete, arguments.load))
+    return bool(arguments.command == "publish")
+
+
+def _join(arguments: argparse.Namespace, stack: ExitStack) -> Agent:
+    is_doctor = arguments.command == "doctor"
+    timeout = None if is_doctor else getattr(arguments, "timeout", None) or READY_TIMEOUT
+    try:
+        with spinner("joining"):
+            node, pool = stack.enter_context(app_worker(arguments.app, timeout))
+            if is_doctor:
+                pool.wait_ready(DOCTOR_WAIT)
+    except ConfigError as error:
+        raise Failure(str(error), USAGE) from None
+    except (NotReadyError, OSError) as error:
+        raise Failure(error.strerror or str(error), UNREACHABLE) from None
+    if len(pool) == 1 and not is_doctor:
+        _report_no_workers(arguments, pool)
+    if arguments.command == "publish":
+        stack.callback(_deliver, node.leave)
+    return stack.enter_context(own_agent(arguments.app, node, pool))
+
+
+def _report_no_workers(arguments: argparse.Namespace, pool: Pool) -> None:
+    """With a missing variable, a command would otherwise see an empty pool, and succeed."""
+    text = f"no process of {arguments.app!r} was found; start one, or set its GOSSIP_SEEDS and GOSSIP_BIND here too"
+    if arguments.command in ("call", "subscribe"):
+        complain(f"warning: {text}")
+    elif arguments.command != "map":
+        raise Failure(text, UNREACHABLE)
+    elif not pool.config.map_file:
+        raise Failure(f"{text}; to use its map_file, set GOSSIP_MAP_FILE", UNREACHABLE)
+
+
+def _deliver(leave: Callable[[], None]) -> None:
+    try:
+        leave()
+    except (GossipError, TimeoutError) as error:
+        raise Failure(f"some subscribers may have missed the data: {error}") from None

@@ -1,0 +1,145 @@
+"""With `--app`, the commands and the agent join the workers of an application."""
+
+import json
+import os
+import signal
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import gossip
+import pytest
+from cli import COMMAND, KEYS, AgentProcess, environment, get, key_file, run, run_here
+from gossip_agent.cli.parser import parse
+from gossip_agent.config.settings import load
+from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
+from support import DEADLINE
+
+
+class Host:
+    """A loopback address of its own, with ports that a developer's own workers don't use."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.address = "127.{}.{}.{}".format(*(1 + byte % 254 for byte in os.urandom(3)))
+        self.variables = {"GOSSIP_BIND": f"{self.address}:17946"}
+
+    def run(self, *words: str, app: str = "shop", **more: str) -> "subprocess.CompletedProcess[str]":
+        return run(self.folder, *words, "--app", app, **self.variables, **more)
+
+    def output(self, *words: str, **more: str) -> str:
+        done = self.run(*words, **more)
+        assert (done.returncode, done.stderr) == (DONE, "")
+        return done.stdout
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> Host:
+    return Host(tmp_path)
+
+
+@pytest.fixture
+def shop(host: Host) -> Iterator[gossip.Pool]:
+    with gossip.connect("shop", bind_addr=host.address, bind_port=17946, map_file=host.folder / "shop.map") as pool:
+        yield pool
+
+
+@pytest.mark.slow
+def test_each_command_joins_and_leaves(host: Host, shop: gossip.Pool) -> None:
+    shop.serve("shout", lambda request: request.data.upper())
+    with shop.subscribe("news") as news, shop.events(gossip.MemberLeft) as left:
+        assert json.loads(host.output("members", "--json"))["name"] == shop.local_node.name
+        assert "set tea" in host.output("map", "--set", "tea", "4.50") and shop.map["tea"] == b"4.50"
+        assert json.loads(host.output("map", "--dump"))["text"] == "4.50"
+        assert host.output("call", "shout", "hello") == "HELLO"
+        assert "healthy" in host.output("doctor", host.address)
+        assert "published 2 lines" in host.output("publish", "news", "--lines", input="a\nb\n")
+
+        assert [getattr(news.get(DEADLINE), "data", None) for _ in range(2)] == [b"a", b"b"]
+        assert not any(left.get(DEADLINE).failed for _ in range(6))
+
+
+@pytest.mark.parametrize(("number", "status"), [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM)])
+def test_a_subscriber_leaves_after_a_signal(host: Host, shop: gossip.Pool, number: int, status: int) -> None:
+    command, variables = [*COMMAND, "subscribe", "news", "--app", "shop"], environment(host.folder, **host.variables)
+    process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=variables)
+    with process, shop.events(gossip.MemberLeft) as left:
+        try:
+            assert process.stdout and "subscribed" in process.stdout.readline()
+            shop.publish("news", b"hello")
+            assert process.stdout.readline().endswith("hello\n")
+            process.send_signal(number)
+
+            assert process.wait(DEADLINE) == status and process.stdout.read() == ""
+            assert not left.get(DEADLINE).failed
+        finally:
+            process.kill()
+
+
+@pytest.mark.slow
+def test_without_workers_only_the_map_file_can_be_used(host: Host) -> None:
+    for words in (["publish", "news", "hello"], ["map", "--dump"]):
+        done = host.run(*words)
+        assert (done.returncode, done.stdout) == (UNREACHABLE, "") and "no process of 'shop'" in done.stderr
+
+    file = str(host.folder / "shop.map")
+    host.output("map", "--set", "tea", "4.50", GOSSIP_MAP_FILE=file)
+    assert host.output("map", "--get", "tea", GOSSIP_MAP_FILE=file) == "4.50"
+
+
+def test_a_write_that_no_member_keeps_fails(host: Host) -> None:
+    with gossip.connect("shop", bind_addr=host.address, bind_port=17946, map_size=0):
+        done = host.run("map", "--set", "tea", "4.50")
+
+    assert (done.returncode, done.stdout) == (FAILED, "") and "may be lost" in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("command", "status"), [("members", UNREACHABLE), ("agent", FAILED)])
+def test_a_wrong_name_is_reported(host: Host, shop: gossip.Pool, command: str, status: int) -> None:
+    done = host.run(command, app="shpo")
+
+    assert done.returncode == status and "another application" in done.stderr and "Traceback" not in done.stderr
+
+
+def test_the_agent_is_one_more_worker(host: Host, shop: gossip.Pool) -> None:
+    shop.map["tea"] = b"4.50"
+    variables = host.variables | {"GOSSIP_MAP_FILE": str(host.folder / "shop.map")}
+    assert "valid" in host.output("agent", "--check", GOSSIP_MAP_FILE=variables["GOSSIP_MAP_FILE"])
+    with closing(AgentProcess(host.folder, "--app", "shop", **variables)) as agent:
+        agent.event("serving")
+
+        assert agent.endpoint == (host.address, 17948) and get(agent.endpoint, "/")[0] == 200
+        assert agent.tell("map", "--get", "tea").stdout == "4.50"
+        assert agent.stop(signal.SIGINT) == DONE
+
+
+def test_the_agents_sources_keep_their_order(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (file := tmp_path / "agent.toml").write_text('[[pool]]\nid = 1\nmap_file = "of_file"\nmap_size = "2MiB"\n')
+    monkeypatch.setenv("GOSSIP_MAP_FILE", "of_variable")
+    monkeypatch.setenv("GOSSIP_WORKER_PORTS", "100-199")
+    options = ["--config", str(file), "--set", "worker_ports=200-299", "--ready-timeout", "3s", "--meta", "web"]
+    options += ["--seed", "192.0.2.1", "--advertise", "192.0.2.2", "--key-file", key_file(tmp_path, KEYS[0])]
+
+    settings = load(parse(["agent", "--app", "shop", *options]), os.environ)
+
+    (pool,) = settings.pools
+    assert (pool.label, pool.map_file, pool.map_size, pool.ready_timeout) == ("shop", "of_variable", 2 << 20, 3)
+    assert (settings.config.worker_ports, pool.keys, pool.meta) == ("200-299", (KEYS[0],), b"web")
+    assert "GOSSIP_MAP_FILE is ignored without --app" in str(load(parse(["agent"]), os.environ).warnings)
+
+
+@pytest.mark.parametrize(
+    ("words", "cause"),
+    [
+        (["members", "--app", " "], "--app is blank"),
+        (["members", "--app", "shop", "--agent", "a.sock"], "cannot be combined"),
+        (["agent", "--check", "--app", "shop", "--pool", "2"], "only pool 1"),
+        (["agent", "--check", "--app", "shop", "--seed", "192.0.2.1"], "GOSSIP_KEY"),
+    ],
+)
+def test_wrong_options_are_named(host: Host, words: list[str], cause: str) -> None:
+    done = run_here(host.folder, *words, **host.variables)
+
+    assert done.returncode == USAGE and cause in done.stderr
