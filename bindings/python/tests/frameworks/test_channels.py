@@ -70,7 +70,7 @@ def test_an_application_in_two_servers_a_worker_and_a_command(deployment: Deploy
 
                 # A server that stops delivers its last message and raises no alarm, but a killed worker does.
                 observer = deployment.observer()
-                await asyncio.to_thread(observer.wait_for, 5, timeout=DEADLINE)
+                await asyncio.to_thread(observer.wait_for, 4, timeout=DEADLINE)
                 left = observer.events(gossip.MemberLeft)
                 second.process.terminate()
                 assert await ann.receive_bytes() == b"gone"
@@ -338,19 +338,14 @@ def test_invalid_input_is_refused_or_logged(
 def test_the_seed_port_passes_to_the_workers_that_remain(make_layer: MakeLayer, deployment: Deployment) -> None:
     old, new, command = make_layer(name="old"), make_layer(name="new"), make_layer()
     run(old.start())
-    observer = deployment.observer()
-
-    def seeds() -> list[str]:
-        return [member.name.partition("-")[0] for member in observer if member.port == deployment.port]
-
-    eventually(lambda: seeds() == ["old"])
+    assert deployment.observer().wait_ready(DEADLINE)
     channel = run(new.new_channel())
     run(old.close())
     run(command.send(channel, numbered(1)))
     run(command.close())
 
     assert run(new.receive(channel)) == numbered(1)
-    eventually(lambda: seeds() == ["new"])
+    eventually(new._processes.get().node._node._core.holds_seed_port)
 
 
 def test_a_process_that_reaches_no_seed_says_so(

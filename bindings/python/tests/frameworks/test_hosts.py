@@ -1,18 +1,12 @@
 """The ports and addresses of the backends, on hosts with a firewall or two networks."""
 
-import logging
-from queue import SimpleQueue
 from typing import Any
-from unittest.mock import Mock, PropertyMock
 
-import gossip
 import pytest
-from gossip.contrib import _seed_port
 from gossip.contrib._worker_settings import WorkerSettings
 from process.crash_lab import Lab
 from process.test_crashes import MakeLab
 from process.test_crashes import make_lab as make_lab
-from support import DEADLINE
 
 from frameworks.sites import Site, recipe
 from frameworks.sites import site as site
@@ -24,6 +18,8 @@ from settings import layer
 from gossip.contrib._worker_node import Role, WorkerNode, pool_or_settings
 node = WorkerNode(pool_or_settings(None, layer["CONFIG"]), logging.getLogger("gossip.channels"), lambda: Role.SERVER)
 node.subscribe("news")
+node.wait_for_seed_port()
+print("listening")
 node.pool().wait_for(int(sys.argv[1]))
 print(f"members {sorted(member.host for member in node.pool())}")
 signal.pause()
@@ -55,10 +51,10 @@ def two_hosts(site: Site, lab: Lab) -> list[list[str]]:
 
 def test_the_manuals_settings_work_behind_a_firewall(site: Site, make_lab: MakeLab) -> None:
     web1, web2 = two_hosts(site, make_lab(2))
-    server = site.python("-c", SERVER, "4", inside=web1)
+    server = site.python("-c", SERVER, "2", inside=web1)
     worker = site.python("manage.py", "runworker", "jobs", inside=web2)
 
-    assert server.says("members .*") == f"members {['10.78.0.2'] * 2 + ['10.78.1.2'] * 2}"
+    assert server.says("members .*") == f"members {['10.78.0.2', '10.78.1.2']}"
     assert site.command("job", inside=web1).end() == (0, "")
     assert worker.says("job done") and worker.warnings() == server.warnings() == []
 
@@ -68,35 +64,19 @@ def test_the_only_seed_may_resolve_to_loopback(site: Site, make_lab: MakeLab, se
     web1, web2 = two_hosts(site, make_lab(2))
     address: dict[str, Any] = {setting: "10.78.0.2"}
     for _ in range(2):
-        site.python("-c", SERVER, "5", inside=web1, seeds="web1", **address)
-    site.python("-c", SERVER, "5", inside=web2, seeds="web1")
+        site.python("-c", SERVER, "3", inside=web1, seeds="web1", **address)
+    site.python("-c", SERVER, "3", inside=web2, seeds="web1")
 
     for server in site.programs:
-        assert server.says("members .*") == f"members {['10.78.0.2'] * 3 + ['10.78.1.2'] * 2}"
-
-
-def test_the_seed_waits_for_a_worker_that_is_slow_to_choose_its_address(monkeypatch: pytest.MonkeyPatch) -> None:
-    worker, hosts, advertised = Mock(), iter(["172.30.1.2"] * 3), SimpleQueue[str]()
-    type(worker.local_node).host = PropertyMock(side_effect=lambda: next(hosts, "10.78.1.2"))
-
-    def open_node(config: gossip.Config) -> None:
-        advertised.put(config.advertise_addr)
-        raise gossip.ClosedError("the test needs no node")
-
-    monkeypatch.setattr(_seed_port, "Gossip", open_node)
-    monkeypatch.setattr(_seed_port, "resolve", set)
-    monkeypatch.setattr(_seed_port, "source_towards", lambda *_: "10.78.1.2")
-    monkeypatch.setattr(_seed_port, "CHOICE_TIMEOUT", DEADLINE)
-    seed = _seed_port.SeedPort(WorkerSettings({"seeds": ["10.78.0.2"]}), worker, logging.getLogger("gossip.channels"))
-
-    assert advertised.get(timeout=DEADLINE) == "10.78.1.2"
-    seed.close()
+        assert server.says("members .*") == f"members {['10.78.0.2', '10.78.0.2', '10.78.1.2']}"
 
 
 def test_a_seed_that_has_guessed_the_wrong_network_says_so(site: Site, make_lab: MakeLab) -> None:
     web1, web2 = two_hosts(site, make_lab(2))
     server = site.python("-c", SERVER, "2", inside=web1, seeds="web1")
-    server.says("members")
+    server.says("listening")
+    neighbour = site.python("-c", SERVER, "2", inside=web1, seeds="web1")
+    assert server.says("members") and neighbour.says("members")
     site.python("-c", SERVER, "2", inside=web2, seeds="web1")
 
     assert server.says("advertises 172.30.0.2, but reaches .* from 10.78.0.2.*set advertise_addr")
@@ -105,8 +85,8 @@ def test_a_seed_that_has_guessed_the_wrong_network_says_so(site: Site, make_lab:
 def test_a_firewall_that_admits_only_the_seed_port_is_named(site: Site, make_lab: MakeLab) -> None:
     web1, web2 = two_hosts(site, make_lab(2))
     hurried = "from gossip.contrib import _firewall; _firewall.INTERVAL = 0.1" + SERVER
-    admitted = site.python("-c", hurried, "4", inside=web1)
-    blocked = site.python("-c", hurried, "4", inside=web2, worker_ports=9000)
+    admitted = site.python("-c", hurried, "2", inside=web1)
+    blocked = site.python("-c", hurried, "2", inside=web2, worker_ports=9000)
 
     assert admitted.says("cannot connect to .* at 10.78.1.2:9000.*set worker_ports")
     assert "cannot connect to" not in blocked.output()
@@ -115,7 +95,7 @@ def test_a_firewall_that_admits_only_the_seed_port_is_named(site: Site, make_lab
 def test_an_exhausted_range_is_named(site: Site, make_lab: MakeLab) -> None:
     host = make_lab(1).hosts[0].inside()
     site.settings = {"worker_ports": "7946-7948"}
-    for count in ("2", "3"):
+    for count in ("1", "2"):
         site.python("-c", SERVER, count, inside=host).says("members")
     status, output = site.python("-c", SERVER, "1", inside=host).end()
 
@@ -147,14 +127,14 @@ asyncio.run(get_channel_layer().start())
 node = get_channel_layer()._processes.get().node
 node.wait_for_seed_port()
 print("listening")
-node.pool().wait_for(lambda pool: sorted(member.host for member in pool) == ["10.78.0.2"] * 2 + ["10.78.1.2"] * 2)
+node.pool().wait_for(lambda pool: sorted(member.host for member in pool) == ["10.78.0.2"] * 2 + ["10.78.1.2"])
 print("one network")
 signal.pause()
 """
     # Without DNS, a name that the file lacks fails at once.
     (switch := site.folder / "nsswitch.conf").write_text("hosts: files\n")
     only_files = ["sh", "-ec", 'mount --bind "$0" /etc/nsswitch.conf; exec "$@"', str(switch)]
-    servers = [site.python("-c", program, inside=host + only_files, seeds="tasks.web") for host in (web1, web2)]
+    servers = [site.python("-c", program, inside=host + only_files, seeds="tasks.web") for host in (web1, web1, web2)]
     for server in servers:
         server.says("listening")
     for number in range(2):

@@ -37,4 +37,4 @@ print(nodes())
 
 
 def test_forgotten_layers_close_and_a_kept_one_works(site: Site) -> None:
-    assert site.python("-c", PROGRAM).end() == (0, "2 {'type': 'said'}\n0\n")
+    assert site.python("-c", PROGRAM).end() == (0, "1 {'type': 'said'}\n0\n")

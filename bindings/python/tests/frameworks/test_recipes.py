@@ -22,11 +22,11 @@ def test_a_site_without_websockets_runs_jobs_and_stops_quietly(site: Site, name:
 
     assert site.command("job", bind_addr="127.0.0.3").end() == (0, "")
     worker.says("job done")
-    observer.wait_for(lambda pool: len(pool) == 5, timeout=DEADLINE)
+    observer.wait_for(lambda pool: len(pool) == 3, timeout=DEADLINE)
     left = observer.events(gossip.MemberLeft)
     assert worker.stop() == 0
     server.stop()
-    assert not any(left.get(DEADLINE).failed for _ in range(4))
+    assert not any(left.get(DEADLINE).failed for _ in range(2))
     assert worker.warnings() == server.warnings() == []
 
 
@@ -55,9 +55,9 @@ def test_the_lifespan_of_socketio_joins_and_leaves(site: Site, module: str) -> N
     server = site.python("-m", "uvicorn", "--port", "0", f"{module}:app")
     server.url()
     observer = site.observer()
-    observer.wait_for(3, timeout=DEADLINE)
+    observer.wait_for(2, timeout=DEADLINE)
     left = observer.events(gossip.MemberLeft)
     server.stop()
 
-    assert not any(left.get(DEADLINE).failed for _ in range(2))
+    assert not left.get(DEADLINE).failed
     assert not server.warnings()

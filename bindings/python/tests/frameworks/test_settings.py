@@ -30,9 +30,8 @@ def test_a_seed_without_a_port_gets_the_seed_port(seed: Any, completed: str) -> 
 def test_without_seeds_only_this_host_has_access() -> None:
     settings = WorkerSettings({})
 
-    assert settings.node(0).bind_addr == ("127.0.0.1",) and settings.pool.seeds == ("127.0.0.1:7946",)
-    assert settings.node(0).name != settings.node(0).name
-    assert WorkerSettings({"seeds": "web.example"}).node(0).bind_addr == gossip.Config().bind_addr
+    assert settings.node().bind_addr == ("127.0.0.1",) and settings.pool.seeds == ("127.0.0.1:7946",)
+    assert WorkerSettings({"seeds": "web.example"}).node().bind_addr == gossip.Config().bind_addr
 
 
 @pytest.mark.parametrize(
@@ -49,7 +48,7 @@ def test_without_seeds_only_this_host_has_access() -> None:
     ],
 )
 def test_local_seeds_without_a_key_give_the_network_no_access(settings: dict[str, Any], addresses: Any) -> None:
-    assert WorkerSettings(settings).node(0).bind_addr == addresses
+    assert WorkerSettings(settings).node().bind_addr == addresses
 
 
 @pytest.mark.parametrize(

@@ -76,7 +76,7 @@ def test_clients_of_three_servers_share_rooms(deployment: Deployment, monkeypatc
 
             # A server that stops raises no alarm, but one that is killed does.
             observer = deployment.observer()
-            await asyncio.to_thread(observer.wait_for, 5, timeout=DEADLINE)
+            await asyncio.to_thread(observer.wait_for, 4, timeout=DEADLINE)
             left = observer.events(gossip.MemberLeft)
             uvicorn.process.terminate()
             assert not (await asyncio.to_thread(left.get, DEADLINE)).failed

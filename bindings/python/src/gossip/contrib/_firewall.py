@@ -8,6 +8,7 @@ import socket
 from contextlib import suppress
 from threading import Event
 
+from .._node import Gossip
 from .._pool import Pool
 from .._types import Member
 from ..errors import ClosedError
@@ -21,24 +22,25 @@ CONNECT_TIMEOUT = 2.0
 """Seconds. Linux repeats a lost SYN after one second."""
 
 
-def watch_firewalls(pool: Pool, seed_port: int, closing: Event, log: logging.Logger) -> None:
-    """Checks one worker for each new seed on another host, until the pool closes."""
+def watch_firewalls(node: Gossip, pool: Pool, closing: Event, log: logging.Logger) -> None:
+    """While this process is the seed of its host, checks one worker on each other host."""
+    seed_port = node.config.bind_port
     checked: set[str] = set()
     suspects: set[str] = set()
     with suppress(ClosedError):
         while not closing.wait(INTERVAL):
-            members = [member for member in pool if member.host != pool.local_node.host]
+            if not node._core.holds_seed_port():
+                continue
+            members = [member for member in pool if member.host != pool.local_node.host and member.port != seed_port]
             names = {member.name for member in members}
             checked, suspects = checked & names, suspects & names
-            for seed, worker in _processes_with_seeds(members, seed_port):
-                if worker.name in checked:
-                    continue
-                if _accepts(worker) or not _accepts(seed):
+            for worker in _one_on_each_new_host(members, checked):
+                if _accepts(worker.host, worker.port) or not _accepts(worker.host, seed_port):
                     checked.add(worker.name)
-                # One failure may be a lost packet.
+                # One failure may be a lost packet, or a process that has just ended.
                 elif worker.name not in suspects:
                     suspects.add(worker.name)
-                else:
+                elif worker.name in pool:
                     checked.add(worker.name)
                     text = (
                         "cannot connect to %r at %s, although its host admits port %d, so it misses messages; "
@@ -47,17 +49,12 @@ def watch_firewalls(pool: Pool, seed_port: int, closing: Event, log: logging.Log
                     log.warning(text, worker.name, worker.endpoint, seed_port)
 
 
-def _processes_with_seeds(members: list[Member], seed_port: int) -> list[tuple[Member, Member]]:
-    """Pairs each seed with the worker of its process. Their names differ only in the suffix."""
-
-    def process(member: Member) -> tuple[str, str]:
-        return member.host, member.name.rpartition("-")[0]
-
-    seeds = {process(member): member for member in members if member.port == seed_port}
-    return [(seeds[process(each)], each) for each in members if each.port != seed_port and process(each) in seeds]
+def _one_on_each_new_host(members: list[Member], checked: set[str]) -> list[Member]:
+    known = {member.host for member in members if member.name in checked}
+    return list({member.host: member for member in members if member.host not in known}.values())
 
 
-def _accepts(member: Member) -> bool:
-    with suppress(OSError), socket.create_connection((member.host, member.port), CONNECT_TIMEOUT):
+def _accepts(host: str, port: int) -> bool:
+    with suppress(OSError), socket.create_connection((host, port), CONNECT_TIMEOUT):
         return True
     return False

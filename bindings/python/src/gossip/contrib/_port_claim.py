@@ -20,8 +20,8 @@ T = TypeVar("T")
 ANSWER_TIMEOUT = 1.5
 """Seconds within which a backend that holds the port answers a claim. It checks four times a second."""
 
-HANDOVER_TIMEOUT = 10.0
-"""Seconds within which it then frees the port. Its node leaves first, which may take 5 s."""
+HANDOVER_TIMEOUT = 5.0
+"""Seconds within which the port is then free. Other backends on the host may get it first, and must give way too."""
 
 RETRY = 0.05
 """Seconds between attempts to bind the port."""

@@ -5,7 +5,7 @@ import logging
 import os
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from contextvars import copy_context
 from enum import Enum, auto
 from threading import Lock, Thread
@@ -19,12 +19,11 @@ from .._pool import Pool
 from .._publications import Publication, PublicationsLost
 from .._signal_mask import with_signals_blocked
 from .._subscription import Subscription
-from .._types import Readiness
+from .._wait import monotonic
 from ..errors import ClosedError, GossipError, JoinError
 from ._absent_seeds import tolerate_absent_seeds
 from ._seed_addresses import is_this_host, resolve
 from ._seed_port import SeedPort
-from ._worker_ports import bind_within
 from ._worker_settings import WorkerSettings
 
 __all__ = ["Publications", "Role", "WorkerNode", "pool_or_settings"]
@@ -108,8 +107,8 @@ class WorkerNode:
             if self._has_offered_seed or not isinstance(self._source, WorkerSettings):
                 return
             self._has_offered_seed = True
-            if self._source.seed_port:
-                self._seed = SeedPort(self._source, pool, self._log, is_stand_in)
+            if self._node is not None and self._source.seed_port:
+                self._seed = SeedPort(self._source, self._node, self._log, is_stand_in)
                 self._opened.callback(self._seed.close)
             with_signals_blocked(Thread(target=self._watch_start, args=(pool,), name="gossip-join", daemon=True).start)
 
@@ -119,7 +118,7 @@ class WorkerNode:
             self._seed.tried.wait(JOIN_TIMEOUT)
 
     def replace_missing_seed(self) -> None:
-        """Lets the other hosts find a process that only sends. It leaves the port alone while the pool has a seed."""
+        """Lets the other hosts find a process that only sends. It leaves the port alone while an agent is a seed."""
         if self._has_offered_seed or not isinstance(settings := self._source, WorkerSettings):
             return
         if any(member.port == settings.seed_port for member in self.pool()):
@@ -189,10 +188,11 @@ class WorkerNode:
         return self._node.pool(self._source.pool.id)
 
     def _start(self, settings: WorkerSettings) -> Gossip:
-        config = settings.node(0)
         with ExitStack() as stack:
-            stack.enter_context(tolerate_absent_seeds(config.name, settings.pool.id))
-            node = bind_within(settings.ports, config, settings.seed_port) if settings.ports else Gossip(config)
+            node = stack.enter_context(closing(Gossip(settings.node())))
+            # Only `offer_seed` opens the seed port.
+            node._core.use_seed_port([])
+            stack.enter_context(tolerate_absent_seeds(node.node_name, settings.pool.id))
             stack.enter_context(node).register_pool(settings.pool)
             self._opened = stack.pop_all()
         return node
@@ -204,8 +204,11 @@ class WorkerNode:
 
     def _await_seeds(self, pool: Pool) -> None:
         only_sends = not self._has_offered_seed
-        if only_sends and pool.wait_ready(JOIN_TIMEOUT) is Readiness.ALONE:
-            self.replace_missing_seed()
+        deadline = monotonic() + JOIN_TIMEOUT
+        if only_sends and not pool.wait_ready(JOIN_TIMEOUT):
+            # A worker is alone at once if its own host's seed port is closed.
+            if not self._meets_other_process(pool, max(0.0, deadline - monotonic())):
+                self.replace_missing_seed()
         if not self._check_seeds(pool) or not only_sends or self._role() is not Role.COMMAND:
             return
         # If this process is the seed, those on other hosts try it once in each `reconnect_interval`.
@@ -214,13 +217,13 @@ class WorkerNode:
 
     def _check_seeds(self, pool: Pool) -> bool:
         """Warns and returns false unless a seed accepts this process. That may be its own seed."""
-        if self._lists_other_process(pool):
+        if len(pool) > 1:
             return True
         self.wait_for_seed_port()
         try:
             pool.join(pool.config.seeds, timeout=JOIN_TIMEOUT)
         except (JoinError, TimeoutError) as error:
-            if not self._lists_other_process(pool):
+            if len(pool) == 1:
                 self._warn_of_isolation(pool, str(error))
                 return False
         return True
@@ -233,11 +236,7 @@ class WorkerNode:
 
     def _meets_other_process(self, pool: Pool, timeout: float) -> bool:
         try:
-            pool.wait_for(self._lists_other_process, timeout=timeout)
+            pool.wait_for(lambda pool: len(pool) > 1, timeout=timeout)
         except TimeoutError:
             return False
         return True
-
-    def _lists_other_process(self, pool: Pool) -> bool:
-        own = (pool.local_node.name, self._seed and self._seed.name)
-        return any(member.name not in own for member in pool)

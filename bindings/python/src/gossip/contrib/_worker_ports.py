@@ -1,13 +1,8 @@
 """The setting `worker_ports`, which confines the nodes of a backend to the ports that a firewall admits."""
 
-import errno
 import re
-from random import SystemRandom
 
-from .._config import Config
-from .._node import Gossip
-
-__all__ = ["bind_within", "port_range"]
+__all__ = ["port_range"]
 
 
 def port_range(value: object) -> range | None:
@@ -23,18 +18,3 @@ def port_range(value: object) -> range | None:
         if 1 <= first <= last <= 65535:
             return range(first, last + 1)
     raise ValueError(f"worker_ports is {value!r}, must be a range of ports from 1 to 65535, such as '7947-7999'")
-
-
-def bind_within(ports: range, config: Config, seed_port: int) -> Gossip:
-    """Creates a node on any free port of the range, except the seed port."""
-    # In random order, because members may still send to the port of a process that has just ended.
-    for port in SystemRandom().sample(ports, len(ports)):
-        if port == seed_port:
-            continue
-        try:
-            return Gossip(config.replace(bind_port=port))
-        except OSError as error:
-            if error.errno != errno.EADDRINUSE:
-                raise
-    text = f"all worker_ports ({ports[0]}-{ports[-1]}) are in use; widen the range, because each process needs a port"
-    raise OSError(errno.EADDRINUSE, text)

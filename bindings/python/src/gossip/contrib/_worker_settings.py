@@ -2,17 +2,16 @@
 
 import os
 import re
-import secrets
 import socket
 from dataclasses import fields
-from ipaddress import IPv4Address, IPv6Address, ip_address
+from ipaddress import ip_address
 from typing import Any
 
 from .._config import Config, PoolConfig
 from ._seed_addresses import is_loopback
 from ._worker_ports import port_range
 
-__all__ = ["WorkerSettings", "bound_addresses"]
+__all__ = ["WorkerSettings"]
 
 LOOPBACK = "127.0.0.1"
 
@@ -43,7 +42,7 @@ class WorkerSettings:
         if not of_pool.get("seeds"):
             # Without seeds there are no other hosts, so the network gets no access.
             of_node.setdefault("bind_addr", LOOPBACK)
-            address = str(bound_addresses(Config(**of_node))[0])
+            address = _first_address(Config(**of_node))
             of_pool["seeds"] = [{"0.0.0.0": LOOPBACK, "::": "::1"}.get(address, address)]
         self._node = Config(**of_node)
         self.seed_port: int = self._node.bind_port
@@ -64,14 +63,14 @@ class WorkerSettings:
         """Returns the start of the names of this process's nodes."""
         return f"{self._node.name or socket.gethostname()}-{os.getpid()}"
 
-    def node(self, port: int) -> Config:
-        """Returns the settings of a node with a new name. Containers can share both host name and process id."""
-        return self._node.replace(name=f"{self.family()}-{secrets.token_hex(3)}", bind_port=port)
+    def node(self) -> Config:
+        """Returns the settings of a worker."""
+        return self._node.replace(worker_ports=f"{self.ports[0]}-{self.ports[-1]}" if self.ports else "0")
 
 
-def bound_addresses(config: Config) -> list[IPv4Address | IPv6Address]:
-    """Returns the addresses in `bind_addr`. The core has checked it, so all other characters are separators."""
-    return [ip_address(text) for item in config.bind_addr for text in re.findall("[0-9A-Fa-f.:]+", str(item))]
+def _first_address(config: Config) -> str:
+    """The core has checked `bind_addr`, so all characters that can't be in an address are separators."""
+    return str(ip_address(re.findall("[0-9A-Fa-f.:]+", ",".join(map(str, config.bind_addr)))[0]))
 
 
 def _host(seed: str) -> str:
@@ -81,7 +80,7 @@ def _host(seed: str) -> str:
 
 
 def _with_port(seed: str, port: int) -> str:
-    """Completes a seed. The pool would add the port of its own node, which is a random one."""
+    """Completes a seed, so that its host can be split off, and warnings show its port."""
     name, slash, host = seed.strip().rpartition("/")
     if host.startswith("dnssrv+") or re.fullmatch(r"(\[.*\]|[^:]*):\d+", host):
         return seed.strip()
