@@ -111,6 +111,7 @@ class LayerProcess:
             except ValueError:
                 text = "dropped an invalid publication from %r; check that only Channels uses the prefix %r"
                 self._log.warning(text, event.sender, self._prefix)
+        self._closing.set()
         self.boxes.close()
 
     def _apply(self, publication: Publication) -> None:

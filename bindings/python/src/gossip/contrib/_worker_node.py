@@ -12,6 +12,7 @@ from threading import Lock, Thread
 from typing import Any
 
 from .. import aio
+from .._connect import ConnectedPool
 from .._lifecycle import call_before_leave, cancel_before_leave
 from .._logging import print_warnings
 from .._node import Gossip
@@ -20,6 +21,7 @@ from .._publications import Publication, PublicationsLost
 from .._signal_mask import with_signals_blocked
 from .._subscription import Subscription
 from .._wait import monotonic
+from .._worker import Worker
 from ..errors import ClosedError, GossipError, JoinError
 from ._absent_seeds import tolerate_absent_seeds
 from ._seed_addresses import is_this_host, resolve
@@ -66,7 +68,16 @@ class WorkerNode:
     each call.
     """
 
-    def __init__(self, source: Pool | WorkerSettings, log: logging.Logger, role: Callable[[], Role]) -> None:
+    def __init__(
+        self,
+        source: Pool | WorkerSettings,
+        log: logging.Logger,
+        role: Callable[[], Role],
+        on_end: Callable[[], object] = lambda: None,
+    ) -> None:
+        """`on_end` is called if the node of `connect` closes before the backend, as after an isolated test."""
+        self._on_end = on_end
+        self._worker: Worker | None = None
         self._source, self._log, self._role = source, log, role
         self._process = os.getpid()
         self._lock = Lock()
@@ -91,6 +102,9 @@ class WorkerNode:
 
     def joined_pool(self) -> Pool:
         """Returns the pool for sending. The first call waits for a seed, and warns if there is none."""
+        if isinstance(self._source, ConnectedPool):
+            # It waits for readiness itself. A sender holds no block, so the end of a script's own block still leaves.
+            return self._source
         pool = self.pool()
         with self._joining:
             if not self._has_awaited_seeds and self._node is not None:
@@ -132,6 +146,10 @@ class WorkerNode:
         A process that subscribes is a server and stays for long, so it also offers to be the seed of its host.
         """
         self.offer_seed()
+        if self._worker is not None:
+            # A server may start before it is ready, but not if it never will be.
+            self._worker.settled.wait(0, self._worker.grace_end)
+            self._worker.raise_failure()
         subscription = self.pool().subscribe(subject, prefix=prefix)
         with self._lock:
             if self._is_closed:
@@ -170,6 +188,9 @@ class WorkerNode:
     def _open(self) -> Pool:
         if self._is_closed:
             raise ClosedError("the backend is closed")
+        if isinstance(self._source, ConnectedPool):
+            self._worker = self._worker or self._hold(self._source)
+            return self._worker.pool
         if isinstance(self._source, Pool):
             return self._source
         if self._node is None:
@@ -186,6 +207,20 @@ class WorkerNode:
             # The package's own handler would allow only a second for the last publications, and not report a failure.
             call_before_leave(self.close)
         return self._node.pool(self._source.pool.id)
+
+    def _hold(self, pool: ConnectedPool) -> Worker:
+        """Keeps the node open until `close`, so that the end of a program's block doesn't end the subscriptions."""
+        if self._role() is not Role.TEST:
+            print_warnings(self._log)
+        worker = pool._connection.hold()
+        self._opened.callback(lambda: worker.warn(worker.release()))
+        worker.at_end.callback(self._on_worker_end)
+        return worker
+
+    def _on_worker_end(self) -> None:
+        if not self._is_closed:
+            self._on_end()
+            self._publisher.shutdown(wait=False)
 
     def _start(self, settings: WorkerSettings) -> Gossip:
         with ExitStack() as stack:

@@ -10,8 +10,8 @@ The manual's page docs/python-frameworks.md explains how to deploy it, and lists
 **Settings.** Further keys of `CONFIG` are `worker_ports`, such as `"7947-7999"`, and the fields of `gossip.Config` and
 `gossip.PoolConfig`. Each process opens a node when it first needs one, also after a fork. One process on each host also
 listens on `bind_port` (7946), and another takes over when it ends. A process that only sends does so only if its host
-is a seed, and no seed is running. If your program has a node already, pass `pool` instead of settings. The layer then
-prints nothing until you set up logging.
+is a seed, and no seed is running. If your program has a node already, pass `pool` instead of settings. Unless that is
+the result of `gossip.connect`, the layer then prints nothing until you set up logging.
 
 **Losses.** If a process may have missed messages, it logs a warning to `gossip.channels`. Consumers that have joined
 the group `gossip.lost` also receive `{"type": "gossip.lost"}`, so their method `gossip_lost` can make the client
@@ -100,12 +100,13 @@ class GossipChannelLayer(BaseChannelLayer):  # type: ignore[misc,unused-ignore]
 
         def make_process() -> LayerProcess:
             boxes = Mailboxes(limits, _encode({"type": LOST_GROUP}))
-            process = LayerProcess(WorkerNode(source, log, _role), boxes, f"channels:{prefix}", log)
+            process = LayerProcess(WorkerNode(source, log, _role, processes.take), boxes, f"channels:{prefix}", log)
             if pool is None:
                 _owners[process] = owner
             return process
 
-        self._processes = PerProcess(make_process)
+        processes: PerProcess[LayerProcess] = PerProcess(make_process)
+        self._processes = processes
 
     async def start(self) -> None:
         """Joins the other processes, and listens to them. The first consumer of a process does this too."""

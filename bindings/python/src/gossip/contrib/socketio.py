@@ -7,7 +7,8 @@ The manual's page docs/python-frameworks.md explains how to deploy them, and lis
 **Settings.** Further keywords are `worker_ports`, such as `"7947-7999"`, and the fields of `gossip.Config` and
 `gossip.PoolConfig`. Each process opens a node when it first needs one, so a manager may be created before a fork. One
 process on each host also listens on `bind_port` (7946), and another takes over when it ends. If your program has a node
-already, pass `pool` instead of settings. The manager then prints nothing until you set up logging.
+already, pass `pool` instead of settings. Unless that is the result of `gossip.connect`, the manager then prints
+nothing until you set up logging.
 
 **Losses.** If a server may have missed events, it logs a warning to `gossip.socketio`, and emits `publications_lost`
 without data to its own clients, in every namespace. They stay connected, and should load their state again. Requests
@@ -115,7 +116,9 @@ class _Shared:
         source = pool_or_settings(pool, settings)
         self._subject = f"socket.io:{channel}"
         self._lost_event = lost_event
-        self._processes = PerProcess(lambda: _Process(WorkerNode(source, log, self._role)))
+        self._processes: PerProcess[_Process] = PerProcess(
+            lambda: _Process(WorkerNode(source, log, self._role, self._processes.take))
+        )
         manager.__init__(channel=channel, write_only=write_only, logger=logger, json=json)
 
     @property
