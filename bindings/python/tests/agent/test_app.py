@@ -84,7 +84,7 @@ def test_without_workers_only_the_map_file_can_be_used(host: Host) -> None:
         assert (done.returncode, done.stdout) == (UNREACHABLE, "") and "no process of 'shop'" in done.stderr
 
     file = str(host.folder / "shop.map")
-    host.output("map", "--set", "tea", "4.50", GOSSIP_MAP_FILE=file)
+    assert f"{file} is new or empty" in host.run("map", "--set", "tea", "4.50", GOSSIP_MAP_FILE=file).stderr
     assert host.output("map", "--get", "tea", GOSSIP_MAP_FILE=file) == "4.50"
 
 

@@ -36,12 +36,15 @@ def test_a_layer_keeps_the_node_open_from_its_first_use_until_its_close(pool: go
     assert pool._connection.current() is None
 
 
-def test_the_block_of_a_script_that_only_sends_leaves(pool: gossip.ConnectedPool) -> None:
+def test_the_block_of_a_script_that_only_sends_leaves(
+    pool: gossip.ConnectedPool, caplog: pytest.LogCaptureFixture
+) -> None:
     manager = need("gossip.contrib.socketio").GossipManager(pool=pool, write_only=True)
     with pool, pool.subscribe("socket.io:socketio") as events:
         manager.emit("said", "hello")
         assert isinstance(events.get(DEADLINE), gossip.Publication)
 
+    assert caplog.text.count("no other process was found") == 1
     assert pool._connection.current() is None
 
 

@@ -160,6 +160,8 @@ class WorkerNode:
         """Publishes, and blocks while the log is full."""
         pool = self._published_to or self.joined_pool()
         pool.publish(subject, data)
+        if self._published_to is None and isinstance(pool, ConnectedPool):
+            self._check_audience(pool)
         self._published_to = pool
 
     async def publish_async(self, subject: str, data: bytes) -> None:
@@ -231,6 +233,14 @@ class WorkerNode:
             stack.enter_context(node).register_pool(settings.pool)
             self._opened = stack.pop_all()
         return node
+
+    def _check_audience(self, pool: ConnectedPool) -> None:
+        """A cron job that lacks the variables of its servers is ready, and alone."""
+        if self._worker is None and self._role() is Role.COMMAND and len(pool) == 1:
+            print_warnings(self._log)
+            self._log.warning(
+                "no other process was found, so no server gets the messages; check the settings of connect"
+            )
 
     def _watch_start(self, pool: Pool) -> None:
         with suppress(GossipError):  # The node has closed.

@@ -2,6 +2,7 @@
 
 import argparse
 import io
+import os
 import sys
 from collections.abc import Callable
 from contextlib import ExitStack, redirect_stdout
@@ -24,7 +25,7 @@ DOCTOR_WAIT = 2.0
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Runs `arguments.command`. The node opens when that asks for its agent, so after it has checked its options."""
+    """Runs the command. The node opens when that asks for its agent, so after it has checked its options."""
     if not arguments.app.strip():
         raise Failure("--app is blank; give it the name that the application passes to connect", USAGE)
     for name, option in (("agent", "--agent"), ("token_file", "--token-file"), ("alone", "--as")):
@@ -78,6 +79,11 @@ def _report_no_workers(arguments: argparse.Namespace, pool: Pool) -> None:
         raise Failure(text, UNREACHABLE)
     elif not pool.config.map_file:
         raise Failure(f"{text}; to use its map_file, set GOSSIP_MAP_FILE", UNREACHABLE)
+    elif len(pool.map) == 0:
+        file = os.path.abspath(pool.config.map_file)
+        complain(
+            f"warning: no process of {arguments.app!r} was found, and {file} is new or empty; check GOSSIP_MAP_FILE"
+        )
 
 
 def _deliver(leave: Callable[[], None]) -> None:

@@ -8,6 +8,7 @@ import stat
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 from itertools import chain, islice
 from pathlib import Path
 from typing import Any
@@ -101,9 +102,8 @@ def _save(path: str, lines: Iterable[bytes], *, is_empty: bool) -> None:
         if status is None or stat.S_ISREG(status.st_mode):
             # Write through a symbolic link instead of replacing it.
             target = Path(os.path.realpath(path))
-            if is_empty and status is not None and not _is_blank(target, status):
-                _keep_previous(target)
-            replace_file(target, lines, status)
+            must_keep = is_empty and status is not None and not _is_blank(target, status)
+            replace_file(target, lines, status, partial(_keep_previous, target) if must_keep else None)
         else:
             with open(path, "wb") as file:
                 file.writelines(lines)

@@ -3,14 +3,19 @@
 import os
 import stat
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
 __all__ = ["replace_file"]
 
 
-def replace_file(target: Path, pieces: Iterable[bytes], status: os.stat_result | None) -> None:
+def replace_file(
+    target: Path,
+    pieces: Iterable[bytes],
+    status: os.stat_result | None,
+    before_rename: Callable[[], None] | None = None,
+) -> None:
     """Replaces a file atomically, with the mode and owner of `status`. Without it, only this user can read it."""
     descriptor, name = tempfile.mkstemp(prefix=f".{target.name[:50]}.", dir=target.parent)
     try:
@@ -22,6 +27,8 @@ def replace_file(target: Path, pieces: Iterable[bytes], status: os.stat_result |
             file.writelines(pieces)
             file.flush()
             os.fsync(descriptor)
+        if before_rename is not None:
+            before_rename()
         os.replace(name, target)
     except BaseException:
         os.unlink(name)
