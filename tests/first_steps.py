@@ -5,17 +5,17 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+from demo.terminal import run_first_program
 from jobs import ROOT
 
 # A program, and the first command after it.
 STEP = re.compile(r"<!-- tested: \w+ -->\n```\w+\n(.*?)```.*?```sh\n(make run FILE=)(\S+)", re.DOTALL)
-OUTPUTS = {"hello.c": "hello from ada\n", "hello.py": "ada b'HELLO'\nb'on'\nb'welcome'\n"}
+FILES = ["hello.py", "hello.c"]
 # For all commands together. CPU time doesn't depend on what else the machine runs.
 CPU_SECONDS = 30
 
@@ -35,15 +35,19 @@ def main() -> None:
     # A make below another one would print its folder.
     for variable in ("MAKEFLAGS", "MAKELEVEL"):
         os.environ.pop(variable, None)
-    outputs = {}
+    steps = STEP.findall((ROOT / "README.md").read_text(encoding="utf-8"))
+    if [name for *_, name in steps] != FILES:
+        sys.exit(f"the README should run {FILES}")
     # The user may have files of these names in the clone.
     with tempfile.TemporaryDirectory(prefix="my programs ") as folder:
-        for program, command, name in STEP.findall((ROOT / "README.md").read_text(encoding="utf-8")):
+        for program, command, name in steps:
             file = Path(folder, name)
             file.write_text(program, encoding="utf-8")
-            outputs[name] = output_of(command + shlex.quote(str(file)))
-    if outputs != OUTPUTS:
-        sys.exit(f"the programs printed {outputs} instead of {OUTPUTS}")
+            words = f"{command}{file}".split(maxsplit=2)
+            print("$", *words, flush=True)
+            print(output := run_first_program(file.suffix, words, ROOT), end="")
+            if "Compiling" in output:
+                sys.exit("the command has built the library again")
     if not output_of("make gossip ARGS=--version").startswith("gossip "):
         sys.exit("make gossip printed no version")
 

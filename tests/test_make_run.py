@@ -10,7 +10,8 @@ import unittest
 from contextlib import suppress
 from pathlib import Path
 
-from first_steps import OUTPUTS, STEP
+from demo.terminal import run_first_program
+from first_steps import FILES, STEP
 from jobs import ROOT, TARGET
 
 PATIENCE = 120
@@ -101,8 +102,10 @@ class Commands(unittest.TestCase):
 
     def test_the_programs_of_the_readme_run(self) -> None:
         steps = STEP.findall((ROOT / "README.md").read_text(encoding="utf-8"))
-        outputs = {name: self.output_of(self.start("run", self.save(name, text))) for text, _, name in steps}
-        self.assertEqual(outputs, OUTPUTS)
+        self.assertEqual([name for *_, name in steps], FILES)
+        for text, _, name in steps:
+            command = ["make", "--old-file=built", "run", self.save(name, text)]
+            run_first_program(Path(name).suffix, command, self.clone, self.variables)
 
     def test_a_cpp_program_gets_the_users_flags(self) -> None:
         text = "#include <gossip/gossip.hpp>\n#include <cstdio>\nint main() { gossip::config c; std::putchar(LETTER); }"

@@ -12,6 +12,18 @@ from .tables import HEADLINE_SAMPLES, THIS_LIBRARY, Row, Table, grouped, line
 DOCUMENT = BENCH / "results.md"
 INTRO = BENCH / "harness" / "results_intro.txt"
 PICTURES = BENCH / "results"
+BOTH_BUILDS = "Rows with † show the optimised build, and the others the plain build."
+# The README's readers don't know the terms of the manual.
+PLAIN_WORDS = {
+    " (`ProbeInterval` 1 s, `SuspicionMult` 4)": ", LAN defaults",
+    "goes silent": "stops responding",
+    " node: resident": " process: resident",
+    "requests, 64 in flight": "calls, 64 at a time",
+    BOTH_BUILDS: (
+        "Rows with † use `make install OPTIMISE=1`, which compiles longer and runs faster. "
+        "The others use the default build."
+    ),
+}
 
 
 def write(results: list[Result]) -> None:
@@ -55,6 +67,8 @@ def readme(results: list[Result]) -> str:
     shown = [result for result in results if any(row.in_readme for row in result.table.rows)]
     rows = [with_language(row) for row in rows_of(shown) if row.in_readme]
     table = f"{listing(marked(rows))}\n\n{build_of(rows)}"
+    for term, plain in PLAIN_WORDS.items():
+        table = table.replace(term, plain)
     return f"{table}\n\n{NOT_IDLE}" if any(result.machine.is_busy() for result in shown) else table
 
 
@@ -71,7 +85,7 @@ def build_of(rows: list[Row]) -> str:
         return "The table shows the plain build."
     if all(row.is_optimised for row in rows):
         return "The table shows the optimised build."
-    return "Rows with † show the optimised build, and the others the plain build."
+    return BOTH_BUILDS
 
 
 def with_language(row: Row) -> Row:

@@ -29,8 +29,8 @@ def start(name: str) -> gossip.Gossip:
 def run(block: str) -> list[str]:
     """Runs a block, and returns the lines that it has printed."""
     with start("ada") as node, start("bob") as bob:
-        pool = node.register_pool(gossip.PoolConfig.lan(1))
-        at_bob = bob.register_pool(gossip.PoolConfig.lan(1))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=64 << 20))
+        at_bob = bob.register_pool(gossip.PoolConfig.lan(1, map_size=64 << 20))
         at_bob.serve("shout", lambda request: request.data.upper())
         bob.register_pool(gossip.PoolConfig.lan(2))
         # tests/interop has real Go nodes. This pool has their framing.

@@ -3,7 +3,7 @@
 
     readme.py COMPILE_C... -- COMPILE_CPP... -- LINK...     the arguments before and after a file on a compiler's line
 
-Every block that follows a `<!-- tested: LANGUAGE -->` mark is run; it must end with status 0 and print something.
+Every block that follows a `<!-- tested: LANGUAGE -->` mark is run, and its output is checked.
 """
 
 from __future__ import annotations
@@ -15,6 +15,8 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+
+from terminal import run_first_program
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
@@ -62,11 +64,8 @@ def main(arguments: list[str]) -> int:
             source = Path(folder) / f"readme.{SUFFIX[language]}"
             source.write_text(text, encoding="utf-8")
             command = command_for(language, source, compilers, link)
-            run = subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=60, check=False)
-            if run.returncode != 0 or not run.stdout.strip():
-                print(f"the first {language} program ended with {run.returncode}", file=sys.stderr)
-                return 1
-            print(f"first program, {language}: {run.stdout.strip()}")
+            output = run_first_program(source.suffix, command, Path(folder))
+            print(f"first program, {language}: {output.splitlines()[0]}")
     return 0
 
 

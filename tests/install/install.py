@@ -360,13 +360,14 @@ class CMake(unittest.TestCase):
         (folder / "service.c").write_text(block("tested: c"))
         (folder / "CMakeLists.txt").write_text(block("tested in tests/install: CMakeLists.txt"))
         build = self.consumers("manual-build", f"-DCMAKE_PREFIX_PATH={TREE}", source=folder)
-        self.assertIn("hello from ada", run(build / "service"))
+        worker = {"GOSSIP_NAME": "ada", "GOSSIP_BIND": "127.0.0.1:0"}
+        self.assertIn("hello from ada", run(build / "service", env=os.environ | worker))
         need("pkg-config")
         tree = WORK / "manual-tree"
         shutil.copytree(TREE, tree, symlinks=True)
         environment = {**loading(), "PKG_CONFIG_PATH": str(tree / "lib/pkgconfig")}
         run("sh", "-euc", block("tested in tests/install: pkg-config"), cwd=folder, env=environment)
-        self.assertIn("hello from ada", run(folder / "service", env=environment))
+        self.assertIn("hello from ada", run(folder / "service", env=environment | worker))
 
 
 if __name__ == "__main__":

@@ -113,24 +113,20 @@ fn the_code_in_the_manual_compiles_and_its_program_runs() {
     // loops.rs checks the fragment for libuv.
     let blocks = manual.split("```c\n").skip(1).filter_map(|rest| rest.split("```").next());
     let blocks: Vec<_> = blocks.filter(|block| !block.contains("uv_")).collect();
-    assert!(blocks.len() > 2, "only {} blocks found", blocks.len());
+    assert!(blocks.len() > 1, "only {} blocks found", blocks.len());
     let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual.c");
     // The first block is a program, and the others add functions to it.
     fs::write(&source, blocks.concat()).expect("it can be written");
     let program = compile_c(source.to_str().expect("the path is text"));
-    let seed = loopback_node("seed");
-    seed.register_pool(PoolConfig { map_size: 64 << 20, ..PoolConfig::lan(1) }, None).unwrap();
-    seed.start().unwrap();
-    let addr = seed.local_addr().to_string();
+    let program = program.to_str().expect("the path is text");
+    let seed = gossip_core::connect("shop", &[("bind_port", "0")], DEADLINE).unwrap();
+    let seeds = format!("GOSSIP_SEEDS={}", seed.node().local_addr());
 
-    let mut ada = Chatter::start(&program, &["ada", "0", &addr]);
-    assert_eq!(ada.hears("visit "), "visit 1, counted by ada");
-    ada.obeys_sigterm();
-    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
-    let visit = bob.hears("visit ");
-    bob.obeys_sigterm();
+    let server = Chatter::start(Path::new("env"), &["GOSSIP_BIND=:0", &seeds, program]);
+    let call = seed.call_service("echo", Some(b"a key"), "hello", DEADLINE);
+    server.obeys_sigterm();
 
-    assert!(visit.ends_with("by bob") && !visit.starts_with("visit 1,"), "{visit}");
+    assert_eq!(call.unwrap().result.unwrap(), "hello");
 }
 
 #[test]

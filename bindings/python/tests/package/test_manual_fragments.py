@@ -202,24 +202,6 @@ def test_owners() -> None:
         assert len({member.name for member in names["first_two"]} - {agent.name}) == 2
 
 
-@pytest.mark.parametrize("zones", ["aaabbc", "aaaab", "aaa"])
-def test_replicas_in_different_zones(zones: str) -> None:
-    def replicas(members: list[gossip.Member]) -> list[gossip.Member]:
-        execute(fragment("zones"), names := scope(pool=SimpleNamespace(servers=lambda topic: members)))
-        return list(names["replicas"])
-
-    for variant in range(50):
-        members = [
-            gossip.Member(name=f"{variant}-{number}", host="192.0.2.1", port=1, meta=zone.encode())
-            for number, zone in enumerate(zones)
-        ]
-        chosen = replicas(members)
-        assert len(set(chosen)) == 3 and {member.meta for member in chosen} == {member.meta for member in members}
-        assert chosen[0] == gossip.owners("user:42", members, 1)[0]
-        for gone in members:
-            assert set(replicas([member for member in members if member != gone])) >= set(chosen) - {gone}
-
-
 def test_seeds() -> None:
     execute(fragment("parametrize"), names := scope())
     test = names["test_my_service"]

@@ -3,25 +3,28 @@
 import asyncio
 import re
 import shlex
+import shutil
+import signal
 import subprocess
-import sys
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
+from http.client import HTTPConnection
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import AsyncMock
+from unittest.mock import Mock
 
 import gossip
 import pytest
-from cli import AgentProcess, environment, run_here
+from connect.hosts import Host, new_address
+from connect.hosts import host as host
 from gossip import aio
-from loops import until
-from support import DEADLINE, ROOT, config, eventually, need, reserved_port
+from support import DEADLINE, ROOT, eventually, need, reserved_port
 
 PAGE = (ROOT / "docs" / "recipes.md").read_text()
 BLOCKS: list[str] = re.findall(r"```\w+\n(.*?)```", PAGE, re.DOTALL)
+
+pool = gossip.connect("shop")
 
 
 def recipe(word: str) -> str:
@@ -30,53 +33,55 @@ def recipe(word: str) -> str:
 
 
 def defined_by(word: str, **names: Any) -> SimpleNamespace:
-    names.update(asyncio=asyncio, gossip=gossip)
     exec(recipe(word), names)
     return SimpleNamespace(**names)
 
 
-def settings(**changes: Any) -> gossip.PoolConfig:
-    return gossip.PoolConfig.lan(1, map_size=64 << 20, **changes)
+def save_shop() -> None:
+    need("fastapi")
+    Path("shop.py").write_text("".join(map(recipe, ("app = FastAPI", "def invoice", "def live_price", "def chat"))))
 
 
-def variables(folder: Path, seed_port: int) -> dict[str, str]:
-    return environment(folder, BIND_ADDR="127.0.0.1", SEEDS=f"127.0.0.1:{seed_port}")
-
-
-@pytest.fixture
-def agent_port(tmp_path: Path) -> Iterator[int]:
-    with reserved_port() as port:
-        address = f"127.0.0.1:{port}"
-        (command,) = re.findall("(gossip agent .*) &", recipe("gossip agent").replace("$BIND_ADDR:7946", address))
-        (option,) = re.findall("Add `(--seed .*?)`", PAGE)
-        command += " " + option.replace("$SEEDS", f"{address},{address}")
-        with closing(AgentProcess(tmp_path, *shlex.split(command)[2:])):
-            yield port
+def export_map_file(host: Host) -> None:
+    name, value = recipe("export").removeprefix("export").strip().split("=")
+    host.set(**{name: value.replace("$PWD", str(Path.cwd()))})
 
 
 @contextmanager
-def uvicorn(folder: Path, seed_port: int) -> Iterator[int]:
-    with reserved_port() as port, (log := folder / f"{port}.log").open("w") as output:
-        command = [sys.executable, "-m", "uvicorn", "site_of_recipes:app", f"--port={port}", f"--app-dir={folder}"]
-        with subprocess.Popen(command, env=variables(folder, seed_port), stdout=output, stderr=output) as process:
-            try:
-                eventually(lambda: "Uvicorn running" in log.read_text())
-                yield port
-                process.terminate()
-                process.wait(DEADLINE)
-            finally:
-                process.kill()
-    assert "Application shutdown complete" in log.read_text() and "Traceback" not in log.read_text()
+def uvicorn(host: Host) -> Iterator[int]:
+    need("uvicorn")
+    with reserved_port() as port:
+        server = host.start("-m", "uvicorn", "shop:app", f"--port={port}")
+        server.says("Uvicorn running")
+        yield port
+        server.end(signal.SIGTERM)
+    assert "Application shutdown complete" in server.output and "Traceback" not in server.output
+
+
+def fetch(port: int, path: str, method: str = "GET") -> tuple[int, bytes]:
+    with closing(HTTPConnection("127.0.0.1", port, timeout=DEADLINE)) as connection:
+        connection.request(method, path)
+        response = connection.getresponse()
+        return response.status, response.read()
+
+
+def wait_until_ready(port: int) -> None:
+    eventually(lambda: fetch(port, "/readyz")[0] == 200)
 
 
 def test_no_block_is_untested_or_longer_than_25_lines() -> None:
-    assert len(BLOCKS) == 8
+    assert len(BLOCKS) == 11
     assert max(block.count("\n") for block in BLOCKS) <= 25
 
 
-def test_two_servers_share_their_rooms(agent_port: int, tmp_path: Path) -> None:
-    aiohttp, *_ = map(need, ("aiohttp", "fastapi", "uvicorn", "wsproto"))
-    (tmp_path / "site_of_recipes.py").write_text(recipe("def lifespan") + recipe("def chat"))
+def test_the_readme_has_the_program_that_the_tests_of_servers_run() -> None:
+    (program,) = re.findall(r"with uvicorn -->\n```python\n.*?```", (ROOT / "README.md").read_text(), re.DOTALL)
+    assert program in (ROOT / "docs" / "python-workers.md").read_text()
+
+
+def test_two_servers_share_their_prices_their_rooms_and_a_background_worker(host: Host) -> None:
+    aiohttp, _ = map(need, ("aiohttp", "wsproto"))
+    save_shop()
 
     async def talk(ports: list[int]) -> None:
         async with aiohttp.ClientSession() as session, asyncio.timeout(DEADLINE):
@@ -94,138 +99,124 @@ def test_two_servers_share_their_rooms(agent_port: int, tmp_path: Path) -> None:
                     for _ in range(count % 4):
                         await hasty.send_str("goodbye")
 
-    with ExitStack() as stack:
-        asyncio.run(talk([stack.enter_context(uvicorn(tmp_path, agent_port)) for _ in range(2)]))
+    async def watch(here: int, there: int) -> None:
+        """A route that missed the close would keep uvicorn from stopping."""
+        url = f"ws://127.0.0.1:{here}/prices/tea"
+        async with asyncio.timeout(DEADLINE), aiohttp.ClientSession() as session, session.ws_connect(url) as client:
+            assert await client.receive_str() == "unknown"
+            fetch(there, "/prices/tea?price=4.50", "PUT")
+            assert await client.receive_str() == "4.50"
+
+    worker = host.start("-c", recipe("def make_invoice"))
+    with uvicorn(host) as first, uvicorn(host) as second:
+        wait_until_ready(first)
+        wait_until_ready(second)
+        asyncio.run(talk([first, second]))
+        asyncio.run(watch(first, second))
+        assert fetch(first, "/invoices/17", "POST") == (200, b'"invoice for 17"')
+        assert worker.end(signal.SIGTERM) == -signal.SIGTERM
 
 
-class Database:
-    def __init__(self) -> None:
-        self.value, self.loads, self.responds = "old", 0, asyncio.Event()
+@pytest.mark.parametrize("min_hosts", ["1", "2"])
+def test_an_outdated_host_waits_or_serves_its_old_price(host: Host, min_hosts: str) -> None:
+    save_shop()
+    addresses = {"old": new_address(), "new": new_address()}
+    for age, address in addresses.items():
+        host.set(GOSSIP_BIND=address, GOSSIP_MAP_FILE=age)
+        with pool:
+            pool.map["price/tea"] = age.encode()
 
-    async def load(self, key: str) -> str:
-        value, self.loads = self.value, self.loads + 1
-        await self.responds.wait()
-        return value
+    host.set(GOSSIP_SEEDS=",".join(addresses.values()), GOSSIP_MIN_HOSTS=min_hosts)
+    host.set(GOSSIP_BIND=addresses["old"], GOSSIP_MAP_FILE="old")
+    with uvicorn(host) as port:
+        if min_hosts == "2":
+            assert fetch(port, "/readyz") == fetch(port, "/prices/tea") == (503, b"")
+        else:
+            eventually(lambda: fetch(port, "/prices/tea") == (200, b'"old"'))
+        host.set(GOSSIP_BIND=addresses["new"], GOSSIP_MAP_FILE="new")
+        with pool:
+            eventually(lambda: fetch(port, "/prices/tea") == (200, b'"new"'))
+        assert fetch(port, "/prices/tea") == (200, b'"new"')
 
-    async def store(self, key: str, value: str) -> None:
-        self.value = value
+
+def test_the_test_does_not_see_the_development_server(host: Host) -> None:
+    save_shop()
+    with pool:
+        host.script("with pool: pool.map['price/tea'] = b'1'").end()
+        assert host.start("-c", recipe("def test_price") + "test_price()").end() == 0
+        assert pool.map.copy() == {"price/tea": b"1"}
 
 
-def test_a_cache_keeps_neither_an_overtaken_load_nor_entries_after_a_loss() -> None:
+def test_a_cache_does_not_keep_an_overtaken_load(host: Host) -> None:
+    export_map_file(host)
+
+    def loads() -> Iterator[str]:
+        writer.write("row", "new")
+        yield from ("old", "new")
+
+    database = Mock(load=Mock(side_effect=loads()))
+    reader, writer = (defined_by("lru_cache", pool=pool, database=database) for _ in range(2))
+    with pool:
+        assert [reader.read("row") for _ in range(3)] == ["old", "new", "new"]
+    database.store.assert_called_once_with("row", "new")
+
+
+def test_a_user_is_online_until_the_last_connection_ends() -> None:
     async def main() -> None:
-        async with aio.Gossip(config("a")) as a, aio.Gossip(config("b")) as b:
-            pools, database = [node.register_pool(settings(seeds=[a.address])) for node in (a, b)], Database()
-            apps = [SimpleNamespace(state=SimpleNamespace(pool=pool)) for pool in pools]
-            reader, writer = (defined_by("def follow", app=app, database=database) for app in apps)
-            assert await pools[1].wait_ready(DEADLINE)
-            (line,) = re.findall(r"`(app.state.follower = .*)`", PAGE)
-            exec(f"async def start(pool): {line}", vars(reader))
-            await reader.start(pools[0])
-
-            slow_read = asyncio.create_task(reader.read("key"))
-            await until(lambda: database.loads == 1)
-            await writer.write("key", "new")
-            await until(lambda: not reader.cache)
-            database.responds.set()
-            assert [await slow_read, await reader.read("key"), await reader.read("key")] == ["old", "new", "new"]
-            assert database.loads == 2
-
-            await pools[0].leave(DEADLINE)
-            await pools[0].join([b.address])
-            await until(lambda: not reader.cache)
-        await reader.app.state.follower
-
-    asyncio.run(asyncio.wait_for(main(), DEADLINE))
-
-
-def test_reads_share_a_load_and_repeat_one_that_failed() -> None:
-    async def main() -> None:
-        load = AsyncMock(side_effect=[OSError(), "value"])
-        cache = defined_by("def follow", database=SimpleNamespace(load=load))
-        with pytest.raises(OSError):
-            await cache.read("key")
-        hasty, patient = (asyncio.create_task(cache.read("key")) for _ in range(2))
-        asyncio.get_running_loop().call_soon(hasty.cancel)
-
-        assert await patient == "value"
-        assert hasty.cancelled() and load.await_count == 2
-
-    asyncio.run(asyncio.wait_for(main(), DEADLINE))
-
-
-def test_a_node_with_an_outdated_file_waits_for_the_switch(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    for file, value in (("flags.map", b"on"), ("newer.map", b"off")):
-        with gossip.Gossip(config("former")) as node:
-            node.register_pool(settings(map_file=file)).map["payments"] = value
-
-    with ThreadPoolExecutor() as threads, gossip.Gossip(config("a")) as outdated, gossip.Gossip(config("b")) as newer:
-        seeds = [outdated.address, newer.address]
-        is_on = threads.submit(lambda: defined_by("payments_are_on", node=outdated, seeds=seeds).payments_are_on())
-        eventually(lambda: any(pool.map.get("payments") == b"on" for pool in outdated.pools.values()))
-        newer.register_pool(settings(seeds=seeds, map_file="newer.map", min_members=2))
-
-        assert is_on.result(DEADLINE) is False
-
-
-def test_a_user_is_online_until_the_last_connection_ends(node: gossip.Gossip) -> None:
-    presence, here = defined_by("def online"), node.register_pool(settings())
-    with gossip.Gossip(config("b")) as other:
-        there = other.register_pool(settings(seeds=[node.address]))
-        with presence.online(there, "ann"):
-            with presence.online(there, "ann"), presence.online(there, "a/b"):
-                eventually(lambda: presence.online_users(here) == {"ann", "a/b"})
-            eventually(lambda: len(here.map.entries("online/")) == 1 and presence.online_users(here) == {"ann"})
-        eventually(lambda: not presence.online_users(here))
-
-
-def test_a_client_gets_the_users_at_first_and_once_for_several_changes() -> None:
-    async def main() -> None:
-        presence, sent = defined_by("def online"), asyncio.Queue[object]()
-        async with aio.Gossip(config("a")) as seed, aio.Gossip(config("b")) as node:
-            seed.register_pool(settings())
-            pool = node.register_pool(settings(seeds=[seed.address]))
-            assert await pool.wait_ready(DEADLINE)
-            sending = asyncio.create_task(presence.send_users(pool, SimpleNamespace(send_json=sent.put)))
+        async with aio.connect("shop") as shop:
+            await shop.wait_for(1, timeout=DEADLINE)
+            presence, sent = defined_by("def online", pool=shop, asyncio=asyncio), asyncio.Queue[object]()
+            sending = asyncio.create_task(presence.send_users(SimpleNamespace(send_json=sent.put)))
+            with presence.online("ann"):
+                with presence.online("ann"), presence.online("a/b"):
+                    assert await sent.get() == {"users": ["a/b", "ann"]}
+                assert await sent.get() == {"users": ["ann"]}
             assert await sent.get() == {"users": []}
-            with presence.online(pool, "bob"), presence.online(pool, "ann"):
-                assert await sent.get() == {"users": ["ann", "bob"]}
-            assert await sent.get() == {"users": []}
-        await sending
+            sending.cancel()
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
 
 
-def run_script(folder: Path, seed_port: int) -> tuple[int, str]:
-    command, env = [sys.executable, "-c", recipe("leave_confirmed")], variables(folder, seed_port)
-    ended = subprocess.run(command, env=env, capture_output=True, text=True, timeout=DEADLINE, check=False)
-    return ended.returncode, ended.stderr
+def test_a_script_fails_unless_its_flag_is_kept(host: Host) -> None:
+    script = host.start("-c", recipe("payments"))
+    assert script.end() == 1 and "WritesLostError" in script.output
+
+    export_map_file(host)
+    assert host.start("-c", recipe("payments")).end() == 0
+    with pool:
+        assert pool.map["payments"] == b"off"
 
 
-def test_a_script_delivers_its_flag(node: gossip.Gossip, tmp_path: Path) -> None:
-    pool = node.register_pool(settings())
+def test_a_backup_replaces_newer_values(host: Host) -> None:
+    export_map_file(host)
+    dump, load = map(shlex.split, recipe("--dump").splitlines())
+    with pool:
+        pool.map["payments"] = b"off"
+        assert host.start("-m", *dump).end() == 0
+        pool.map.update(payments=b"on", later=b"")
 
-    assert run_script(tmp_path, node.address[1]) == (0, "")
-    eventually(lambda: pool.map.get("payments") == b"off")
+        assert host.start("-m", *load).end() == 0
+        eventually(lambda: pool.map.copy() == {"payments": b"off", "later": b""})
 
 
-def test_a_script_without_a_seed_fails(tmp_path: Path) -> None:
-    with reserved_port() as port:
-        assert run_script(tmp_path, port) == (1, "could not join the pool\n")
+@pytest.mark.slow
+def test_the_variables_and_commands_of_the_checklist_work(host: Host) -> None:
+    checklist = (ROOT / "docs" / "deployment.md").read_text().split("\n## ")[1]
+    addresses = {name: new_address() for name in ("web1", "web2", "web3")}
+    checklist = re.sub(r"(web\d)(:7946)?", lambda found: addresses[found[1]], checklist)
+    (make_key,) = re.findall(r"`(\(umask .*?)`", checklist)
+    subprocess.run(["sh", "-ec", make_key], check=True)
+    for name in ("web1", "web2"):
+        Path(name).mkdir()
+        shutil.copy("shop.key", name)
+        host.set(**dict(re.findall(r"(?m)^(GOSSIP_\w+)=(.*)", checklist.replace("/var/lib/shop", name))))
+        host.set(GOSSIP_BIND=addresses[name], GOSSIP_NAME=name)
+        host.start("-c", recipe("def make_invoice"))
 
-
-def test_a_backup_replaces_newer_values(
-    agent_port: int, node: gossip.Gossip, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.chdir(tmp_path)
-    # The shell makes the name of the file, and prints the arguments of each command.
-    commands = subprocess.check_output(["sh", "-ec", 'gossip() { echo "$@"; }\n' + recipe("--dump")], text=True)
-    dump, load = map(shlex.split, commands.splitlines())
-    pool = node.register_pool(settings(seeds=[f"127.0.0.1:{agent_port}"]))
-    assert pool.wait_ready(DEADLINE)
-    assert run_here(tmp_path, "map", "--set", "payments", "off").returncode == 0
-    eventually(lambda: run_here(tmp_path, *dump).returncode == 0)
-    pool.map.update(payments=b"on", later=b"")
-
-    assert run_here(tmp_path, *load).returncode == 0
-    eventually(lambda: pool.map.copy() == {"payments": b"off", "later": b""})
+    host.set(GOSSIP_NAME="script")
+    with pool:
+        pool.wait_for(lambda pool: len(pool.servers("invoice")) == 2, timeout=DEADLINE)
+        assert pool.keyring.keys() and "gossip_pool_isolated" in pool.metrics()
+    members, doctor = (host.start("-m", *line.split()) for line in re.findall("`(gossip .*?)`", checklist))
+    assert (members.end(), doctor.end()) == (0, 0)
+    assert "web1-" in members.output and "web2-" in members.output

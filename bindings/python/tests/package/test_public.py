@@ -106,7 +106,7 @@ def blocks(page: Path) -> list[str]:
 
 PAGES = [
     PACKAGE / "README.md",
-    ROOT / "docs" / "python.md",
+    ROOT / "docs" / "nodes.md",
     ROOT / "docs" / "python-workers.md",
     ROOT / "docs" / "python-asyncio.md",
 ]
@@ -122,7 +122,7 @@ def test_the_programs_in_the_manual_run(page: Path, number: int, tmp_path: Path)
     program.write_text(blocks(page)[number])
     ended = subprocess.run(
         [sys.executable, "-W", "error", str(program)], capture_output=True, text=True,
-        timeout=60, check=False, env={"PYTHONPATH": str(PACKAGE / "src")},
+        timeout=60, check=False, env={"PYTHONPATH": str(PACKAGE / "src"), "GOSSIP_BIND": "127.0.0.1:0"},
     )  # fmt: skip
 
     assert ended.returncode == 0, ended.stderr
@@ -130,5 +130,4 @@ def test_the_programs_in_the_manual_run(page: Path, number: int, tmp_path: Path)
 
 
 def test_the_manual_has_programs() -> None:
-    assert len(blocks(PAGES[1])) >= 5
-    assert len(blocks(PAGES[2])) >= 2
+    assert all(blocks(page) for page in PAGES)

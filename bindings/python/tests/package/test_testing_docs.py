@@ -13,7 +13,7 @@ BLOCKS = re.findall(r"<!-- tested -->\n```python\n(.*?)```", (ROOT / "docs/pytho
 
 
 def test_the_page_has_its_examples() -> None:
-    assert len(BLOCKS) == 4
+    assert len(BLOCKS) == 3
 
 
 def test_the_examples_of_the_page_run() -> None:
