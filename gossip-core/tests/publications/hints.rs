@@ -9,7 +9,7 @@ use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, World, for_each_seed};
 use gossip_core::{Outcome, Subjects};
 
-use crate::scenarios::{SECOND, pool, publish, read, subscribe, uncompressed};
+use crate::scenarios::{SECOND, count_bytes_to, pool, publish, read, subscribe, uncompressed};
 
 /// Publishes ten times a second to a subject without subscribers, and runs `between` after each publication. Returns the
 /// number of frames on all links.
@@ -106,6 +106,7 @@ fn a_member_on_a_slow_link_keeps_its_quiet_subject_beside_a_busy_one() {
         world.set_quality_between(a, far, distant.clone());
         world.set_quality_between(far, a, distant);
         let (busy, quiet) = (subscribe(world, near, "busy".into()), subscribe(world, far, "quiet".into()));
+        let received = count_bytes_to(world, far);
 
         for _ in 0..60 {
             publish(world, a, "busy", &vec![0; 200_000]);
@@ -116,7 +117,7 @@ fn a_member_on_a_slow_link_keeps_its_quiet_subject_beside_a_busy_one() {
 
         assert_eq!(read(world, far, quiet), ["quiet"; 60]);
         assert_eq!(world.machine(a).stats().publish_waits, 0);
-        assert!(world.machine(far).stats().stream_bytes_received < 250_000, "only the first batch is whole");
+        assert!((200_000..250_000).contains(&received()), "only the first batch is whole");
     });
 }
 

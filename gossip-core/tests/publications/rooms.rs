@@ -9,7 +9,7 @@ use gossip_core::{State, Subjects};
 use crate::checks::{Check, Findings};
 use crate::process::{DATA_LEN, Fate, ROOM, Reading};
 use crate::run::{Act, Run};
-use crate::scenarios::{publish, subscribe};
+use crate::scenarios::{count_bytes_to, publish, subscribe};
 
 const SECOND: Duration = Duration::from_secs(1);
 pub static ROOMS: [&str; 12] =
@@ -221,12 +221,11 @@ fn receive(world: &mut World, host: HostId, id: SubscriptionId) {
 pub fn bystander(run: &mut Run, findings: &mut Findings) {
     let [publisher, member, _] = hinted_pool(run);
     let host = run.processes[member].host;
-    let received = |run: &Run| run.world.machine(host).stats().stream_bytes_received as usize;
-    let before = received(run);
+    let received = count_bytes_to(&mut run.world, host);
     run.processes[publisher].steady = (run.world.now(), &[10]);
     run.run_for(SECOND);
     run.calm_down();
-    let bytes = received(run) - before;
+    let bytes = received();
     findings.expect(Check::UnwantedCostsLittle, bytes < 100 * DATA_LEN / 8, || format!("{bytes} bytes"));
 
     run.pause(host, 15 * SECOND);
@@ -238,25 +237,35 @@ pub fn bystander(run: &mut Run, findings: &mut Findings) {
     findings.expect(Check::UnwantedCostsLittle, fate == Some(Fate::Left), || format!("{fate:?}"));
 }
 
-/// A distant member adds a filter in each round trip, beside a stream that it doesn't want.
+/// A distant member adds a filter in each round trip, beside a stream of which it wants a quarter. Then it stops adding them.
 pub fn restless_member(run: &mut Run, findings: &mut Findings) {
     let [publisher, member, _] = hinted_pool(run);
     let (from, to) = (run.processes[publisher].host, run.processes[member].host);
-    let distant = Quality::lan().with_latency(Latency::Fixed(run.millis(&[20, 30])));
+    let latency = run.millis(&[20, 30]);
+    let distant = Quality::lan().with_latency(Latency::Fixed(latency));
     run.world.set_quality_between(from, to, distant.clone());
     run.world.set_quality_between(to, from, distant);
+    run.processes[publisher].subjects = &ROOMS[..4];
     run.processes[publisher].steady = (run.world.now(), &[8]);
     run.run_for(SECOND);
     for number in 0..60 {
         subscribe(&mut run.world, to, Subjects::Exact(&format!("user:{number}")));
         run.run_for(Duration::from_millis(35));
     }
+    let calm = run.world.now() + 6 * latency;
+    run.run_for(SECOND);
     run.calm_down();
     run.run_for(20 * SECOND);
 
     findings.judge(run, true);
     let waited = run.world.machine(from).stats().publish_wait_duration.total();
     findings.expect(Check::UnwantedCostsLittle, waited.is_zero(), || format!("waited {waited:?}"));
+    for &(at, key) in &run.processes[member].readings[0].events {
+        let made = key.map_or(at, |(sender, index)| run.processes[sender].made[index].ended);
+        let is_prompt = at <= made.max(calm) + 3 * latency;
+        findings
+            .expect(Check::WantedComesAtOnce, is_prompt, || format!("{key:?} from {made:?} comes at {at:?}"));
+    }
 }
 
 fn enter_room(run: &mut Run, member: usize) {

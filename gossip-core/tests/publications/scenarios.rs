@@ -1,5 +1,8 @@
 //! Single rules and limits, with the sizes of real nodes.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use gossip_core::sim::link::{Latency, Quality};
@@ -47,6 +50,19 @@ pub fn read(world: &mut World, host: HostId, id: SubscriptionId) -> Vec<String> 
         Received::Lost => "lost".to_owned(),
     };
     std::iter::from_fn(|| world.next_publication(host, id)).map(text).collect()
+}
+
+/// Counts the bytes that links carry to a host from now on.
+pub fn count_bytes_to(world: &mut World, host: HostId) -> impl Fn() -> usize + use<> {
+    let bytes = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&bytes);
+    world.intercept(move |write| {
+        if write.is_frame && write.to == host {
+            counted.fetch_add(write.bytes.len(), Relaxed);
+        }
+        write.bytes
+    });
+    move || bytes.load(Relaxed)
 }
 
 #[test]
@@ -200,7 +216,7 @@ fn a_bystander_gets_no_publication_and_a_member_without_links_delays_nothing() {
         world.run_for(3 * SECOND);
         let (id, task) = world.subscribe(b, ALL).unwrap();
         let mut took = succeed(world, b, task);
-        let before = world.machine(bystander).stats().stream_bytes_received;
+        let received = count_bytes_to(world, bystander);
 
         for _ in 0..10 {
             took += publish(world, a, "s", &[0; 50_000]);
@@ -209,7 +225,7 @@ fn a_bystander_gets_no_publication_and_a_member_without_links_delays_nothing() {
 
         assert!(took + succeed(world, a, leave) < SECOND);
         assert_eq!(read(world, b, id).len(), 10);
-        assert!(world.machine(bystander).stats().stream_bytes_received - before < 5000);
+        assert!(received() < 1000);
     });
 }
 
