@@ -132,6 +132,30 @@ fn a_reader_of_a_large_queue_that_hangs_or_is_too_slow_is_given_up_within_two_se
 }
 
 #[test]
+fn readers_that_hang_now_and_then_leave_another_one_time_to_wake_up() {
+    for_each_seed(1, |world| {
+        let [a, b] = pair_with_queues_of(world, 4);
+        world.set_publication_limits(b, 4 << 10, 256);
+        let overfill = |world: &mut World, subject: &str| {
+            let id = subscribe(world, b, Subjects::Exact(subject));
+            for _ in 0..2 {
+                publish(world, a, subject, &[0; 3 << 10]);
+            }
+            id
+        };
+        for number in 0..10 {
+            overfill(world, &number.to_string());
+            world.run_for(4 * SECOND);
+        }
+
+        let healthy = overfill(world, "s");
+        world.run_for(SECOND / 10);
+
+        assert!(matches!(world.next_publication(b, healthy), Some(Received::Publication(_))));
+    });
+}
+
+#[test]
 fn subscriptions_with_one_filter_share_their_data() {
     for_each_seed(1, |world| {
         let [a, b] = pool(world);

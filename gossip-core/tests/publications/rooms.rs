@@ -1,5 +1,6 @@
 //! Members that want few of the subjects, and change their subscriptions under load. Their hints may be late or lost.
 
+use std::sync::mpsc;
 use std::time::Duration;
 
 use gossip_core::sim::link::{Latency, Quality};
@@ -41,6 +42,13 @@ pub fn changes(run: &mut Run, findings: &mut Findings) {
         }
     }
     let settled = run.world.now();
+    let (recorder, hellos) = mpsc::channel();
+    run.world.intercept(move |write| {
+        if write.is_outbound && !write.is_frame {
+            let _ = recorder.send(((write.from, write.to), write.at));
+        }
+        write.bytes
+    });
     for _ in 0..16 {
         let (member, pause) = (run.choose(&members), run.millis(&[0, 10, 100, 1000, 3000]));
         let former = run.processes[member].readings.len() - 1;
@@ -55,6 +63,7 @@ pub fn changes(run: &mut Run, findings: &mut Findings) {
     run.run_for(20 * SECOND);
 
     findings.judge(run, true);
+    let hellos: Vec<_> = hellos.try_iter().collect();
     for (process, reading) in run.processes.iter().flat_map(|it| it.readings.iter().map(move |one| (it, one)))
     {
         for (at, (sender, index)) in reading.events.iter().filter_map(|(at, key)| Some((*at, (*key)?))) {
@@ -69,7 +78,16 @@ pub fn changes(run: &mut Run, findings: &mut Findings) {
                 // A batch that crosses a new filter of its member is made anew, and so may be the one before it.
                 let is_crossed = |it: &Reading| it.called < at && made < it.called + 5 * latency;
                 let trips = if process.readings.iter().any(is_crossed) { 5 } else { 3 };
-                findings.expect(Check::WantedComesAtOnce, at <= made.max(hinted) + trips * latency, what);
+                let mut due = made.max(hinted) + trips * latency;
+                // If the member's idle link has closed, its hint arrives one and a half round trips after the new hello.
+                for &(hosts, hello) in &hellos {
+                    if hosts == (process.host, run.processes[sender].host)
+                        && hello <= reading.called + 2 * latency
+                    {
+                        due = due.max(hello + 3 * latency + 3 * latency);
+                    }
+                }
+                findings.expect(Check::WantedComesAtOnce, at <= due, what);
             }
         }
     }

@@ -45,17 +45,22 @@ pub(crate) struct Subscriptions {
 struct Patience {
     left: Duration,
     charged: Time,
+    /// Later waits don't postpone this, or a reader that hangs now and then would leave the others no time for good.
+    restored: Time,
 }
 
 impl Patience {
     fn at(&self, now: Time) -> Duration {
-        if now < self.charged + NOT_AWAITED_FOR { self.left } else { READER_PATIENCE }
+        if now < self.restored { self.left } else { READER_PATIENCE }
     }
 
     fn charge(&mut self, now: Time, waited: Duration) {
         // Simultaneous waits delay a publisher only once.
         self.left = self.at(now).saturating_sub(waited.min(now.since(self.charged)) / 2);
         self.charged = now;
+        if self.restored <= now {
+            self.restored = now + NOT_AWAITED_FOR;
+        }
     }
 }
 
@@ -112,7 +117,7 @@ impl Subscriptions {
             audience_of: BTreeMap::new(),
             all: BTreeMap::new(),
             position: 0,
-            patience: Patience { left: READER_PATIENCE, charged: Time::ZERO },
+            patience: Patience { left: READER_PATIENCE, charged: Time::ZERO, restored: Time::ZERO },
             visited: 0,
             publish_waited: None,
             actions: Vec::new(),
@@ -189,8 +194,8 @@ impl Subscriptions {
                     self.actions.push((id, QueueAction::Await(needed)));
                     return Some(until);
                 }
-                // A queue that has filled slowly, long after its reader stopped, has delayed nobody.
-                if now < until + READER_PATIENCE {
+                // Otherwise the queue has filled so slowly that it has delayed nobody.
+                if share.claims_room {
                     self.patience.charge(now, patience);
                 }
             }
