@@ -3,7 +3,7 @@
 //! A member counts while it is listed and, if both have a map, once this node has merged that map. A host counts once this
 //! node has merged the map of a seed there. Other members don't make it count, because a script has no file.
 //!
-//! A ready member on this node's own host *vouches* for it, so that the last host can replace its workers. One on another
+//! A ready worker or seed on this node's own host *vouches* for it, so that the last host can replace its workers. One on another
 //! host doesn't, because it may have become ready alone.
 
 use std::collections::BTreeSet;
@@ -103,11 +103,11 @@ impl Machine {
             .any(|record| self.may_vouch(record) && map.has_complete_map_of(&record.node.name))
     }
 
-    /// A command or script beside workers has settings of its own, and may have become ready without `min_hosts`.
+    /// A command or script has settings of its own, and may have become ready without `min_hosts`.
     fn may_vouch(&self, record: &Record) -> bool {
         let context = &self.context;
         let port = record.node.addr.port;
-        let is_alike = !context.is_worker() || context.may_be_worker(port) || context.is_seed_port(port);
+        let is_alike = context.may_be_worker(port) || self.rejoin.speaks_for_seed(context, &record.node);
         is_alike && host_of(record) == context.own_host()
     }
 

@@ -95,6 +95,7 @@ fn an_ordinary_seed_does_not_blame_its_network_for_a_crash() {
 
             let warnings = capture::take("WARN");
             assert_eq!(world.machine(nodes[0]).stats().isolated, u64::from(is_crash_last));
+            assert_eq!(world.app(nodes[0]).connectivity.len(), 1);
             assert_eq!(warnings.len(), usize::from(is_crash_last), "{warnings:?}");
             assert!(!warnings.concat().contains("network"), "{warnings:?}");
         });

@@ -2,6 +2,8 @@
 
 use std::net::SocketAddr;
 
+use gossip_core::sim::link::Quality;
+
 use super::*;
 
 fn saving() -> PoolConfig {
@@ -132,4 +134,36 @@ fn ordinary_nodes_wait_for_hosts_too_with_or_without_a_map() {
             world.run_until(SECOND * 3, |world| are_ready(world, &nodes));
         });
     }
+}
+
+#[test]
+fn a_cold_start_needs_few_connections_even_if_responses_are_slow() {
+    for quality in [Quality::lan(), Quality::wan().with_loss(0.0)] {
+        for_each_seed(3, |world| {
+            world.set_quality(quality.clone());
+            let config = PoolConfig { min_hosts: 2, ..seeded(3) };
+            let workers = [1, 2, 3].map(|host| world.spawn_workers(ip(host), 8, &config)).concat();
+
+            world.run_until(SECOND * 10, |world| are_ready(world, &workers));
+
+            let each = workers.iter().map(|&node| world.traffic(node).streams).sum::<u64>() / 24;
+            assert!(each <= 70, "{each} connections for ten joins, their loads and the watches");
+        });
+    }
+}
+
+#[test]
+fn a_ready_script_does_not_vouch_for_the_agent_of_its_host() {
+    for_each_seed(3, |world| {
+        let seeds = vec!["10.5.0.1:7946".to_owned()];
+        let script = world.spawn(1, &PoolConfig { seeds, ..seeded(0) })[0];
+        world.restart_at(script, SocketAddr::new(ip(1), 30_000));
+        assert_eq!(wait(world, script, SECOND * 15), Readiness::Alone);
+
+        let agent = world.spawn(1, &saving())[0];
+        world.restart_at(agent, SocketAddr::new(ip(1), 7946));
+
+        assert_waiting(world, &[agent]);
+        assert!(world.converged());
+    });
 }

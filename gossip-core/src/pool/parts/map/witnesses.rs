@@ -56,7 +56,9 @@ impl SharedMap {
         witnesses.retain(|name, _| context.swim.roster().get(name.as_bytes()).is_some());
         let witness = witnesses.entry(ended.peer.clone()).or_default();
         witness.is_ready |= ended.is_confirmed();
-        witness.is_merged |= ended.is_confirmed() || matches!(ended.result, Compared::Whole | Compared::Full);
+        // A member without room is still a member, but may have dropped the newest entries of its host.
+        let is_part_enough = ended.result == Compared::Full && context.config.min_hosts <= 1;
+        witness.is_merged |= ended.is_confirmed() || ended.result == Compared::Whole || is_part_enough;
         witness.asked = context.now();
         witness.pause = (witness.pause * 2).clamp(PAUSE, TURN).max(ended.rest(context.now()));
     }

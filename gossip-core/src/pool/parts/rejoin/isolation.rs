@@ -23,6 +23,8 @@ pub(super) struct Isolation {
     is_isolated: bool,
     /// The member that went last has left, and didn't fail.
     has_last_left: bool,
+    /// The isolation causes its event, but no alert.
+    is_clean_stop: bool,
     /// The number of lost members that have returned since the last event.
     returned: usize,
     /// When the first of them returned.
@@ -30,8 +32,8 @@ pub(super) struct Isolation {
 }
 
 impl Isolation {
-    pub(super) fn is_isolated(&self) -> bool {
-        self.is_isolated
+    pub(super) fn deserves_alert(&self) -> bool {
+        self.is_isolated && !self.is_clean_stop
     }
 
     pub(super) fn on_seeds_tried(&mut self) {
@@ -48,6 +50,7 @@ impl Isolation {
 
     pub(super) fn on_gone(&mut self, member: &Member) {
         self.has_last_left = member.state == State::Left;
+        self.is_clean_stop &= self.has_last_left;
     }
 
     /// The pool has no other member. `deaths` are those of the lost members.
@@ -60,12 +63,14 @@ impl Isolation {
         if self.is_isolated || !self.has_begun {
             return;
         }
-        // An earlier crash doesn't turn a clean stop of the other members into a failure.
-        let deaths: Vec<_> = deaths.filter(|death| *death != Death::Crash || !self.has_last_left).collect();
-        let lost = deaths.len();
-        if lost == 0 && !has_seeds {
+        let mut deaths: Vec<_> = deaths.collect();
+        if deaths.is_empty() && !has_seeds {
             return;
         }
+        // An earlier crash doesn't turn a clean stop of the other members into a failure.
+        deaths.retain(|death| *death != Death::Crash || !self.has_last_left);
+        let lost = deaths.len();
+        self.is_clean_stop = lost == 0 && !has_seeds;
         self.is_isolated = true;
         let seeds = context.config.seeds.len();
         // A node without lost members is probably the first to start. Its seeds have their own warning.

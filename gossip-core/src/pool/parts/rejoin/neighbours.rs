@@ -32,7 +32,7 @@ pub(super) struct Neighbours {
     awaited: BTreeMap<SocketAddr, Neighbour>,
     /// The others, until this node is ready.
     joined: BTreeMap<NodeName, SocketAddr>,
-    /// The port of one has been found closed.
+    /// One of those has been declared dead.
     has_ended: bool,
 }
 
@@ -80,7 +80,6 @@ impl Neighbours {
         let is_closed = matches!(error, ExchangeError::Connect(broken) if broken.is_refusal());
         if is_closed || matches!(error, ExchangeError::Foreign(_)) {
             self.awaited.remove(&addr);
-            self.has_ended |= is_closed;
         } else if error.is_contact() || error.is_hangup() {
             let since = neighbour.refusal.as_ref().map_or(now, |refusal| refusal.since);
             let is_lasting = now.since(since) >= REFUSAL_LASTS;
@@ -94,6 +93,7 @@ impl Neighbours {
             && member.state == State::Dead
         {
             self.add(now, addr);
+            self.has_ended = true;
         }
     }
 }
