@@ -121,7 +121,8 @@ impl Machine {
         }
         for record in self.context.swim.roster().iter() {
             let name = &record.node.name;
-            let is_merged = self.map.as_ref().map_or(record.state.is_live(), |map| map.has_map_of(name));
+            let is_merged =
+                self.map.as_ref().map_or_else(|| record.state.is_live(), |map| map.has_map_of(name));
             if name != self.context.swim.name()
                 && is_merged
                 && self.rejoin.speaks_for_seed(&self.context, &record.node)
