@@ -30,6 +30,7 @@ from .rooms import build_rooms, rooms
 from .shared_map import shared_map
 from .subscriptions import subscriptions
 from .sustained import sustained
+from .workers import workers
 
 CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "crash": (crash, 38),
@@ -44,6 +45,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "mapwrite": (map_write, 120),
     "mapread": (map_read, 15),
     "mapjoin": (map_join, 70),
+    "workers": (workers, 20),
     "dial": (dial, 2),
     "python": (python, 55),
     "pyrequests": (python_requests, 60),
@@ -82,6 +84,7 @@ OWN_BUILDS: dict[str, Callable[[], None]] = {
     "requests": build_requests,
     "headers": build_plain,
     "subscriptions": build_plain,
+    "workers": build_plain,
     "publish": build_publish,
     "rooms": build_rooms,
     "channels": build_channels,
