@@ -60,6 +60,8 @@ PORTABLE = {
     "table": [],
 }
 
+WORKERS = [PYTHON, "tests/workers/run.py", str(TARGET / "debug")]
+
 
 def make(*words: str) -> list[str]:
     return ["make", "--no-print-directory", *words]
@@ -156,8 +158,10 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         yield Job("core", "without-sockets", bare, stage=1, lane="cargo")
     yield Job("c", "rollout", [PYTHON, "tests/rollout/run.py", TARGET / "debug"], stage=1, lane="calm", seconds=30)
     yield Job("compat", "mixed-pool", [PYTHON, "tests/compat/mixed_pool.py"], stage=1, lane="calm", seconds=30)
+    # One of its trials needs the build of the last release.
+    yield Job("compat", "workers", WORKERS, stage=1, lane="calm", seconds=30)
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
-    short = make("bench", "SHORT=1", "CASE=memory idle headers publish rooms subscriptions")
+    short = make("bench", "SHORT=1", "CASE=memory idle headers publish rooms subscriptions workers")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
     yield Job("bench", "faults", make("faults", "SHORT=1"), stage=1, lane="bench")
 
@@ -215,6 +219,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
         Job("project", "ordinary", [PYTHON, "tests/ordinary.py"], needs=["git", "ip", "setpriv"]),
         Job("core", "planted", make("planted"), environment=OPTIMISED),
         Job("bench", "overload-table", make("overload-table")),
+        Job("compat", "workers-full", [*WORKERS, "--full"]),
         Job("compat", "former", make("test-compat")),
         Job("compat", "upgrade", make("test-upgrade")),
         Job("project", "platforms", [PYTHON, "tests/platforms.py"], may_skip=True),

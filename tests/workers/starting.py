@@ -1,0 +1,148 @@
+"""Workers start while others are outdated, down, frozen or foreign."""
+
+import time
+
+from lab import NAMES, Host, Lab, Process, kill, ready, refused, stop, wait_until
+
+MAP = {"flag": "on"}
+
+
+def shorten_ready_timeout(lab: Lab) -> int:
+    """Returns the `ready_timeout` of the workers that start from now on, in seconds."""
+    if lab.is_full:
+        return 10
+    lab.settings = ["ready_timeout_ms", "2000"]
+    return 2
+
+
+def assert_waiting(workers: list[Process]) -> None:
+    wait_until("the log names min_hosts", lambda: all("min_hosts" in it.log() or it.has_reported() for it in workers))
+    assert not [worker.report() for worker in workers if worker.has_reported()]
+
+
+def an_outdated_host_starts_first(lab: Lab) -> None:
+    outdated, second, third, laptop = lab.make(others=1, GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
+    ready(lab.start(outdated, second, third), {})
+    outdated.script({}, "put flag on", "put old x")
+    lab.expect_one_pool(map={"flag": "on", "old": "x"})
+    kill(outdated.workers)
+    second.script({"flag": "on", "old": "x"}, "delete old", "put flag disabled")
+    third.await_saved("disabled")
+    kill(lab.workers)
+
+    timeout = shorten_ready_timeout(lab) + 4
+    waiting = lab.start(outdated)
+    script = outdated.worker(timeout=timeout)
+    # The laptop has only the seeds and the key.
+    del laptop.variables["GOSSIP_MAP_FILE"], laptop.variables["GOSSIP_MIN_HOSTS"]
+    visitor = laptop.worker(timeout=timeout)
+    refused(script, "TIMEOUT", "min_hosts", second.address, third.address)
+    refused(visitor, "TIMEOUT")
+    assert_waiting(waiting)
+    ready(lab.start(third) + waiting, {"flag": "disabled"})
+    lab.expect_one_pool()
+
+    # The last running host can still replace a worker.
+    kill([*third.workers, outdated.seed_holder()])
+    ready([outdated.worker()], {"flag": "disabled"})
+
+
+def the_other_hosts_are_down(lab: Lab) -> None:
+    """One of them refuses connections, and one is silent."""
+    first, second, silent = lab.make()
+    silent.fall_silent()
+    timeout, begun = shorten_ready_timeout(lab), time.monotonic()
+    ready(lab.start(first), {})[0].do("put flag on")
+    waited = time.monotonic() - begun
+    assert waited >= timeout
+    lab.figures.append(f"ready after {waited:.1f} s, with a ready_timeout of {timeout} s")
+    lab.expect_one_pool(map=MAP)
+    lab.settings = []
+    silent.namespace.mend()
+    ready(lab.start(second, silent), MAP)
+    lab.expect_one_pool()
+
+
+def freeze_seed_holder(lab: Lab, host: Host) -> Process:
+    host.workers[0].do("put flag on")
+    lab.expect_one_pool(map=MAP)
+    holder = host.seed_holder()
+    holder.freeze()
+    return holder
+
+
+def a_frozen_seed_port_on_this_host(lab: Lab) -> None:
+    [host] = lab.make(1)
+    ready(lab.start(host), {})
+    holder = freeze_seed_holder(lab, host)
+    ready([host.worker()], MAP)[0].do("put flag off")
+    holder.resume()
+    lab.expect_one_pool(map={"flag": "off"})
+
+
+def a_frozen_seed_port_on_the_only_other_host(lab: Lab) -> None:
+    first, second = lab.make(2)
+    shorten_ready_timeout(lab)
+    ready(lab.start(first), {})
+    lab.settings = []
+    holder = freeze_seed_holder(lab, first)
+    ready(lab.start(second), MAP)
+    holder.resume()
+    lab.expect_one_pool()
+
+
+def two_applications(lab: Lab) -> None:
+    [host] = lab.make(1, GOSSIP_MAP_FILE="shop.map")
+    host.script({}, "put flag on")
+    saver = ready([host.worker()], MAP)
+    ready(lab.start(host), MAP)
+    strangers = [host.worker("blog", GOSSIP_MAP_FILE="blog.map") for _ in range(lab.size)]
+    ready([host.worker()], MAP)
+    for stranger in strangers:
+        refused(stranger, "ADDR_IN_USE", "bind_port", "worker_ports")
+    stop(saver)
+    refused(host.worker("blog", GOSSIP_BIND=":8946"), "CONFIG", "map_file", "another application")
+    stop(ready([host.worker("blog", GOSSIP_BIND=":8946", GOSSIP_MAP_FILE="blog.map")], {}))
+    lab.expect_one_pool(map=MAP)
+
+
+def a_headless_service(lab: Lab) -> None:
+    """The seed is a name for all pods, ready or not. Each new pod has a new address, and no file."""
+
+    def register(pods: list[Host]) -> None:
+        # One write of a fixed length, so that no lookup finds the file empty.
+        with NAMES.open("r+") as names:
+            names.write("".join(f"{pod.address} shop.test\n" for pod in pods).ljust(200, "\n"))
+
+    pods = lab.make(6, GOSSIP_SEEDS="shop.test", GOSSIP_MIN_HOSTS="2")
+    register(pods[:3])
+    ready(lab.start(*pods[:3]), {})[0].do("put flag on")
+    lab.expect_one_pool(map=MAP)
+    for oldest, pod in enumerate(pods[3:]):
+        new = lab.start(pod)
+        register(pods[oldest : oldest + 4])
+        ready(new, MAP)
+        stop(pods[oldest].workers)
+        pods[oldest].fall_silent()
+    lab.expect_one_pool(map=MAP, deaths=0)
+
+    # A pod with a wrong seed never becomes ready, which halts the update.
+    register(pods[3:])
+    timeout = shorten_ready_timeout(lab) + 2
+    wrong = pods[0]
+    wrong.namespace.mend()
+    wrong.variables["GOSSIP_SEEDS"] = "shpo.test"
+    waiting = lab.start(wrong)
+    refused(wrong.worker(timeout=timeout), "TIMEOUT", "min_hosts")
+    assert_waiting(waiting)
+    assert "shpo.test" in waiting[0].log()
+
+
+TRIALS = [
+    an_outdated_host_starts_first,
+    the_other_hosts_are_down,
+    a_frozen_seed_port_on_this_host,
+    a_frozen_seed_port_on_the_only_other_host,
+    two_applications,
+    a_headless_service,
+]
