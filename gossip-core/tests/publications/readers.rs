@@ -43,6 +43,23 @@ pub fn healthy(run: &mut Run, findings: &mut Findings) {
     findings.judge(run, true);
 }
 
+/// A reader empties its queue again and again. That earns it time, but less than it needs.
+pub fn too_slow(run: &mut Run, findings: &mut Findings) {
+    (run.reactions, run.batch) = (&[Act::Nothing], ROOM / 16);
+    let [publisher, reader] = [(); 2].map(|()| run.spawn());
+    let pace = (SECOND / run.choose(&[24, 30]), 1);
+    run.processes[reader].subscribe(&mut run.world, ALL, pace);
+    run.processes[reader].readings[0].at_once = usize::MAX;
+    run.run_for(3 * SECOND);
+    run.processes[publisher].data_len = ROOM / 7;
+    run.processes[publisher].steady = (run.world.now(), &[16]);
+    run.run_for(9 * SECOND);
+
+    let waited = run.world.machine(run.processes[publisher].host).stats().publish_wait_duration.total();
+    // It is waited for twice, each time for the 1.14 s that a full queue earns. Before that, it can look healthy.
+    findings.expect(Check::DelayedOnce, waited <= 3 * SECOND, || format!("waited {waited:?}"));
+}
+
 /// Ten readers of one node hang, and get a burst one after the other. Then a healthy reader of that node gets one.
 pub fn hanging(run: &mut Run, findings: &mut Findings) {
     (run.reactions, run.batch) = (&[Act::Nothing], ROOM / 16);

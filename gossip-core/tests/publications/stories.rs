@@ -60,6 +60,10 @@ pub fn play(seed: u64, is_replay: bool) -> Outcome<Check> {
     let story = SIDE_STORIES[seed as usize % SIDE_STORIES.len()];
     let played = Failure::catch(|| story(&mut Run::new(seed, is_replay), &mut findings));
     findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
+    if seed % 20 == 8 {
+        let played = Failure::catch(|| readers::too_slow(&mut Run::new(seed, is_replay), &mut findings));
+        findings.expect(Check::Simulator, played.is_ok(), || format!("{played:?}"));
+    }
     findings.outcome(run.processes.len())
 }
 
