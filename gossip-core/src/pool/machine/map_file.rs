@@ -50,7 +50,7 @@ impl Machine {
     #[cfg(feature = "net")]
     pub(crate) fn begin_map_check(&mut self, now: Time) -> bool {
         let now = self.at(now);
-        self.map.as_mut().is_some_and(|map| map.begin_check(now))
+        self.map.as_mut().is_some_and(|map| map.begin_check(now, self.context.is_worker()))
     }
 
     #[cfg(feature = "net")]

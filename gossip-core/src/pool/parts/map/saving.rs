@@ -254,13 +254,14 @@ impl SharedMap {
 
     /// Returns false if a save is running or due, which makes a check needless.
     #[cfg(feature = "net")]
-    pub(crate) fn begin_check(&mut self, now: Time) -> bool {
+    pub(crate) fn begin_check(&mut self, now: Time, is_worker: bool) -> bool {
         if self.has_changed() || self.saving.running.is_some() {
             return false;
         }
         let warn_at = now + self.save_patience();
         self.saving.running = Some(Save { begun: now, oldest_change: None, warn_at, serves_leave: false });
-        self.saving.last_save = LastSave::InDoubt(now + CHECK_PATIENCE);
+        // A worker that gave up early would report a loss.
+        self.saving.last_save = LastSave::InDoubt(if is_worker { warn_at } else { now + CHECK_PATIENCE });
         self.must_advance = true;
         true
     }
