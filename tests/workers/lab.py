@@ -209,9 +209,12 @@ class Lab:
 
     def assert_quiet(self, *allowed: str) -> None:
         """No process has printed a line, except for lines with these texts."""
+        if any(BUSY_MACHINE in process.log() for process in self.processes):
+            # Paused processes answer probes late, so the alarms about probes have a cause.
+            allowed += (BUSY_MACHINE, "swim::alarm")
         for process in self.processes:
             for line in process.log().splitlines():
-                assert any(text in line for text in (*allowed, BUSY_MACHINE)), f"{process} has printed: {line}"
+                assert any(text in line for text in allowed), f"{process} has printed: {line}"
 
 
 def ready(workers: list[Process], first_map: Map) -> list[Process]:

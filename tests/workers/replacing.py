@@ -8,6 +8,8 @@ from contextlib import contextmanager
 from lab import Host, Lab, Process, kill, ready, stop, wait_until
 
 MAP = {"flag": "on"}
+# This hint is true while a host has no workers.
+HOST_HAS_STOPPED = "check that the seed is running"
 
 
 class Traffic:
@@ -54,8 +56,8 @@ def under_traffic(lab: Lab) -> Iterator[tuple[list[Host], Traffic]]:
             has_ended.set()
             running.result()
     lab.expect_one_pool(map=MAP, last=traffic.rounds, gaps=0)
-    for worker in lab.workers:
-        assert worker.state()["first"] <= traffic.owed.get(worker, 1), f"{worker} has missed its first publications"
+    for worker in lab.processes:
+        assert worker.latest["first"] <= traffic.owed.get(worker, 1), f"{worker} has missed publications"
     lab.figures.append(f"{len(traffic.errors())} of {len(traffic.calls)} calls failed; {traffic.rounds} publications")
 
 
@@ -72,8 +74,9 @@ def kills_of_the_lowest_port(lab: Lab) -> None:
     assert traffic.client.state()["deaths"] == len(killed)
     for error in traffic.errors():
         assert any(name in error for name in killed), error
-    stop(lab.workers)
     lab.assert_quiet()
+    stop(lab.workers)
+    lab.assert_quiet(HOST_HAS_STOPPED)
 
 
 def recycling_reloading_and_scaling_down(lab: Lab) -> None:
@@ -95,7 +98,7 @@ def recycling_reloading_and_scaling_down(lab: Lab) -> None:
     assert not traffic.errors(), traffic.errors()
     lab.expect(deaths=0)
     stop(lab.workers)
-    lab.assert_quiet()
+    lab.assert_quiet(HOST_HAS_STOPPED)
 
 
 def overlapping_reloads_without_a_file(lab: Lab) -> None:
@@ -125,7 +128,7 @@ def a_clean_stop_after_kills(lab: Lab) -> None:
     attempts = last.state()["rejoins_failed"]
     wait_until("it has tried its seeds again", lambda: last.state()["rejoins_failed"] >= attempts + 4)
     stop([last])
-    lab.assert_quiet()
+    lab.assert_quiet(HOST_HAS_STOPPED)
 
 
 TRIALS = [

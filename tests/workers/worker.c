@@ -17,7 +17,8 @@ enum { TIMEOUT_MS = 30000, CALLS = 8, HANDLER_US = 30000 };
 
 static gossip_pool_t *pool;
 static gossip_queue_t *events, *results;
-/* Publications are numbered from 1. */
+/* Publications are numbered from 1. Those from before the subscription may arrive in part, so `first_publication` is the
+ * start of the latest unbroken run. `gaps` counts reported losses and repetitions. */
 static uint64_t first_publication, last_publication, gaps, deaths;
 static atomic_int signal_in_save;
 static atomic_long synced_bytes;
@@ -54,15 +55,17 @@ static void count_events(void)
     while (gossip_queue_poll(events, 0, &event) == GOSSIP_OK) {
         int32_t type = gossip_event_type(event);
         deaths += type == GOSSIP_EVENT_LEAVE && gossip_member_state(gossip_event_member(event)) == GOSSIP_STATE_DEAD;
-        gaps += type == GOSSIP_EVENT_PUBLICATIONS_LOST;
+        if (type == GOSSIP_EVENT_PUBLICATIONS_LOST) {
+            fprintf(stderr, "publications lost after number %" PRIu64 "\n", last_publication);
+            gaps++;
+        }
         if (type == GOSSIP_EVENT_PUBLICATION) {
             uint64_t number;
             size_t len;
             memcpy(&number, gossip_event_data(event, &len), sizeof number);
-            if (!first_publication)
+            if (!first_publication || number != last_publication + 1)
                 first_publication = number;
-            else
-                gaps += number != last_publication + 1;
+            gaps += number <= last_publication;
             last_publication = number;
         }
         gossip_event_free(event);
@@ -195,6 +198,6 @@ int main(int argc, const char **argv)
     }
     count_events();
     OK(gossip_disconnect(pool, TIMEOUT_MS, &may_be_lost, &err));
-    printf("{\"may_be_lost\": %d, \"gaps\": %" PRIu64 "}\n", may_be_lost, gaps);
+    printf("{\"may_be_lost\": %d, \"gaps\": %" PRIu64 ", \"first\": %" PRIu64 "}\n", may_be_lost, gaps, first_publication);
     return 0;
 }
