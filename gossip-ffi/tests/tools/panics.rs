@@ -74,7 +74,11 @@ fn block(function: &Function) -> String {
         };
     }
     text += &match field {
-        Some(field) if name.ends_with("_free") => format!("        world.{field} = NULL;\n"),
+        Some(field) if name.ends_with("_free") || name == "gossip_disconnect" => {
+            format!("        world.{field} = NULL;\n")
+        }
+        // It only reads a pointer, and never uses the node.
+        Some(_) if name == "gossip_pool_node" => String::new(),
         Some("queue") => "        expect_fatal_queue(&world);\n".to_owned(),
         Some(_) => "        expect_fatal_node(&world);\n".to_owned(),
         None => String::new(),
