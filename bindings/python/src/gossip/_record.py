@@ -45,6 +45,19 @@ class _Pending:
         return found.__get__(instance, owner) if hasattr(found, "__get__") else found
 
 
+class _PendingOperator(_Pending):
+    """A placeholder that compiles the class when an instance calls it."""
+
+    def __get__(self, instance: object | None, owner: type) -> Any:
+        if instance is None:
+            return super().__get__(instance, owner)
+
+        def call(*args: object) -> Any:
+            return _Pending.__get__(self, instance, owner)(*args)
+
+        return call
+
+
 @dataclass_transform(frozen_default=True, kw_only_default=True)
 def record(
     *,
@@ -85,16 +98,7 @@ def record(
 
         fields = tuple(cls.__annotations__)
         outside = {name: value for name, value in body.items() if name not in fields}
-
-        def pending_method(name: str) -> Callable[..., Any]:
-            def method(self: object, *args: object) -> Any:
-                if vars(slotted)[name] is method:
-                    compile(slotted)
-                return vars(slotted)[name](self, *args)
-
-            return method
-
-        pending = {name: pending_method(name) if name in _OPERATORS else _Pending(name, compile) for name in _COMPILED}
+        pending = {name: (_PendingOperator if name in _OPERATORS else _Pending)(name, compile) for name in _COMPILED}
         defaults = {name: body[name] for name in fields if name in body}
 
         def get_state(self: Any) -> list[Any]:
