@@ -52,6 +52,7 @@ __all__ = [
     "check_map_file",
     "check_pool",
     "config_keys",
+    "connect_settings",
     "dial",
     "migration_words",
     "allow_unsaved_key",

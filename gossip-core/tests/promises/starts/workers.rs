@@ -92,7 +92,8 @@ impl Deployment<'_, '_> {
     }
 
     fn end(&mut self, nodes: &[HostId]) {
-        let ways: [(_, fn(&mut World, HostId)); 3] =
+        type End = fn(&mut World, HostId);
+        let ways: [(_, End); 3] =
             [("leave", World::shut_down), ("are killed", World::kill), ("end without a proof", World::crash)];
         let (way, end) = pick(&ways, self.stage.world.rng());
         self.stage.step(&format!("{nodes:?} {way}"));
