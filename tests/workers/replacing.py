@@ -74,9 +74,11 @@ def kills_of_the_lowest_port(lab: Lab) -> None:
     assert traffic.client.state()["deaths"] == len(killed)
     for error in traffic.errors():
         assert any(name in error for name in killed), error
-    lab.assert_quiet()
+    # Several calls can fail at a killed worker before its crash is proved.
+    failed_calls = [f"keep failing pool=1 member={name} " for name in killed]
+    lab.assert_quiet(*failed_calls)
     stop(lab.workers)
-    lab.assert_quiet(HOST_HAS_STOPPED)
+    lab.assert_quiet(HOST_HAS_STOPPED, *failed_calls)
 
 
 def recycling_reloading_and_scaling_down(lab: Lab) -> None:

@@ -11,6 +11,8 @@ use crate::pool::api::topic_format::REPORT_TOPIC;
 use crate::pool::context::{CallResult, Context};
 use crate::pool::exchange::{ExchangeError, Refusal};
 use crate::pool::parts::links::call::Call;
+use crate::swim::roster::Record;
+use crate::swim::swim::Swim;
 use crate::wire::link::Status;
 
 // The caller's side
@@ -44,7 +46,7 @@ pub(super) fn attempt_ended(
     match result {
         Err(RequestError::NotTaken(Refusal::Leaving)) => {}
         Err(RequestError::Cancelled) if is_early(now, call.begun, call.deadline) => {
-            if let Some(record) = context.swim.roster().live_at(call.to.addr) {
+            if let Some(record) = called_member(&context.swim, call) {
                 context.sent.on_cancel(now, &record.node.name, topic, now.since(call.begun));
             }
         }
@@ -87,9 +89,15 @@ pub(super) fn message_ended(context: &mut Context, call: &Call, outcome: &Outcom
 }
 
 fn count_for_member(context: &mut Context, call: &Call, topic: &str, result: CallResult) {
-    if let Some(record) = context.swim.roster().live_at(call.to.addr) {
+    if let Some(record) = called_member(&context.swim, call) {
         context.sent.on_result_of(context.now(), &record.node.name, topic, result);
     }
+}
+
+/// A new worker may have taken the port of the member that the call was meant for.
+fn called_member<'a>(swim: &'a Swim, call: &Call) -> Option<&'a Record> {
+    let record = swim.roster().live_at(call.to.addr)?;
+    call.to.name.as_ref().is_none_or(|name| *name == record.node.name).then_some(record)
 }
 
 fn counted(topic: &[u8]) -> Option<&str> {
