@@ -71,7 +71,7 @@ static void publish_for(const struct system *system, double start, double second
     for (double at = start; (at -= gap * log(1 - drand48())) < start + seconds; sent++) {
         const int32_t room = (int32_t)(lrand48() % rooms);
         subject = subject_of(room, text);
-        /* Filling a large one anew would be a noticeable part of the work. */
+        /* Filling a large one each time would be a noticeable part of the work. */
         for (size_t i = 0; i < (sent == 0 ? size : SIZE); i++)
             data[i] = (char)lrand48();
         sleep_until(at);

@@ -75,7 +75,7 @@ pub fn changes(run: &mut Run, findings: &mut Findings) {
             } else {
                 // A batch may first have to wait for the acknowledgement of the one before it.
                 let hinted = reading.called + latency;
-                // A batch that crosses a new filter of its member is made anew, and so may be the one before it.
+                // A batch that crosses a new filter of its member is built again, and perhaps the batch before it too.
                 let is_crossed = |it: &Reading| it.called < at && made < it.called + 5 * latency;
                 let trips = if process.readings.iter().any(is_crossed) { 5 } else { 3 };
                 let mut due = made.max(hinted) + trips * latency;

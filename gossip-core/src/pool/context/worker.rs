@@ -25,7 +25,7 @@ impl Context {
         self.worker.as_ref().map_or(&[], |worker| &worker.neighbours)
     }
 
-    /// Hosts are told apart by the addresses that their members advertise.
+    /// A host is identified by the address that its members advertise.
     pub(crate) fn own_host(&self) -> IpAddr {
         self.swim.addr().socket_addr().ip()
     }

@@ -45,7 +45,7 @@ impl SaveEnd {
     }
 }
 
-/// What a leave has found out about the last save. A loss of the file is no unsaved change, so it fails no leave.
+/// What a leave has found out about the last save. A lost file isn't an unsaved change, so the leave still succeeds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum LastSave {
     #[default]

@@ -21,7 +21,7 @@ pub(super) struct HeldBatch {
     pub(super) has_waited: bool,
     /// `None` until it is the oldest batch of its publisher.
     pub(super) shares: Option<Vec<Share>>,
-    /// Its publisher must make it anew.
+    /// Its publisher must build the batch again.
     pub(super) is_rejected: bool,
 }
 

@@ -194,7 +194,7 @@ impl Subscriptions {
                     self.actions.push((id, QueueAction::Await(needed)));
                     return Some(until);
                 }
-                // Otherwise the queue has filled so slowly that it has delayed nobody.
+                // Otherwise the queue has filled so slowly that no publisher had to wait.
                 if share.claims_room {
                     self.patience.charge(now, patience);
                 }
