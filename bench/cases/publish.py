@@ -26,7 +26,7 @@ RATES = (
     ("publications to 4 subscribers", Load(5, 1, 4), (1.2, 1.2, 1)),
     ("publications with 2 alternating subjects", Load(2, 1, 1, alternates=True), (None, None, None)),
     ("publications of 16 KiB to 1 subscriber", Load(2, 1, 1, LARGE), (1.2, 1.2, 0.8)),
-    ("publications of 16 KiB to 1 of 4 subscribers", Load(5, 1, 1, LARGE), (None, None, None)),
+    ("publications of 16 KiB to 1 of 4 subscribers", Load(5, 1, 1, LARGE), (None, 1 / 1.2, None)),
 )
 """The rows of deliveries per second from C, with their goals against NATS, Redis and ZeroMQ."""
 
