@@ -46,7 +46,8 @@ pub(crate) struct Publications {
     pub(crate) publisher: Publisher,
     pub(crate) subscriber: Subscriber,
     pub(crate) calls: Calls,
-    /// Something has changed since the last advance.
+    /// Something has changed since the last advance. The two most frequent inputs don't count, because they give a steady
+    /// publisher nothing to do: a member's batch, and the acknowledgement of the whole log. An advance follows them anyway.
     pub(crate) is_dirty: bool,
     /// When [`Timer::Publications`] fires. It is only ever moved forward, because setting the host's timer costs a system
     /// call.
@@ -75,7 +76,6 @@ impl Publications {
         let is_yes = match HiddenRequest::decode(request) {
             Some(HiddenRequest::Batch(batch, records)) => {
                 let Some(part) = part else { return Some(Err(Refusal::UnknownTopic)) };
-                part.is_dirty = true;
                 return part.subscriber.on_batch(context, id, batch, records).err().map(Err);
             }
             Some(HiddenRequest::ListsMe { instance, name }) => questions::lists(context, &name, instance),
@@ -103,7 +103,7 @@ impl Publications {
         result: Result<Bytes, RequestError>,
     ) {
         let now = context.now();
-        self.is_dirty = true;
+        let mut has_whole_log = false;
         let is_older_version =
             matches!(result, Err(RequestError::NotTaken(Refusal::UnknownTopic | Refusal::NoLinks)));
         let reply = result.unwrap_or_default();
@@ -112,6 +112,7 @@ impl Publications {
                 let end = self.publisher.next_number();
                 let reply = Acknowledgement::decode(&reply)
                     .map(|it| Acknowledgement { wanted: it.wanted.min(end), ..it });
+                has_whole_log = reply.as_ref().is_some_and(|it| it.wanted == end);
                 self.publisher.cursors.on_result(now, &member, task, reply);
             }
             Some(Purpose::Holds(member, batch)) => {
@@ -127,6 +128,7 @@ impl Publications {
             // If a hint has failed, the next acknowledgement repeats it.
             Some(Purpose::Hint) | None => {}
         }
+        self.is_dirty |= !has_whole_log;
     }
 
     pub(crate) fn on_timer(&mut self) {
@@ -149,10 +151,14 @@ impl Publications {
 
     /// Does what has become due or possible.
     pub(crate) fn advance(&mut self, context: &mut Context, join: &JoinState, read: Read<'_>) {
-        self.is_dirty = false;
+        let is_dirty = std::mem::take(&mut self.is_dirty);
         self.subscriber.subscriptions.publish_waited = self.publisher.last_wait(context.now());
-        let due = self.subscriber.advance(context, &mut self.calls, join, read);
-        let due = due.min(self.publisher.advance(context, &mut self.calls, join));
+        let mut due = self.subscriber.advance(context, &mut self.calls, join, read);
+        // The publisher looks at every member's cursor, which is costly in a large pool.
+        let is_steady = self.publisher.is_open() && !context.swim.has_left();
+        if is_dirty || !is_steady {
+            due = due.min(self.publisher.advance(context, &mut self.calls, join));
+        }
         if due < self.armed {
             self.armed = due;
             context.timers.set(due, Timer::Publications);
