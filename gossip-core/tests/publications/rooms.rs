@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, Received, SubscriptionId, World};
-use gossip_core::{State, Subjects};
+use gossip_core::{State, Subjects, Time};
 
 use crate::checks::{Check, Findings};
 use crate::process::{DATA_LEN, Fate, ROOM, Reading};
@@ -73,24 +73,27 @@ pub fn changes(run: &mut Run, findings: &mut Findings) {
             if loses_hints && sender == publisher {
                 findings.expect(Check::LostHintOnlyDelays, at <= made + 5 * SECOND, what);
             } else {
-                // A batch may first have to wait for the acknowledgement of the one before it.
-                let hinted = reading.called + latency;
-                // A batch that crosses a new filter of its member is built again, and perhaps the batch before it too.
-                let is_crossed = |it: &Reading| it.called < at && made < it.called + 5 * latency;
+                let link = (process.host, run.processes[sender].host);
+                let announced = |it: &Reading| announced_at(it.called, link, &hellos, latency);
+                // A batch may first have to wait for the acknowledgement of the one before it. One that crosses a new
+                // filter of its member is built again, and perhaps the batch before it too.
+                let is_crossed = |it: &Reading| it.called < at && made < announced(it) + 5 * latency;
                 let trips = if process.readings.iter().any(is_crossed) { 5 } else { 3 };
-                let mut due = made.max(hinted) + trips * latency;
-                // If the member's idle link has closed, its hint arrives one and a half round trips after the new hello.
-                for &(hosts, hello) in &hellos {
-                    if hosts == (process.host, run.processes[sender].host)
-                        && hello <= reading.called + 2 * latency
-                    {
-                        due = due.max(hello + 3 * latency + 3 * latency);
-                    }
-                }
+                let due = made.max(announced(reading) + latency) + trips * latency;
                 findings.expect(Check::WantedComesAtOnce, at <= due, what);
             }
         }
     }
+}
+
+/// The host that has connected, and the one that has accepted.
+type Link = (HostId, HostId);
+
+/// When a member sends the hint for a new filter. If its idle link has closed, it first needs a round trip to connect, and
+/// another for the response to its hello.
+fn announced_at(called: Time, link: Link, hellos: &[(Link, Time)], latency: Duration) -> Time {
+    let earlier = hellos.iter().filter(|(hosts, hello)| *hosts == link && *hello <= called + 2 * latency);
+    earlier.map(|(_, hello)| *hello + 2 * latency).fold(called, Time::max)
 }
 
 /// Bursts turn the log over within a round trip, directly after a `subscribe`, or while subscriptions change all the time.
