@@ -50,17 +50,28 @@ impl Poison {
 /// Runs `body`. If it panics, poisons the handles that it used and returns `None`.
 pub(crate) fn poison_on_panic<T>(body: impl FnOnce() -> T) -> Option<T> {
     let _cancel_disabled = CancelDisabled::new();
-    prevent_unload();
-    let outer = with_in_use(|in_use| in_use.len()).unwrap_or(0);
+    let outer = begin_call();
     // Inconsistent data stays behind locks, and behind handles that return FATAL.
     let result = catch_panic(body);
+    end_call(outer, result.is_err());
+    result.ok()
+}
+
+/// Returns how many flags belong to outer calls. If it were inlined, every C function would have a copy.
+#[inline(never)]
+fn begin_call() -> usize {
+    prevent_unload();
+    with_in_use(|in_use| in_use.len()).unwrap_or(0)
+}
+
+#[inline(never)]
+fn end_call(outer: usize, has_panicked: bool) {
     with_in_use(|in_use| {
-        if result.is_err() {
+        if has_panicked {
             in_use[outer..].iter().for_each(|poison| poison.0.store(true, Relaxed));
         }
         in_use.truncate(outer);
     });
-    result.ok()
 }
 
 pub(crate) fn catch_panic<T>(body: impl FnOnce() -> T) -> std::thread::Result<T> {

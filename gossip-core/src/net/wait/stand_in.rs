@@ -6,6 +6,7 @@
 
 use std::fmt::Debug;
 use std::hint::spin_loop;
+use std::io;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 use std::task::Wake;
@@ -86,15 +87,19 @@ impl<S: StandIn> NetMonitor<S> {
     #[cold]
     fn with_stand_in<T>(&self, change: impl FnOnce(&mut S) -> T) -> T {
         let mut stand_in = lock(&self.shared.stand_in);
-        if stand_in.is_none() {
-            let shared = Arc::clone(&self.shared);
-            if gossip_os::thread("gossip-queue").spawn(move || shared.end_stand_in()).is_err() {
-                // Waiting is better than losing an event.
-                drop(stand_in);
-                return self.put(change);
-            }
+        if stand_in.is_none() && self.start_thread().is_err() {
+            // Waiting is better than losing an event.
+            drop(stand_in);
+            return self.put(change);
         }
         change(stand_in.get_or_insert_with(|| S::at(self.limits, self.divert())))
+    }
+
+    /// Within `with_stand_in`, each kind of change would get its own copy of `spawn`, which has several KB.
+    #[inline(never)]
+    fn start_thread(&self) -> io::Result<()> {
+        let shared = Arc::clone(&self.shared);
+        gossip_os::thread("gossip-queue").spawn(move || shared.end_stand_in()).map(drop)
     }
 }
 
