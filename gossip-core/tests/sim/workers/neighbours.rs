@@ -29,6 +29,29 @@ fn the_workers_of_one_host_are_ready_at_once_and_log_no_warning() {
 }
 
 #[test]
+fn a_worker_that_joins_a_healthy_pool_is_never_isolated() {
+    for_each_seed(5, |world| {
+        two_hosts(world, &seeded(2));
+
+        let newcomers = [3, 3, 1].map(|host| start(world, host, 1, &seeded(2))[0]);
+
+        for newcomer in newcomers {
+            assert_eq!(world.app(newcomer).connectivity, []);
+            assert_eq!(world.machine(newcomer).stats().isolated, 0);
+        }
+    });
+}
+
+#[test]
+fn a_worker_whose_seeds_are_down_is_isolated() {
+    for_each_seed(2, |world| {
+        let worker = world.spawn_workers(ip(3), 1, &seeded(2))[0];
+
+        world.run_until(SECOND * 40, |world| world.machine(worker).stats().isolated == 1);
+    });
+}
+
+#[test]
 fn seed_ports_cause_neither_further_joins_nor_warnings() {
     for_each_seed(3, |world| {
         capture::begin();
