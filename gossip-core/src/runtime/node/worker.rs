@@ -48,7 +48,7 @@ pub(super) fn bind_lowest<T>(
 /// The error of a worker that the workers of its host refuse.
 pub(crate) fn other_application(addr: SocketAddr) -> NetError {
     ports_in_use(format!(
-        "the worker at {addr} belongs to another application, or has other keys; give each application its own bind_port and worker_ports, and all of its processes the same name and keys"
+        "the worker at {addr} has other encryption keys, or belongs to another application; give this process the same GOSSIP_ variables as that worker, or give each application its own bind_port and worker_ports"
     ))
 }
 

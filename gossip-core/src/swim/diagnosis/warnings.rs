@@ -153,7 +153,7 @@ impl Alarms {
             warn_limited!(
                 target: LOG,
                 self.limiter, now, "health score is high",
-                hint: "check this node's cpu and network: its probes keep failing, so it probes less often",
+                hint: "unless other hosts are down, check this node's cpu and network: its probes keep failing, so it probes less often",
                 score, max
             );
         }
