@@ -140,9 +140,9 @@ class ConnectedPool(Pool):
             stack.pop_all()
 
     @contextmanager
-    def _block(self, ready_within: float | None) -> Iterator[None]:
-        """For the commands: `with` with another time limit. `None` doesn't wait."""
-        self._enter(ready_within)
+    def _block(self) -> Iterator[None]:
+        """For the commands: `with` without the wait for readiness."""
+        self._enter(None)
         with ExitStack() as stack:
             stack.push(self)
             yield

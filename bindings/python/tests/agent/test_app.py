@@ -88,6 +88,25 @@ def test_without_workers_only_the_map_file_can_be_used(host: Host) -> None:
     assert host.output("map", "--get", "tea", GOSSIP_MAP_FILE=file) == "4.50"
 
 
+def test_members_are_listed_while_they_wait_for_another_host(host: Host) -> None:
+    seeds = f"{host.address},{Host(host.folder).address}"
+    waiting = gossip.connect("shop", bind_addr=host.address, bind_port=17946, seeds=seeds, min_hosts=2)
+    try:
+        waiting.stats()
+        done = host.run("members", "--json", GOSSIP_SEEDS=seeds, GOSSIP_MIN_HOSTS="2")
+    finally:
+        waiting.shutdown()
+
+    assert done.returncode == DONE and "'shop' is not ready: min_hosts needs 1 more" in done.stderr
+    assert json.loads(done.stdout)["state"] == "alive"
+
+
+def test_a_command_without_app_suggests_it(host: Host, shop: gossip.Pool) -> None:
+    done = run(host.folder, "members", "--agent", host.variables["GOSSIP_BIND"])
+
+    assert done.returncode == UNREACHABLE and "--app" in done.stderr
+
+
 def test_a_write_that_no_member_keeps_fails(host: Host) -> None:
     with gossip.connect("shop", bind_addr=host.address, bind_port=17946, map_size=0):
         done = host.run("map", "--set", "tea", "4.50")

@@ -5,12 +5,12 @@ import io
 import os
 import sys
 from collections.abc import Callable
-from contextlib import ExitStack, redirect_stdout
+from contextlib import ExitStack, redirect_stdout, suppress
 from functools import partial
 
 from gossip import ConfigError, GossipError, NotReadyError, Pool
 
-from ..binding import app_worker
+from ..binding import app_worker, why_not_ready
 from ..output.terminal import complain, spinner
 from ..status import UNREACHABLE, USAGE, Failure
 from .client import Agent
@@ -22,6 +22,8 @@ READY_TIMEOUT = 15.0
 """Seconds, unless the command has `--timeout`. A worker waits 10 s for seeds that are down."""
 DOCTOR_WAIT = 2.0
 """Seconds in which the doctor's node may learn the members' names. It must also work if it cannot join."""
+MEMBERS_WAIT = 3.0
+"""Seconds after which `members` shows the members that it has found, even without the map."""
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -53,21 +55,32 @@ def _writes(arguments: argparse.Namespace) -> bool:
 
 def _join(arguments: argparse.Namespace, stack: ExitStack) -> Agent:
     is_doctor = arguments.command == "doctor"
-    timeout = None if is_doctor else getattr(arguments, "timeout", None) or READY_TIMEOUT
+    timeout = getattr(arguments, "timeout", None) or READY_TIMEOUT
     try:
         with spinner("joining"):
-            node, pool = stack.enter_context(app_worker(arguments.app, timeout))
+            node, pool, await_readiness = stack.enter_context(app_worker(arguments.app))
             if is_doctor:
                 pool.wait_ready(DOCTOR_WAIT)
+            elif arguments.command != "members" or not _finds_members(pool, await_readiness):
+                await_readiness(timeout)
     except ConfigError as error:
         raise Failure(str(error), USAGE) from None
     except (NotReadyError, OSError) as error:
         raise Failure(error.strerror or str(error), UNREACHABLE) from None
     if len(pool) == 1 and not is_doctor:
         _report_no_workers(arguments, pool)
+    if arguments.command == "members" and (cause := why_not_ready(pool)):
+        complain(f"warning: {arguments.app!r} is not ready: {cause}")
     if arguments.command == "publish":
         stack.callback(_deliver, node.leave)
     return stack.enter_context(own_agent(arguments.app, node, pool))
+
+
+def _finds_members(pool: Pool, await_readiness: Callable[[float], object]) -> bool:
+    """Operators need the list most while the workers wait for another host."""
+    with suppress(NotReadyError):
+        await_readiness(MEMBERS_WAIT)
+    return len(pool) > 1
 
 
 def _report_no_workers(arguments: argparse.Namespace, pool: Pool) -> None:

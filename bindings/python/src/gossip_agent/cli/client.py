@@ -183,7 +183,7 @@ class Agent:
         except (OSError, http.client.HTTPException) as error:
             connection.close()
             why = (getattr(error, "strerror", None) or str(error) or type(error).__name__).lower()
-            hint = "start it, or give its address with --agent"
+            hint = "start it, use --app for workers, or give the agent's address with --agent"
             if self._path and isinstance(error, PermissionError):
                 hint = "run the command as the agent's user or as root"
             elif isinstance(error, TimeoutError):

@@ -240,7 +240,7 @@ def _add_members(commands: Any) -> None:
     members.add_argument(
         "--state",
         metavar="STATES",
-        help="alive, suspect, dead, left or all (default: alive,suspect,dead; with --json: alive,suspect)",
+        help="alive, suspect, dead, left or all (default: alive,suspect,dead; with --json or --app: alive,suspect)",
     )
     members.add_argument("--name", metavar="REGEX", help="only members whose names match")
     watch = _command(
