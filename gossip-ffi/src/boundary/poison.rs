@@ -57,14 +57,12 @@ pub(crate) fn poison_on_panic<T>(body: impl FnOnce() -> T) -> Option<T> {
     result.ok()
 }
 
-/// Returns how many flags belong to outer calls. If it were inlined, every C function would have a copy.
-#[inline(never)]
+/// Returns how many flags belong to outer calls. It isn't generic, so that the C functions can share one copy.
 fn begin_call() -> usize {
     prevent_unload();
     with_in_use(|in_use| in_use.len()).unwrap_or(0)
 }
 
-#[inline(never)]
 fn end_call(outer: usize, has_panicked: bool) {
     with_in_use(|in_use| {
         if has_panicked {
