@@ -67,6 +67,11 @@ impl Launch {
         self.with("retransmit", &mult.to_string())
     }
 
+    /// For how many probe intervals a member is suspected (`SuspicionMult`); 2 by default.
+    pub fn suspicion(self, mult: u32) -> Self {
+        self.with("suspicion", &mult.to_string())
+    }
+
     /// How long the dead are remembered (`GossipToTheDeadTime`); as in the preset by default.
     pub fn remember(self, time: Duration) -> Self {
         self.with("remember", &format!("{}ms", time.as_millis()))

@@ -26,6 +26,7 @@ type Settings struct {
 	VerifyIncoming, VerifyOutgoing bool
 
 	Retransmit int
+	Suspicion  int
 	Remember   time.Duration
 	Passive    bool
 }
@@ -45,6 +46,7 @@ func SettingsFromFlags() *Settings {
 	flag.BoolVar(&s.VerifyIncoming, "verify-incoming", true, "with keys: refuse clear text")
 	flag.BoolVar(&s.VerifyOutgoing, "verify-outgoing", true, "with keys: encrypt")
 	flag.IntVar(&s.Retransmit, "retransmit", 0, "multiplier of how often a broadcast is sent, if not as in the preset")
+	flag.IntVar(&s.Suspicion, "suspicion", 2, "for how many probe intervals a member is suspected")
 	flag.DurationVar(&s.Remember, "remember", 0, "how long the dead are remembered, if not as in the preset")
 	flag.BoolVar(&s.Passive, "passive", false, "start no probes and no push/pulls")
 	return s
@@ -70,7 +72,7 @@ func (s *Settings) Config() (*memberlist.Config, error) {
 	config.ProbeInterval = 200 * time.Millisecond
 	config.ProbeTimeout = 100 * time.Millisecond
 	config.PushPullInterval = time.Second
-	config.SuspicionMult = 2
+	config.SuspicionMult = s.Suspicion
 	if s.Retransmit > 0 {
 		config.RetransmitMult = s.Retransmit
 	}

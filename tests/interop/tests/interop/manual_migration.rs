@@ -14,12 +14,19 @@ use gossip_interop::{
 
 const SOON: Duration = Duration::from_millis(200);
 const KEY: &[u8] = &[7; 32];
+/// A member is suspected for 4 s, as with memberlist's preset for a LAN. A restart must end within that time, or the
+/// news of the old process's death could arrive after the new process has joined.
+const SUSPICION_MULT: u32 = 20;
+
+fn launch(program: &Program, name: &str, addr: SocketAddr) -> Launch {
+    program.peer(name).at(addr).suspicion(SUSPICION_MULT)
+}
 
 /// Stops a Go node and starts it again at the same address.
 fn restart(program: &Program, old: &Peer, set_up: impl Fn(Launch) -> Launch) -> Peer {
     let (name, addr): (String, SocketAddr) = (old.name().to_owned(), old.addr());
     old.kill();
-    set_up(program.peer(&name).at(addr)).start()
+    set_up(launch(program, &name, addr)).start()
 }
 
 /// Messages in datagrams and streams, both ways.
@@ -60,9 +67,10 @@ fn is_one(rust: &[RustNode], go: &[Peer]) {
 
 /// The Go nodes get an address of their own, where no other test takes their ports during a restart.
 fn two_and_two(program: &Program, home: u8) -> ([RustNode; 2], Vec<Peer>) {
-    let rust = ["ours-1", "ours-2"].map(|name| RustNode::start(name, bare()));
+    let config = PoolConfig { suspicion_mult: SUSPICION_MULT, ..bare() };
+    let rust = ["ours-1", "ours-2"].map(|name| RustNode::start(name, config.clone()));
     let go: Vec<_> =
-        ["go-1", "go-2"].map(|name| program.peer(name).at((own_address(home), 0).into()).start()).into();
+        ["go-1", "go-2"].map(|name| launch(program, name, (own_address(home), 0).into()).start()).into();
     meet(&rust[0], &rust[1]);
     go.iter().for_each(|peer| meet(&rust[0], peer));
     is_one(&rust, &go);
