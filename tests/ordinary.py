@@ -61,6 +61,8 @@ VARIABLES = {
     "PYTHONSAFEPATH": "1",
     "PYTHONWARNINGS": "error",
     "GOSSIP_KEY_FILE": "/etc/gossip/keys",
+    "GOSSIP_MAP_FILE": "/var/lib/shop/map",
+    "GOSSIP_MIN_HOSTS": "2",
     "GOSSIP_NAME": "laptop",
     "GOSSIP_SEEDS": "127.0.0.1:9",
     # These replace the downloads.

@@ -121,6 +121,13 @@ class Variables(unittest.TestCase):
         user = dict.fromkeys(["GOSSIP_KEY_FILE", "GOSSIP_SEEDS", "NOTIFY_SOCKET", "FORCE_COLOR"], "x")
         self.assertEqual(for_tests(user), for_tests({}))
 
+    def test_cargo_empties_every_variable_of_connect(self) -> None:
+        source = (ROOT / "gossip-core/src/runtime/connect/environment.rs").read_text(encoding="utf-8")
+        config = (ROOT / ".cargo/config.toml").read_text(encoding="utf-8")
+        emptied = re.findall(r'(\w+) = \{ value = "", force = true \}', config)
+        self.assertIn("GOSSIP_SEEDS", emptied)
+        self.assertCountEqual(emptied, re.findall(r'\("(GOSSIP_\w+)", ', source))
+
     def test_loopback_is_added_to_the_hosts_without_a_proxy(self) -> None:
         self.assertEqual(for_tests({})["no_proxy"], "localhost,127.0.0.1")
         self.assertEqual(for_tests({"NO_PROXY": "mirror"})["no_proxy"], "mirror,localhost,127.0.0.1")
