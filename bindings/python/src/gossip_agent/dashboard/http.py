@@ -165,6 +165,9 @@ class Server:
         # The client has disconnected, or reads too slowly.
         except (OSError, TimeoutError, asyncio.CancelledError):
             writer.transport.abort()
+            # Unless the connection's error is collected here, asyncio may log it as never retrieved.
+            with suppress(OSError, asyncio.CancelledError):
+                await writer.wait_closed()
         finally:
             self._tasks.discard(task)
             self._sources.pop(writer, None)
@@ -194,7 +197,7 @@ class Server:
             text = f"{error}\n".encode("utf-8", "backslashreplace")
             response = Response(text, status=error.status, headers=error.headers)
         except (asyncio.IncompleteReadError, ConnectionError):
-            return writer.close()
+            return await self._close(writer)
         except Exception:
             log.exception("%s: a request failed", peer or "control socket")
             response = Response(b"internal error; see the agent's log\n", status=500)
@@ -338,6 +341,9 @@ class Server:
                 for _ in range(64):
                     if not await reader.read(CHUNK):
                         break
+        await self._close(writer)
+
+    async def _close(self, writer: asyncio.StreamWriter) -> None:
         writer.close()
         async with asyncio.timeout(self._limits.write_timeout):
             await writer.wait_closed()

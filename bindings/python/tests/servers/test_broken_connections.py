@@ -1,0 +1,70 @@
+"""A client that vanishes leaves no "Future exception was never retrieved" in the log."""
+
+import asyncio
+import gc
+import socket
+import struct
+
+import gossip
+import pytest
+from gossip.contrib.relay import Relay
+from gossip_agent.dashboard.http import Request, Response, Server
+from loops import until
+from support import eventually
+
+from servers.test_relay import both_ends
+
+
+@pytest.fixture
+def errors(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The errors with which asyncio's streams have ended."""
+    gc.collect()
+    # This finalizer hides the error only if the garbage collector happens to run it before that of the future.
+    monkeypatch.delattr(asyncio.StreamReaderProtocol, "__del__", raising=False)
+    seen: list[str] = []
+    original = asyncio.StreamReaderProtocol.connection_lost
+
+    def connection_lost(protocol: asyncio.StreamReaderProtocol, error: Exception | None) -> None:
+        original(protocol, error)
+        if error:
+            seen.append(str(error))
+
+    monkeypatch.setattr(asyncio.StreamReaderProtocol, "connection_lost", connection_lost)
+    return seen
+
+
+@pytest.mark.parametrize(
+    "request_bytes",
+    [b"GET / HTTP/1.0\r\n\r\n", b"POST / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n"],
+    ids=["response", "request"],
+)
+def test_the_agent_is_silent(errors: list[str], caplog: pytest.LogCaptureFixture, request_bytes: bytes) -> None:
+    async def handle(_: Request) -> Response:
+        return Response(b"done")
+
+    async def serve() -> None:
+        client, served = socket.socketpair()
+        with client:
+            client.sendall(request_bytes)
+        server = Server(handle)
+        await server.serve_connected(served)
+        await until(lambda: errors)
+        await server.close()
+
+    asyncio.run(serve())
+    gc.collect()
+
+    assert "never retrieved" not in caplog.text
+
+
+def test_the_relay_is_silent(errors: list[str], caplog: pytest.LogCaptureFixture, node: gossip.Gossip) -> None:
+    with Relay(node.listen(0x0101)) as relay, both_ends(node, relay) as (client, served):
+        served.shutdown(socket.SHUT_WR)
+        assert client.recv(1) == b""
+        # Without time to linger, `close` resets the connection.
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        client.close()
+        eventually(lambda: errors)
+    gc.collect()
+
+    assert "never retrieved" not in caplog.text
