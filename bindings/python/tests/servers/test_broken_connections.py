@@ -4,15 +4,17 @@ import asyncio
 import gc
 import socket
 import struct
+from contextlib import closing, suppress
 
 import gossip
+import gossip.aio
 import pytest
 from gossip.contrib.relay import Relay
 from gossip_agent.dashboard.http import Request, Response, Server
 from loops import until
 from support import eventually
 
-from servers.test_relay import both_ends
+from servers.test_relay import both_ends, connect
 
 
 @pytest.fixture
@@ -31,6 +33,12 @@ def errors(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
     monkeypatch.setattr(asyncio.StreamReaderProtocol, "connection_lost", connection_lost)
     return seen
+
+
+def reset(client: socket.socket) -> None:
+    # Without time to linger, `close` resets the connection.
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    client.close()
 
 
 @pytest.mark.parametrize(
@@ -61,10 +69,32 @@ def test_the_relay_is_silent(errors: list[str], caplog: pytest.LogCaptureFixture
     with Relay(node.listen(0x0101)) as relay, both_ends(node, relay) as (client, served):
         served.shutdown(socket.SHUT_WR)
         assert client.recv(1) == b""
-        # Without time to linger, `close` resets the connection.
-        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        client.close()
+        reset(client)
         eventually(lambda: errors)
+    gc.collect()
+
+    assert "never retrieved" not in caplog.text
+
+
+def test_a_handler_need_not_call_wait_closed(
+    errors: list[str], caplog: pytest.LogCaptureFixture, node: gossip.Gossip
+) -> None:
+    async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer), suppress(ConnectionResetError):
+            writer.write(b"!")
+            await reader.read()
+
+    def visit() -> None:
+        with connect(node) as client:
+            assert client.recv(1) == b"!"
+            reset(client)
+
+    async def serve() -> None:
+        async with await gossip.aio.start_server(handle, node.listen(0x0101)):
+            await asyncio.to_thread(visit)
+            await until(lambda: errors)
+
+    asyncio.run(serve())
     gc.collect()
 
     assert "never retrieved" not in caplog.text

@@ -280,6 +280,14 @@ def _abort(transport: asyncio.BaseTransport) -> None:
         cast("asyncio.WriteTransport", transport).abort()
 
 
+def _collect_closing_error(protocol: asyncio.StreamReaderProtocol) -> None:
+    """Keeps asyncio from logging a broken connection as "never retrieved" if nobody calls `wait_closed`."""
+    # The protocol's finalizer does the same, but the garbage collector may run that of the future first.
+    closed = getattr(protocol, "_closed", None)
+    if isinstance(closed, asyncio.Future):
+        closed.add_done_callback(lambda done: done.cancelled() or done.exception())
+
+
 async def _raise(error: BaseException) -> None:
     raise error
 
@@ -328,8 +336,9 @@ async def start_server(
             server._spawn(server._handle(serving, writer))
 
     def protocol() -> asyncio.StreamReaderProtocol:
-        reader = asyncio.StreamReader(limit=limit)
-        return asyncio.StreamReaderProtocol(reader, connected)
+        made = asyncio.StreamReaderProtocol(asyncio.StreamReader(limit=limit), connected)
+        _collect_closing_error(made)
+        return made
 
     server = Server(protocol, listener, ssl, ssl_handshake_timeout)
     return server

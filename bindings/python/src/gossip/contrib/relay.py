@@ -150,18 +150,15 @@ class Relay:
                 return
             with server:
                 async with asyncio.TaskGroup() as group:
-                    # It also collects the connection's error, which asyncio could otherwise log as never retrieved.
-                    closed = group.create_task(_wait_closed(writer))
                     requests = group.create_task(_to_server(reader, server))
                     responses = group.create_task(_to_client(server, writer))
                     await asyncio.wait([requests, responses], return_when=asyncio.FIRST_COMPLETED)
                     # Either side may have only finished sending, and still expect the other's bytes.
-                    is_gone = group.create_task(_hung_up(server)) if responses.done() else closed
+                    is_gone = group.create_task(_hung_up(server) if responses.done() else _wait_closed(writer))
                     rest = requests if responses.done() else responses
                     await asyncio.wait([rest, is_gone], return_when=asyncio.FIRST_COMPLETED)
                     rest.cancel()
                     is_gone.cancel()
-                    closed.cancel()
 
 
 def _make_folder() -> str:
