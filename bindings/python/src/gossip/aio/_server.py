@@ -281,8 +281,8 @@ def _abort(transport: asyncio.BaseTransport) -> None:
 
 
 def _collect_closing_error(protocol: asyncio.StreamReaderProtocol) -> None:
-    """Keeps asyncio from logging a broken connection as "never retrieved" if nobody calls `wait_closed`."""
-    # The protocol's finalizer does the same, but the garbage collector may run that of the future first.
+    """Retrieves the error of a broken connection. Otherwise asyncio may log it if the handler omits `wait_closed`."""
+    # The protocol's finalizer does the same, but the garbage collector may finalize the future first.
     closed = getattr(protocol, "_closed", None)
     if isinstance(closed, asyncio.Future):
         closed.add_done_callback(lambda done: done.cancelled() or done.exception())
