@@ -249,7 +249,7 @@ version:
 	$(MAKE) header
 
 # The tag or commit of the last release. tests/compat reads this line too.
-RELEASE ?= 092b60b3
+RELEASE ?= 81ca182f
 
 # Compares the binary interface with that of RELEASE.
 abi:
