@@ -158,6 +158,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         yield Job("core", "without-sockets", bare, stage=1, lane="cargo")
     yield Job("c", "rollout", [PYTHON, "tests/rollout/run.py", TARGET / "debug"], stage=1, lane="calm", seconds=30)
     yield Job("compat", "mixed-pool", [PYTHON, "tests/compat/mixed_pool.py"], stage=1, lane="calm", seconds=30)
+    yield Job("compat", "mixed-workers", [PYTHON, "tests/compat/mixed_workers.py"], stage=1, seconds=10)
     # One of its trials needs the build of the last release.
     yield Job("compat", "workers", WORKERS, stage=1, lane="calm", seconds=30)
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
@@ -206,6 +207,8 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("python", "free-threaded", python("free-threaded"), lane="cargo")
     kills = [PYTHON, "bindings/python/tests/process/killed_saves.py", "200"]
     yield Job("python", "killed-saves", kills, environment={"PYTHONPATH": "bindings/python/src"}, seconds=20)
+    kills = [PYTHON, "bindings/python/tests/journal/killed_writers.py", "1000"]
+    yield Job("python", "killed-writers", kills, environment={"PYTHONPATH": "bindings/python/src"}, seconds=100)
     yield Job("ffi", "languages", [PYTHON, "tests/ffi/ffi.py", TARGET / "debug/libgossip.so"], seconds=40)
     yield Job("ffi", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"])
     yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")

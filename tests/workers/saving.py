@@ -36,7 +36,7 @@ def all_are_killed_during_a_save(lab: Lab) -> None:
     wait_until("the saver is frozen", saver.is_frozen)
     kill(lab.workers)
     assert temporary_files(host)
-    ready(lab.start(host), {"flag": "first", "old": "x"})[0].do("put flag third")
+    ready(lab.start(host), {"flag": "second", "old": "x"})[0].do("put flag third")
     stop(lab.workers)
     assert not temporary_files(host)
     host.script({"flag": "third", "old": "x"})

@@ -11,6 +11,7 @@ const ATTRIBUTE: &str = "system.posix_acl_access";
 /// No attribute is larger (xattr(7)).
 const SIZE_MAX: usize = 65_536;
 
+#[derive(Default)]
 pub(super) struct AccessList(Option<Vec<u8>>);
 
 impl AccessList {

@@ -9,6 +9,7 @@ mod fuzz_seeds;
 mod golden;
 mod machine_fuzz;
 mod map_file;
+mod map_journal;
 mod migration_steps;
 mod pool_config;
 mod rendezvous;

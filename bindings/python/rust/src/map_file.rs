@@ -15,7 +15,8 @@ pub(crate) fn check_map_file(
     values: Values,
     meta: Payload<'_>,
     keys: Vec<Payload<'_>>,
+    is_worker: bool,
 ) -> PyResult<()> {
     let (config, _) = pool(id, values, meta, keys)?;
-    wait::detached(py, || map_file::check(&config))
+    wait::detached(py, || map_file::check_for(&config, is_worker))
 }

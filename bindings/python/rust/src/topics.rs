@@ -44,6 +44,7 @@ pub(crate) fn topics<'py>(
 fn report<'py>(py: Python<'py>, of: &TopicReport) -> PyResult<Bound<'py, PyDict>> {
     let fields = PyDict::new(py);
     fields.set_item("topics", of.topics.iter().map(|of| served(py, of)).collect::<PyResult<Vec<_>>>()?)?;
+    fields.set_item("map_size", of.map_size)?;
     fields.set_item("failing", of.failing.iter().map(|of| called(py, of)).collect::<PyResult<Vec<_>>>()?)?;
     Ok(fields)
 }

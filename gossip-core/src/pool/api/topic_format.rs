@@ -12,6 +12,7 @@ pub(crate) const REPORT_TOPIC: &str = "";
 /// The first byte of a row.
 const SERVED_TOPIC: u8 = 1;
 const CALLED_MEMBER: u8 = 2;
+const MAP_SIZE: u8 = 3;
 
 /// Rows beyond this number are ignored. A node sends far fewer.
 const ROWS_MAX: usize = 256;
@@ -37,6 +38,10 @@ impl TopicReport {
             end_row(&mut row, called.counts);
             out.put_u8(CALLED_MEMBER);
             put_field(&mut out, &row);
+        }
+        if self.map_size > 0 {
+            out.put_u8(MAP_SIZE);
+            put_field(&mut out, &self.map_size.to_be_bytes());
         }
         out
     }
@@ -68,6 +73,7 @@ impl TopicReport {
                     read_end(row, &mut called.counts);
                     report.failing.push(called);
                 }
+                MAP_SIZE => report.map_size = number(row)?,
                 _ => {}
             }
         }
@@ -146,7 +152,7 @@ mod tests {
             is_stuck: true,
         };
         let called = CalledMember { member: b"\xff".as_slice().into(), counts, topic: "t".into() };
-        TopicReport { topics: vec![topic], failing: vec![called] }
+        TopicReport { topics: vec![topic], failing: vec![called], map_size: 0 }
     }
 
     #[test]

@@ -31,7 +31,7 @@ impl Machine {
     pub(super) fn explain_calls(&self, now: Time, explanation: &mut Explanation) {
         let Some(links) = &self.links else { return };
         if explanation.is_self {
-            let TopicReport { topics, failing } = links.report(&self.context, now);
+            let TopicReport { topics, failing, .. } = links.report(&self.context, now);
             let troubled = topics.iter().filter(|topic| topic.trouble().is_some()).map(ToString::to_string);
             explanation.calls = troubled.chain(failing.iter().map(ToString::to_string)).collect();
             explanation.calls_fail = !explanation.calls.is_empty();

@@ -40,6 +40,10 @@ impl Driver {
                 }
             }
             Command::Machine(command) => command(&mut self.core.machine, now),
+            Command::Map(change) => {
+                let journal = self.map_saver.as_mut().and_then(|saver| saver.journal.as_mut());
+                change(&mut self.core.machine, now, journal);
+            }
             Command::Relabel { step, label, reply } => {
                 let labels = self.core.labels().clone().after(step, label);
                 let _ = reply.send(self.relabel(labels));
@@ -108,8 +112,12 @@ impl Driver {
     /// The counters of the machine and the driver.
     pub(super) fn driver_stats(&self) -> DriverStats {
         let (streams_inbound, streams_open) = self.streams.count();
+        let mut machine = self.core.machine.stats();
+        if let Some(journal) = self.journal() {
+            (machine.map_journal_bytes, machine.map_journal_misses) = journal.counts();
+        }
         DriverStats {
-            machine: self.core.machine.stats(),
+            machine,
             turns: self.turns,
             packets_waiting: self.packets.len(),
             streams_waiting: self.inbound.len(),

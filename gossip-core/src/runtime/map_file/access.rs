@@ -9,6 +9,7 @@ use rustix::fs::fgetxattr;
 use crate::runtime::access_list::AccessList;
 
 const GROUP_BITS: u32 = 0o070;
+const PRIVATE: u32 = 0o600;
 
 pub(super) struct AccessRights {
     owner: u32,
@@ -22,6 +23,21 @@ impl AccessRights {
         let metadata = file.metadata()?;
         let acl = AccessList::read(|name, buffer| fgetxattr(file, name, buffer));
         Ok(Self { owner: metadata.uid(), group: metadata.gid(), mode: metadata.mode() & 0o777, acl })
+    }
+
+    /// The rights of a private file that the owner of `folder` has created.
+    pub(super) fn of_first_file(folder: &File) -> io::Result<Self> {
+        let metadata = folder.metadata()?;
+        Ok(Self { owner: metadata.uid(), group: metadata.gid(), mode: PRIVATE, acl: AccessList::default() })
+    }
+
+    pub(super) fn belongs_to_root(&self) -> bool {
+        self.owner == 0
+    }
+
+    /// A save replaces the map's file even if that is read-only, but it must write to a journal.
+    pub(super) fn writable_by_owner(self) -> Self {
+        Self { mode: self.mode | PRIVATE, ..self }
     }
 
     /// Sets as much as this user and the file system allow. A refusal must not keep the map from being saved.

@@ -21,10 +21,10 @@ __all__ = ["own_agent"]
 
 
 @contextmanager
-def own_agent(app: str, node: Gossip, pool: Pool) -> Iterator[Agent]:
+def own_agent(app: str, node: Gossip, pool: Pool, map_size: int | None) -> Iterator[Agent]:
     """Serves the routes on a thread. Each request has a socket pair, so no other process can reach them."""
     loop = asyncio.new_event_loop()
-    server = loop.run_until_complete(_make_server(node, pool))
+    server = loop.run_until_complete(_make_server(node, pool, map_size))
     thread = Thread(target=loop.run_forever, name="gossip-routes", daemon=True)
     thread.start()
     try:
@@ -36,10 +36,10 @@ def own_agent(app: str, node: Gossip, pool: Pool) -> Iterator[Agent]:
         loop.close()
 
 
-async def _make_server(node: Gossip, pool: Pool) -> Server:
+async def _make_server(node: Gossip, pool: Pool, map_size: int | None) -> Server:
     view = View(node)
     view.show_pool(pool)
-    commands = Commands(view, lambda: None, KeyFiles(Settings(node.config, (pool.config,))))
+    commands = Commands(view, lambda: None, KeyFiles(Settings(node.config, (pool.config,))), map_size)
     access = Access(trusted=True)
     return Server(App(view, commands, node.metrics).handler(access), body_limit=access.body_limit)
 

@@ -20,13 +20,16 @@ FIRST_WRITE = 0.25
 """Seconds that a first write waits for the map to become complete."""
 
 
-def run(command: str, pool: Pool, body: dict[str, Any]) -> Any:
-    """Runs one of `COMMANDS`. Its result or its error says if the map isn't complete."""
+def run(command: str, pool: Pool, body: dict[str, Any], map_size: int | None = None) -> Any:
+    """Runs one of `COMMANDS`. Its result or its error says if the map isn't complete.
+
+    `map_size` limits writes, if the other members have less room than this node.
+    """
     require_map(pool)
     is_complete = pool.map.is_complete
     more = "" if is_complete else f"; {INCOMPLETE}"
     try:
-        result = COMMANDS[command](pool, body)
+        result = COMMANDS[command](pool, body, map_size or pool.config.map_size)
     except HttpError as error:
         raise HttpError(error.status, f"{error}{more}") from None
     except MapFullError as error:
@@ -44,20 +47,22 @@ def _becomes_complete(pool: Pool) -> bool:
     return pool.map.is_complete
 
 
-def _get(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
+def _get(pool: Pool, body: dict[str, Any], _map_size: int) -> dict[str, Any]:
     return lookup(pool, text_field(body, "key"), text_field(body, "member") if "member" in body else None)
 
 
-def _set(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
+def _set(pool: Pool, body: dict[str, Any], map_size: int) -> dict[str, Any]:
     """Writes `data` under `key`, for `ttl` seconds if that is given."""
     key, value, ttl = _key(body), data_field(body), _number({"ttl": as_seconds(body.get("ttl"))}, "ttl")
     if ttl is not None and ttl <= 0:
         raise ValueError(f"ttl is {ttl:g}, must be more than 0 seconds")
+    if map_size < pool.config.map_size and (lack := Room.of(pool, map_size).lack(Need.of(pool, [(key, len(value))]))):
+        raise HttpError(409, lack)
     pool.map.put(key, value, ttl=ttl)
     return {"pool": pool.id, "key": key, "bytes": len(value), "ttl": ttl}
 
 
-def _delete(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
+def _delete(pool: Pool, body: dict[str, Any], _map_size: int) -> dict[str, Any]:
     """Deletes the shared entry `key`."""
     key = _key(body)
     if key not in pool.map:
@@ -67,13 +72,13 @@ def _delete(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
     return {"pool": pool.id, "key": key}
 
 
-def _load(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
+def _load(pool: Pool, body: dict[str, Any], map_size: int) -> dict[str, Any]:
     """Writes `entries`, except those whose Unix time `expires` has passed. It checks them and the room first."""
     entries = [(_key(entry), data_field(entry), _number(entry, "expires")) for entry in _entries(body)]
     for key, value, _ in entries:
         if len(value) > VALUE_MAX:
             raise ValueError(f"the value of {key!r} has {len(value)} bytes, must have at most {VALUE_MAX}")
-    room = Room.of(pool)
+    room = Room.of(pool, map_size)
     if sum(room_of(key, len(value)) for key, value, _ in entries) > room.free and (
         lack := room.lack(_need(pool, [(key, len(value), expires) for key, value, expires in entries]))
     ):
@@ -88,15 +93,15 @@ def _load(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
     return {"pool": pool.id, "loaded": len(live), "expired": len(entries) - len(live)}
 
 
-def _room(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
+def _room(pool: Pool, body: dict[str, Any], map_size: int) -> dict[str, Any]:
     """The free bytes of the map, and how many of them the `entries` with `key`, `size` and `expires` would need."""
     given = _entries(body) if "entries" in body else ()
     need = _need(pool, [(_key(each), int(_number(each, "size") or 0), _number(each, "expires")) for each in given])
-    room = Room.of(pool)
+    room = Room.of(pool, map_size)
     return {**asdict(room), **asdict(need), "free": max(room.free, 0)}
 
 
-COMMANDS: dict[str, Callable[[Pool, dict[str, Any]], dict[str, Any]]] = {
+COMMANDS: dict[str, Callable[[Pool, dict[str, Any], int], dict[str, Any]]] = {
     "get": _get,
     "set": _set,
     "delete": _delete,

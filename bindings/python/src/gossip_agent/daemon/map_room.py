@@ -49,9 +49,9 @@ class Room:
     """Recent deletions beyond half of `map_size`."""
 
     @classmethod
-    def of(cls, pool: Pool) -> "Room":
+    def of(cls, pool: Pool, map_size: int) -> "Room":
         """The room as it is now."""
-        counters, map_size = pool.stats().counters, pool.config.map_size
+        counters = pool.stats().counters
         deletions = max(int(counters["map_recent_deletion_bytes"]) - map_size // 2, 0)
         return cls(pool.id, map_size, int(counters["map_bytes"]), deletions)
 

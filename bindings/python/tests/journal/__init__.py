@@ -1,0 +1,1 @@
+"""Tests of the journals of workers, with real processes."""

@@ -1,0 +1,93 @@
+"""Workers whose disks hang, are slow or are full."""
+
+import json
+import shutil
+import subprocess
+
+import pytest
+from cli import COMMAND, environment
+from machine import code_path
+from support import DEADLINE, eventually
+
+from .host import Host, bad_disk, host
+
+__all__ = ["bad_disk", "code_path", "host"]
+
+WARNING = "writes return before the journal of the map has them"
+
+
+def test_a_hanging_disk_delays_one_write_and_the_journal_then_catches_up(host: Host, bad_disk: tuple[str, ...]) -> None:
+    worker = host.resting_saver(bad_disk)
+    host.trouble("hang").touch()
+
+    times = worker("[seconds_of(lambda: pool.map.put(str(n), b'1')) for n in range(50)]")
+
+    assert times[0] > 0.15 > sorted(times)[25] and worker.counter("map_journal_misses") == 50
+    eventually(lambda: WARNING in worker.log())
+    host.trouble("hang").unlink()
+
+    def is_protected() -> bool:
+        misses = worker.counter("map_journal_misses")
+        worker.put("last")
+        return bool(worker.counter("map_journal_misses") == misses)
+
+    eventually(is_protected)
+    worker.die_after()
+    assert len(host.restored()) == 52
+
+
+def test_a_slow_disk_delays_only_the_first_writes(host: Host, bad_disk: tuple[str, ...]) -> None:
+    worker = host.resting_saver(bad_disk)
+    host.trouble("slow").touch()
+
+    worker("[pool.map.put(str(n), b'1') for n in range(100)]")
+
+    assert worker.counter("map_journal_misses") >= 90
+    eventually(lambda: WARNING in worker.log())
+
+
+def test_a_clock_that_goes_back_loses_no_journal(host: Host, bad_disk: tuple[str, ...]) -> None:
+    worker = host.resting_saver(bad_disk)
+    worker.put("before")
+    host.trouble("clock").touch()
+    worker.put("between")
+    host.start(bad_disk).leave()
+
+    worker.die_after("pool.map.put('after', b'1')")
+
+    assert sorted(host.restored()) == ["after", "before", "between", "saved"]
+
+
+@pytest.mark.slow
+def test_a_journal_asks_for_a_save_and_stops_at_its_limit(host: Host, bad_disk: tuple[str, ...]) -> None:
+    worker = host.resting_saver(bad_disk)
+    host.trouble("sync").touch()
+
+    worker("[pool.map.put('ballast', bytes(1 << 20)) for _ in range(70)]")
+
+    eventually(lambda: WARNING in worker.log())
+    assert max(journal.stat().st_size for journal in host.journals()) <= 64 << 20
+    host.trouble("sync").unlink()
+    eventually(lambda: worker.counter("map_saves") > 1, "it has saved before map_save_interval has passed")
+
+
+@pytest.mark.slow
+def test_on_a_full_disk_workers_start_and_commands_take_a_backup(host: Host) -> None:
+    if not shutil.which("unshare") or subprocess.run(["unshare", "-m", "true"], check=False).returncode:
+        pytest.skip("cannot make a mount namespace")
+    volume = host.file.parent
+    first = host.start(("unshare", "-m", "sh", "-euc", 'mount -t tmpfs -o size=1m - "$0"; exec "$@"', str(volume)))
+    beside = ("nsenter", "-m", "-t", str(first.process.pid))
+    subprocess.run([*beside, "cp", "/dev/zero", volume / "log"], capture_output=True, check=False)
+    first.put("tea")
+    eventually(lambda: WARNING in first.log() and "the map cannot be saved" in first.log())
+
+    second = host.start(beside)
+    variables = environment(host.folder, GOSSIP_BIND=f"{host.address}:17946", GOSSIP_MAP_FILE=str(host.file))
+    command = [*beside, *COMMAND, "map", "--app", "shop", "--dump"]
+    backup = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=DEADLINE, check=False)
+
+    assert second("list(pool.map)") == ["tea"]
+    assert backup.returncode == 0 and json.loads(backup.stdout)["key"] == "tea", backup.stderr
+    subprocess.run([*beside, "mv", volume / "log", f"{host.file}.tmp-0123456789abcdef"], check=True)
+    eventually(lambda: first.counter("map_saves") > 0, "a save has removed the file of a killed saver")

@@ -1,0 +1,6 @@
+//! Any bytes as the journal of a worker.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    gossip_core::pool::fuzz::journal(bytes);
+});
