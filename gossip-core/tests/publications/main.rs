@@ -37,6 +37,7 @@ fn seeds_that_once_failed_pass() {
         (990782429, "a near member got an allowance for distance"),
         (990782431, "a batch went to a member that had left"),
         (990783892, "a batch went to the successor of its member"),
+        (141421455, "the response of a dead process let a late announcement move its name back"),
     ];
     for (seed, fault) in seeds {
         assert_eq!(stories::play(seed, false).broken, [], "{fault}");

@@ -11,6 +11,7 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::{Habit, News, Script};
 use gossip_core::sim::bounds;
+use gossip_core::sim::fabric::{Packet, Verdict};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::seed::for_each_seed;
@@ -466,4 +467,52 @@ fn claims_beyond_those_that_are_checked_at_a_time_wait_for_their_turn() {
 
         world.run_until(5 * SECOND, |world| moved.iter().all(|&node| all_follow(world, &[seed], node)));
     });
+}
+
+/// The history of seed 141421455 in the campaign `publications`. Nodes that start together greet each other, so an ack can
+/// arrive when its sender is already a member. That response must not outlast the process.
+#[test]
+fn a_late_announcement_does_not_move_a_crashed_member_back() {
+    for seed in 0..20 {
+        let world = &mut World::new(seed);
+        let nodes = world.spawn(4, &PoolConfig::lan(1));
+        let path = (nodes[1], nodes[3]);
+        let slow = world.rule(move |packet: &Packet<'_>| match (packet.from, packet.to) == path {
+            true => Verdict::Deliver(SECOND * 2 / 5),
+            false => Verdict::Pass,
+        });
+        for &node in nodes[1..].iter().rev() {
+            world.join(node, nodes[0]);
+            world.run_for(SECOND / 100);
+        }
+        world.run_for(SECOND / 4);
+        drop(slow);
+        world.run_for(SECOND * 2);
+        let (moved, name, first) = (nodes[3], world.name(nodes[3]), world.addr(nodes[3]));
+        world.kill(moved);
+        world.run_for(SECOND);
+        world.restart_elsewhere(moved);
+        world.join(moved, nodes[0]);
+        world.run_for(SECOND * 3);
+        world.kill(moved);
+        world.run_for(SECOND);
+
+        let IpAddr::V4(ip) = first.ip() else { unreachable!() };
+        let late = Alive {
+            incarnation: 1,
+            node: name.as_bytes().into(),
+            addr: Some(ip.octets().to_vec().into()),
+            port: first.port(),
+            ..Alive::default()
+        };
+        for &node in &nodes[1..3] {
+            let (from, mut bytes) = (world.addr(nodes[0]), Vec::new());
+            encode_alive(&late, &mut bytes);
+            world.command(node, |machine, at| {
+                machine.handle_packet(at, Received { from, at, bytes: &mut bytes })
+            });
+
+            assert_eq!(world.state(node, moved), Some(State::Dead), "seed {seed}");
+        }
+    }
 }

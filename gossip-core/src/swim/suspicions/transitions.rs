@@ -187,6 +187,7 @@ impl Swim {
     }
 
     pub(in crate::swim) fn decline(&mut self, now: Time, dead: &Dead<'_>, waiter: Option<TaskId>) {
+        self.forget_response(&dead.node);
         self.settle_silence(&dead.node);
         self.broadcast(&dead.node, waiter, |out| encode_dead(dead, out));
         self.counters.deaths += 1;
