@@ -8,6 +8,7 @@ use std::time::Duration;
 use rustix::io::Errno;
 
 use crate::base::name::NodeName;
+use crate::base::rng::Rng;
 use crate::net::address::source::is_here;
 use crate::net::bind::is_udp_in_use;
 use crate::net::error::NetError;
@@ -23,14 +24,20 @@ pub(super) fn unique_name(base: &NodeName, random: u64) -> NodeName {
     NodeName::from(&[base.as_bytes(), suffix.as_bytes()].concat()[..])
 }
 
-/// Calls `bind` with each port of the range except the seed port, until one is free.
-pub(super) fn bind_lowest<T>(
+/// Calls `bind` with each port of the range except the seed port, until one is free. The ports ascend, unless `random`
+/// seeds another order.
+pub(super) fn bind_free<T>(
     ports: &RangeInclusive<u16>,
     seed_port: u16,
+    random: Option<u64>,
     bind: impl Fn(u16) -> Result<T, NetError>,
 ) -> Result<T, NetError> {
+    let mut order: Vec<_> = ports.clone().filter(|port| *port != seed_port).collect();
+    if let Some(seed) = random {
+        Rng::from_seed(seed).shuffle(&mut order);
+    }
     for _ in 0..PASSES {
-        for port in ports.clone().filter(|port| *port != seed_port) {
+        for &port in &order {
             match bind(port) {
                 Err(error) if error.io_kind() == Some(ErrorKind::AddrInUse) => {}
                 bound => return bound,

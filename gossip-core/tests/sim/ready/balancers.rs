@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use gossip_core::sim::Balancing;
+use gossip_core::sim::fabric::{Packet, Verdict};
 
 use super::*;
 
@@ -110,4 +111,31 @@ fn other_seeds_are_joined_once_even_on_another_port() {
             assert_eq!(world.machine(new).stats().rejoins, 1);
         });
     }
+}
+
+#[test]
+fn a_short_wait_behind_nat_does_not_need_the_further_joins() {
+    for (map_size, timeout) in [(0, SECOND), (1 << 20, SECOND * 3 / 2)] {
+        for_each_seed(10, |world| {
+            let old = holders(world, 1);
+            world.set_balancer(BALANCER, Balancing::RoundRobin, &old);
+            let _far = world.rule(|_: &Packet<'_>| Verdict::Deliver(Duration::from_millis(75)));
+            let script = world.spawn(1, &PoolConfig { map_size, ..replica() })[0];
+
+            assert_eq!(wait(world, script, timeout), Readiness::Joined);
+            assert!(map_size == 0 || has_flag(world, script));
+        });
+    }
+}
+
+#[test]
+fn short_waits_do_not_make_a_replica_ready_without_the_map() {
+    for_each_seed(100, |world| {
+        let old = holders(world, 1);
+        let new = world.spawn(3, &replica());
+        world.set_balancer(BALANCER, Balancing::Random, &[old, new.clone()].concat());
+
+        assert!((0..1000).any(|_| wait(world, new[0], SECOND / 200) == Readiness::Joined));
+        assert!(has_flag(world, new[0]));
+    });
 }

@@ -50,6 +50,9 @@ class WorkerSettings:
             raise ValueError(f"worker_ports must have other ports than bind_port, which is {self.seed_port}")
         pool = PoolConfig.lan(of_pool.pop("id", 1), **POOL_DEFAULTS | of_pool)
         self.pool: PoolConfig = pool.replace(seeds=[_with_port(str(seed), self.seed_port) for seed in pool.seeds])
+        if self.seed_port and not pool.map_size:
+            # It protects only a map, and values that were chosen for 0.1.5 count a seed node on each host.
+            self.pool = self.pool.replace(min_members=PoolConfig.lan(pool.id).min_members)
         # `localhost` is what people had for Redis. With a key, it may be an agent that connects several hosts.
         hosts = dict.fromkeys(_host(str(seed)) for seed in self.pool.seeds)
         if "bind_addr" not in of_node and not pool.keys and not pool.key_file and all(map(is_loopback, hosts)):
@@ -65,7 +68,8 @@ class WorkerSettings:
 
     def node(self) -> Config:
         """Returns the settings of a worker."""
-        return self._node.replace(worker_ports=f"{self.ports[0]}-{self.ports[-1]}" if self.ports else "0")
+        # The lowest port is often the seed port of a second site, and backends have no label that keeps sites apart.
+        return self._node.replace(worker_ports=f"{self.ports[0]}-{self.ports[-1]} random" if self.ports else "0")
 
 
 def _first_address(config: Config) -> str:

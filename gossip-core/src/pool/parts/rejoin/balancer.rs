@@ -118,6 +118,14 @@ impl Rejoin {
         next
     }
 
+    pub(crate) fn has_balancers(&self) -> bool {
+        self.seeds.balancers().next().is_some()
+    }
+
+    pub(crate) fn has_joined_only_balancers(&self) -> bool {
+        self.seeds.table.values().all(|seed| seed.balancer.is_some() || !seed.has_responded())
+    }
+
     /// Until when further joins of a balancer keep the node from being ready.
     pub(crate) fn balancers_due(&self) -> Time {
         self.seeds
