@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::base::secrets::hide_keys;
+
 /// A value that cannot work.
 ///
 /// Displayed as `probe_timeout is 2s, must be at most probe_interval (1s)`.
@@ -15,6 +17,12 @@ pub struct Problem {
     pub rule: String,
 }
 
+impl Problem {
+    fn new(field: &'static str, value: &str, rule: &str) -> Self {
+        Self { field, value: hide_keys(value), rule: hide_keys(rule) }
+    }
+}
+
 /// All problems of a configuration. Nothing has been changed or opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigError(Vec<Problem>);
@@ -22,7 +30,7 @@ pub struct ConfigError(Vec<Problem>);
 impl ConfigError {
     /// The error that `field` with this `value` breaks `rule`.
     pub fn new(field: &'static str, value: impl fmt::Display, rule: impl Into<String>) -> Self {
-        Self(vec![Problem { field, value: value.to_string(), rule: rule.into() }])
+        Self(vec![Problem::new(field, &value.to_string(), &rule.into())])
     }
 
     /// The first problem, in the order of the manual.
@@ -65,7 +73,7 @@ impl Problems {
         rule: impl Into<String>,
     ) {
         if broken {
-            self.0.push(Problem { field, value: value.to_string(), rule: rule.into() });
+            self.0.push(Problem::new(field, &value.to_string(), &rule.into()));
         }
     }
 

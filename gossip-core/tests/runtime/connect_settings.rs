@@ -147,3 +147,42 @@ fn the_variables_of_kubernetes_the_agent_and_the_program_get_none() {
 
     assert_eq!(read(&[], &variables).unwrap().warnings.about_variables(), [""; 0]);
 }
+
+const KEYS: [&str; 3] =
+    [KEY, "q7+Zk1/Tn0pXw9LmB4sYc2Hd8RfVg6Ju", "hT3mQ9xLw2+Vb7Kc0ZrN5yPd/8GfJ1sAe4UoX6iCtRk="];
+
+#[test]
+fn a_key_in_the_name_of_a_variable_is_not_printed() {
+    let starts = [
+        "GOSSIP_KEY: ",
+        "GOSSIP_KEY ",
+        "GOSSIP_KEY",
+        "GOSSIP_KEY_",
+        "GOSSIP_KEY-",
+        "  - GOSSIP_KEY: \"",
+        "export GOSSIP_KEY ",
+    ];
+    for start in starts {
+        for key in KEYS.map(str::to_owned).into_iter().chain([KEYS[1..].join(",")]) {
+            let name = format!("{start}{}", key.trim_end_matches('='));
+
+            let lines = read(&[], &[(&name, "")]).unwrap().warnings.about_variables();
+
+            assert_eq!(
+                lines,
+                ["the variable GOSSIP_KEY is ignored; remove the value from its name, and write NAME=VALUE"]
+            );
+        }
+    }
+}
+
+#[test]
+fn a_key_in_the_value_of_another_variable_is_not_printed() {
+    for key in KEYS {
+        for name in ["GOSSIP_SEEDS", "GOSSIP_MIN_HOSTS", "GOSSIP_BIND", "GOSSIP_ALLOW_UNENCRYPTED"] {
+            let error = read(&[], &[(name, &format!("2 GOSSIP_KEY={key}"))]).unwrap_err();
+
+            assert!(!error.contains(&key[12..20]), "{error}");
+        }
+    }
+}

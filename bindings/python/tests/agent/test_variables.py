@@ -39,3 +39,10 @@ def test_those_of_kubernetes_and_of_the_commands_get_no_warning(tmp_path: Path, 
 
 def test_a_running_agent_warns_too(agent: StartAgent) -> None:
     assert "GOSSIP_KEY?" in agent(GOSSIP_KEYS="c2VjcmV0").warning("GOSSIP_KEYS")
+
+
+@pytest.mark.parametrize("separator", ["", "_", "-"])
+def test_a_key_that_continues_the_name_is_not_printed(tmp_path: Path, separator: str) -> None:
+    done = run_here(tmp_path, "agent", "--check", **{f"GOSSIP_KEY{separator}MDEyMzQ1Njc4OWFiY2RlZg": "="})
+
+    assert "GOSSIP_KEY is ignored; remove" in done.stderr and "MDEy" not in done.stdout + done.stderr

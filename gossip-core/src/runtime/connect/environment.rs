@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::net::IpAddr;
 
 use super::misspelt::advice_for;
+use super::secrets::name_before_value;
 use crate::base::config_error::ConfigError;
 use crate::base::settings::{Warnings, trim};
 
@@ -32,11 +33,21 @@ impl Environment {
         warnings: &mut Warnings,
     ) -> Self {
         let mut found = Vec::new();
+        let known = VARIABLES.map(|(variable, _)| variable);
         for (name, value) in variables {
             let name = name.to_string_lossy();
             if let Some(&(variable, key)) = VARIABLES.iter().find(|(variable, _)| *variable == name) {
                 found.push((variable, key, value));
-            } else if let Some(advice) = advice_for(&name, &value, &VARIABLES.map(|(variable, _)| variable)) {
+            } else if let Some(name) = name_before_value(&name) {
+                if name.to_ascii_uppercase().starts_with("GOSSIP")
+                    || advice_for(name, &value, &known).is_some()
+                {
+                    warnings.ignore_variable(
+                        name,
+                        "remove the value from its name, and write NAME=VALUE".to_owned(),
+                    );
+                }
+            } else if let Some(advice) = advice_for(&name, &value, &known) {
                 warnings.ignore_variable(&name, advice);
             }
         }

@@ -25,6 +25,8 @@ const WORDS: [(&[&str], &str); 8] = [
 /// What to do about a variable that isn't one of the `known` ones. `None` if it belongs to something else.
 pub(super) fn advice_for(name: &str, value: &OsStr, known: &[&str]) -> Option<String> {
     let name = trim(name).to_ascii_uppercase();
+    // Docker and systemd don't read env files as a shell does.
+    let name = name.strip_prefix("EXPORT ").unwrap_or(&name).to_owned();
     if name.len() > 64 || is_foreign(&name, value.as_encoded_bytes()) {
         return None;
     }

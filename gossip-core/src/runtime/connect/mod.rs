@@ -2,6 +2,7 @@
 
 mod environment;
 mod misspelt;
+mod secrets;
 mod settings;
 
 use std::ops::Deref;

@@ -6,6 +6,7 @@ use tokio::time::sleep;
 use tracing::debug;
 
 use crate::base::limit::warn_limited;
+use crate::base::secrets::hide_keys;
 use crate::base::time::Time;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::Input;
@@ -59,10 +60,11 @@ impl Driver {
             return self.core.machine.try_seeds(now, resolved.targets);
         }
         for SeedError { seed, reason, .. } in &resolved.failed {
-            debug!(seed, reason, "seed has no address");
+            debug!(seed = hide_keys(seed), reason = hide_keys(reason), "seed has no address");
         }
         let unresolved = resolved.failed.len();
         if let Some(SeedError { seed, reason, .. }) = resolved.failed.first() {
+            let (seed, reason) = (hide_keys(seed), hide_keys(reason));
             warn_limited!(
                 self.limiter, now, "seed names do not resolve",
                 hint: "check the names and the name servers; they are looked up again", seed, reason, unresolved

@@ -3,14 +3,15 @@
 import re
 from collections.abc import Collection, Mapping
 
-from ..binding import CONFIG_KEYS, POOL_KEYS
+from ..binding import CONFIG_KEYS, POOL_KEYS, connect_warnings
 from .hints import meant_by
 
 __all__ = ["ignored_variables"]
 
 PREFIX = "GOSSIP_"
 NAME = re.compile(r"[\s\ufeff]*(gossip_[\w.-]*)", re.IGNORECASE)
-"""A wrong line in an env file, such as `GOSSIP_KEY: c2VjcmV0=`, puts the value into the name. This leaves it out."""
+VALUE_IN_NAME = "write NAME=VALUE"
+"""The end of the core's warning about a line such as `GOSSIP_KEY: c2VjcmV0=`, which puts the value into the name."""
 OF_OTHER_TOOLS = re.compile(r"GOSSIP_(AGENT|(TEST|SIM)_\w+)")
 """The commands and the tests read these."""
 OF_KUBERNETES = re.compile(r"\w+_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)")
@@ -35,6 +36,9 @@ def ignored_variables(environ: Mapping[str, str], known: Collection[str], need_a
     for name, value in sorted(environ.items()):
         found = NAME.match(name)
         if not found or name in known or OF_OTHER_TOOLS.fullmatch(name) or _is_of_kubernetes(name, value):
+            continue
+        if of_core := [line for line in connect_warnings(name) if line.endswith(VALUE_IN_NAME)]:
+            warnings += of_core
             continue
         if found[1] == name:
             hint = _hint(name, known)
