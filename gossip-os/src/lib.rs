@@ -16,6 +16,7 @@
 //! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`], [`fill_random`], [`CallbackThread`] and the
 //! [stack](stack_size) of threads are here because they need unsafe code, too, which the core forbids.
 
+mod byte_locks;
 mod callback_thread;
 mod children;
 pub mod datagrams;
@@ -41,6 +42,7 @@ use std::sync;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
+pub use byte_locks::{share_byte, shared_byte_in};
 pub use callback_thread::{CallbackThread, return_only_in_parent};
 pub use children::await_children;
 pub use identity::SocketId;

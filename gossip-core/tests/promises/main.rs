@@ -37,22 +37,28 @@ use crate::table::Promise;
 
 #[test]
 fn deployments_keep_the_promises() {
-    check_seeds(Promise::ALL, |seed, is_replay| run::play(seed, is_replay, episodes::plan));
+    check_seeds(Promise::ALL, |seed, is_replay| run::play(seed, is_replay, episodes::plan), starts::play);
 }
 
 /// These parts of a seed are cheap, so many more can be played without the rest.
 #[test]
 #[ignore = "make test-release"]
 fn balancers_and_workers_keep_the_promises() {
-    check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() });
+    check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() }, starts::play);
 }
 
-fn check_seeds(armed: &[Promise], play: fn(u64, bool) -> Findings) {
+#[test]
+#[ignore = "make test-release"]
+fn hosts_with_workers_keep_the_promises() {
+    check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() }, starts::play_workers);
+}
+
+fn check_seeds(armed: &[Promise], play: fn(u64, bool) -> Findings, add: fn(&mut Findings, bool)) {
     let totals = Mutex::new(Totals::default());
 
     campaign::run(armed.iter().copied(), |seed, is_replay| {
         let mut findings = play(seed, is_replay);
-        starts::play(&mut findings, is_replay);
+        add(&mut findings, is_replay);
         totals.lock().unwrap().add(&findings);
         findings.outcome()
     });

@@ -77,6 +77,8 @@ promises! {
     BalancerBringsTheMap: Safety, "rule 20", "a new replica behind a load balancer has the map", "when it becomes ready";
     WorkersFormOnePool: Eventually, "rule 21", "workers become one ready pool, in whichever order they start and end", "once all hosts run";
     DeadWorkersAreForgotten: Eventually, "rule 22", "a dead worker causes no lasting alert", "once all hosts run";
+    WorkersKeepTheirNames: Safety, "rule 8", "workers that start before their network have no name conflict", "once all hosts run";
+    LastHostReloads: Eventually, "rule 24", "the last running host can replace all its workers", "after its reload";
     ReadyHostIsCurrent: Safety, "rule 23", "no ready node under min_hosts has an outdated map", "when it becomes ready";
 
     AcknowledgedHasArrived: Safety, "messages.md", "an acknowledged message has been accepted", "when the call returns";

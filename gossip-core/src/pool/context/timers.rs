@@ -18,6 +18,7 @@ pub(crate) enum Timer {
     Doctor,
     Migration,
     Map,
+    LastHost,
     Crashes,
     Links,
     /// A leave without a time limit waits for handlers.

@@ -4,6 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use crate::base::time::Time;
 use crate::pool::machine::Machine;
+use crate::pool::machine::last_host::MarkChange;
 use crate::pool::machine::map_file::{MapSnapshot, RestoredMap};
 use crate::sim::host::Host;
 use crate::sim::network::event_queue::HostReply;
@@ -73,6 +74,16 @@ impl Host {
         match restored {
             Ok(restored) => machine.restore_map(restored),
             Err(error) => self.fail_invariant(error.at(&config.map_file).to_string()),
+        }
+    }
+
+    /// Renews or ends the mark of the last host.
+    pub(super) fn keep_mark(&mut self, fabric: &mut Fabric) {
+        let Some(ip) = self.worker_host.filter(|_| !self.pool.config().map_file.is_empty()) else { return };
+        match self.machine_mut().and_then(|machine| machine.poll_last_host(fabric.now)) {
+            Some(MarkChange::Renew) => _ = fabric.last_host_marks.insert(ip, fabric.now),
+            Some(MarkChange::End) => _ = fabric.last_host_marks.remove(&ip),
+            None => {}
         }
     }
 

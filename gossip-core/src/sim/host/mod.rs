@@ -16,7 +16,7 @@ mod watches;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use crate::base::ids::{AskId, ExchangeId, PoolId, TaskId};
@@ -55,6 +55,10 @@ pub(crate) struct Host {
     pub(crate) pool: CheckedPool,
     pub(crate) script: Script,
     pub(crate) worker: Option<Worker>,
+    /// The address of a worker's host, which it may not advertise yet.
+    pub(crate) worker_host: Option<IpAddr>,
+    /// The source and the destination of the datagram that a worker is handling.
+    reply_route: Option<(SocketAddr, IpAddr)>,
     /// The events that its guest receives.
     pub(crate) wants: EventKinds,
     /// An application that is called directly. It replaces the script.
@@ -144,6 +148,8 @@ impl Host {
             identity,
             program: None,
             worker: None,
+            worker_host: None,
+            reply_route: None,
             pool,
             app: App::default(),
             script,
@@ -212,6 +218,9 @@ impl Host {
                 }
                 machine.detect_crashes(self.watcher());
                 if let Some(worker) = &self.worker {
+                    if let Some(marked) = self.worker_host.and_then(|ip| fabric.last_host_marks.get(&ip)) {
+                        machine.resume_as_last_host(fabric.now.since(*marked));
+                    }
                     machine.set_worker(worker.clone());
                 }
                 self.core = Some(PoolCore::new(Box::new(machine)));
@@ -357,7 +366,8 @@ impl Host {
 
     fn dispatch(&mut self, fabric: &mut Fabric, input: HostInput) {
         match input {
-            HostInput::Packet { from, mut bytes, .. } => {
+            HostInput::Packet { from, to, mut bytes } => {
+                self.reply_route = self.worker.is_some().then_some((from, to.ip()));
                 if let Some(machine) = self.machine_mut() {
                     machine.handle_packet(fabric.now, Received { from, at: fabric.now, bytes: &mut bytes });
                 }
@@ -372,6 +382,7 @@ impl Host {
             }
         }
         self.drain(fabric);
+        self.reply_route = None;
     }
 
     fn handle_answer(&mut self, now: Time, answer: HostReply) {
@@ -436,6 +447,7 @@ impl Host {
                 break;
             }
         }
+        self.keep_mark(fabric);
         let due = self.core.as_ref().and_then(PoolCore::poll_timeout);
         if due != self.timer.map(|(due, _)| due) && !self.is_paused() {
             self.timer = due.map(|due| (due, fabric.now.max(due + self.lateness.up_to(LATENESS))));

@@ -31,6 +31,9 @@ impl Host {
                 self.violation
                     .get_or_insert_with(|| format!("datagram of {length} bytes, at most {limit} fit"));
             }
+            // As in the runtime, a response comes from the address at which the request arrived.
+            let asked = self.reply_route.filter(|(peer, _)| *peer == to);
+            let from = asked.map_or(from, |(_, ip)| (ip, from.port()).into());
             fabric.send(self.id, from, to, std::mem::take(&mut bytes));
         }
     }

@@ -4,7 +4,7 @@
 //! quality of the path does. The same holds for the segments of streams (`tcp.rs`), but lost ones are retransmitted.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -117,6 +117,8 @@ pub(crate) struct Fabric {
     stalls: Vec<Option<Time>>,
     /// The watches of each process, by its computer.
     pub(crate) watches: BTreeMap<HostId, WatchTable>,
+    /// When the workers at each address have last renewed their mark, in this boot.
+    pub(crate) last_host_marks: BTreeMap<IpAddr, Time>,
     pub(crate) traffic: Vec<HostTraffic>,
     pub(crate) streams: BTreeMap<StreamId, SimStream>,
     pub(crate) streams_dialed: u64,

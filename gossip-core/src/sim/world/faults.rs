@@ -112,6 +112,9 @@ impl World {
     pub fn power_off(&mut self, host: HostId) {
         let silence = self.isolate(host);
         self.powered_off.insert(self.fabric.ports.computer(host), silence);
+        if let Some(ip) = self.hosts[host.index()].worker_host {
+            self.fabric.last_host_marks.remove(&ip);
+        }
         self.crash(host);
     }
 
@@ -173,7 +176,7 @@ impl World {
         self.fabric.ports.open(addr, host, pool).expect("the address is free");
     }
 
-    fn settle(&mut self, host: HostId, runs: bool) {
+    pub(super) fn settle(&mut self, host: HostId, runs: bool) {
         let host = &self.hosts[host.index()];
         let truth = self.ledgers.entry(host.pool_id()).or_default();
         truth.settle(&host.identity.name, host.identity.addr, runs);

@@ -1,9 +1,9 @@
 //! Workers: identical processes that share an IP address, a seed port and a map file.
 //!
 //! Each is a host of its own, so faults affect one at a time. The file is only imitated: a new worker restores the latest
-//! save at its address, and saves aren't merged.
+//! save at its address, and saves aren't merged. All hosts share one network, so each has a loopback address of its own.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -24,10 +24,40 @@ impl World {
     /// Starts `count` workers at `ip`, on the lowest free ports from 7947. One worker there also answers on port 7946. All
     /// bind their ports before any looks for its neighbours. To replace a worker, spawn another instead of restarting it.
     pub fn spawn_workers(&mut self, ip: IpAddr, count: usize, config: &PoolConfig) -> Vec<HostId> {
+        self.spawn_workers_as(ip, ip, count, config)
+    }
+
+    /// Starts workers before their host has a network. Each advertises loopback until [`give_address`](Self::give_address).
+    /// The scenario has to keep the other hosts away from them meanwhile.
+    pub fn spawn_early_workers(&mut self, ip: Ipv4Addr, count: usize, config: &PoolConfig) -> Vec<HostId> {
+        let [_, net, high, low] = ip.octets();
+        self.spawn_workers_as(ip.into(), [127, net, high, low].into(), count, config)
+    }
+
+    /// An early worker notices the address of its host, and moves there. It still responds on loopback.
+    pub fn give_address(&mut self, worker: HostId) {
+        let Some(ip) = self.hosts[worker.index()].worker_host else {
+            self.fail("only workers get a late address")
+        };
+        let addr = SocketAddr::new(ip, self.addr(worker).port()).into();
+        self.settle(worker, false);
+        self.hosts[worker.index()].identity.addr = addr;
+        self.settle(worker, true);
+        self.command(worker, |machine, now| machine.move_to(now, addr));
+    }
+
+    fn spawn_workers_as(
+        &mut self,
+        ip: IpAddr,
+        advertised: IpAddr,
+        count: usize,
+        config: &PoolConfig,
+    ) -> Vec<HostId> {
         let pool = self.checked(config);
         let mut bound: Vec<_> = self.hosts_at(ip).filter(|host| host.is_up()).map(Host::addr).collect();
         bound.retain(|addr| WORKER_PORTS.contains(&addr.port()));
-        let range = WORKER_PORTS.map(|port| SocketAddr::new(ip, port));
+        bound.iter_mut().for_each(|addr| addr.set_ip(advertised));
+        let range = WORKER_PORTS.map(|port| SocketAddr::new(advertised, port));
         let free: Vec<_> = range.filter(|addr| !bound.contains(addr)).take(count).collect();
         if free.len() < count {
             self.fail(&format!("{ip} has only {} free ports for workers", free.len()));
@@ -42,9 +72,12 @@ impl World {
             let id = self.add_stopped(None, None, pool.clone(), Script::default());
             let host = &mut self.hosts[id.index()];
             let neighbours = bound.iter().copied().filter(|other| *other != addr).collect();
-            host.worker = Some(Worker { ports: WORKER_PORTS, seed_port: SEED_PORT, neighbours });
+            host.worker =
+                Some(Worker { ports: WORKER_PORTS, seed_port: SEED_PORT, opens_seed_port: true, neighbours });
+            host.worker_host = Some(ip);
             host.identity.addr = addr.into();
             host.disk.file.clone_from(&file);
+            self.also_reach_at(id, SocketAddr::new(ip, addr.port()));
             self.also_reach_at(id, addr);
             workers.push(id);
         }
@@ -56,13 +89,12 @@ impl World {
     }
 
     fn hosts_at(&self, ip: IpAddr) -> impl Iterator<Item = &Host> {
-        self.hosts.iter().filter(move |host| host.addr().ip() == ip)
+        self.hosts.iter().filter(move |host| host.worker_host.unwrap_or(host.addr().ip()) == ip)
     }
 
     /// A process has ended or resumed, so a worker may find the seed port free.
     pub(super) fn offer_seed_port(&mut self, host: HostId) {
-        if self.hosts[host.index()].worker.is_some() {
-            let ip = self.addr(host).ip();
+        if let Some(ip) = self.hosts[host.index()].worker_host {
             self.after(VACANCY, move |world| world.fill_seed_port(ip));
         }
     }

@@ -14,15 +14,22 @@ use crate::findings::Findings;
 use crate::table::Promise;
 
 pub fn play(findings: &mut Findings, is_replay: bool) {
-    for script in [balancer::play, workers::play] {
-        let world = World::new(findings.seed).quiet();
-        let mut stage = Stage { world, findings: &mut *findings, is_replay, starting: Vec::new() };
-        let result = Failure::catch(|| script(&mut stage));
-        stage.check(Promise::SimulatorInvariants, result.is_ok(), |_| result.unwrap_err().what);
-        let report = stage.world.report();
-        findings.events += report.events;
-        findings.fingerprint ^= report.fingerprint;
-    }
+    play_script(balancer::play, findings, is_replay);
+    play_workers(findings, is_replay);
+}
+
+pub fn play_workers(findings: &mut Findings, is_replay: bool) {
+    play_script(workers::play, findings, is_replay);
+}
+
+fn play_script(script: fn(&mut Stage<'_>), findings: &mut Findings, is_replay: bool) {
+    let world = World::new(findings.seed).quiet();
+    let mut stage = Stage { world, findings: &mut *findings, is_replay, starting: Vec::new() };
+    let result = Failure::catch(|| script(&mut stage));
+    stage.check(Promise::SimulatorInvariants, result.is_ok(), |_| result.unwrap_err().what);
+    let report = stage.world.report();
+    findings.events += report.events;
+    findings.fingerprint ^= report.fingerprint;
 }
 
 struct Stage<'a> {

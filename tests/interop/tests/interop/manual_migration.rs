@@ -143,3 +143,25 @@ fn a_node_between_two_labels_keeps_both_halves_together() {
     between.wait_gone(name);
     go[0].wait_gone(name);
 }
+
+#[test]
+fn a_go_node_that_was_declared_dead_returns_with_the_new_key_and_label() {
+    let Some(program) = memberlist_or_skip(Release::V0_7) else { return };
+    let (rust, mut go) = two_and_two(&program, 32);
+    for node in &rust {
+        node.pool().set_gossip_verify(false, false).unwrap();
+        node.pool().add_key(key(KEY)).unwrap();
+        node.pool().accept_label(b"blue").unwrap();
+    }
+
+    go.iter().for_each(Peer::kill);
+    for peer in &go {
+        rust.iter().for_each(|node| node.wait_gone(peer.name()));
+    }
+    for peer in &mut go {
+        *peer = launch(&program, peer.name(), peer.addr()).key(KEY).verify(false, true).label("blue").start();
+        meet(&rust[0], peer);
+    }
+
+    is_one(&rust, &go);
+}

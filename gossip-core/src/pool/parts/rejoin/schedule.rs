@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::backoff::FIRST_WAIT;
+use super::lost_hosts::LOOKUP_INTERVAL;
 use super::seeds::{Seed, SeedContact, SeedOrigin};
 use super::{JoinAttempt, Rejoin};
 use crate::base::addr::Target;
@@ -209,6 +210,8 @@ impl Rejoin {
             self.lookups.due(Duration::ZERO)
         } else if urgency.is_alone || urgency.is_starting || self.seeds.has_unresolved() {
             self.lookups.due(urgency.longest)
+        } else if self.host_warnings.due() != Time::FAR {
+            self.lookups.every(LOOKUP_INTERVAL)
         } else {
             self.lookups.due(urgency.longest * QUIET_INTERVALS)
         }

@@ -1,0 +1,97 @@
+//! The hosts that count for `min_hosts`. Each counts once, whichever addresses it has had.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use crate::base::name::NodeName;
+use crate::pool::context::Context;
+use crate::pool::parts::rejoin::Rejoin;
+use crate::swim::node::State;
+use crate::swim::roster::Record;
+
+#[derive(Debug, Default)]
+pub(super) struct CountedHosts {
+    /// The hosts of the other members whose maps have counted, and whether the seeds had their addresses then.
+    counted: BTreeMap<IpAddr, bool>,
+    /// The listed nodes, including this one.
+    places: BTreeMap<NodeName, Place>,
+}
+
+#[derive(Debug)]
+struct Place {
+    advertised: IpAddr,
+    /// The address under which its host counts.
+    host: IpAddr,
+}
+
+fn advertised_by(record: &Record) -> IpAddr {
+    record.node.addr.socket_addr().ip()
+}
+
+impl CountedHosts {
+    /// Finds the addresses that belong to one host.
+    pub(super) fn follow_members(&mut self, context: &Context, rejoin: &Rejoin) {
+        let roster = context.swim.roster();
+        self.places.retain(|name, _| roster.get(name.as_bytes()).is_some());
+        for record in roster.iter() {
+            let ip = advertised_by(record);
+            let place =
+                self.places.entry(record.node.name.clone()).or_insert(Place { advertised: ip, host: ip });
+            if place.advertised == ip {
+                continue;
+            }
+            let former = std::mem::replace(place, Place { advertised: ip, host: ip }).host;
+            if context.may_be_worker(record.node.addr.port) {
+                // A worker never restarts under its name, so its whole host has moved.
+                self.unite(former, ip);
+            } else {
+                self.counted.remove(&former);
+            }
+        }
+        // Workers that have started at different times may advertise different addresses of their host.
+        let neighbours = rejoin.joined_neighbours().map(|name| (name, context.own_host()));
+        for (name, ip) in neighbours.chain(rejoin.seed_port_holders(context)) {
+            let other = self.places.values().find(|place| place.advertised == ip);
+            if let Some((one, other)) = self.places.get(name).zip(other) {
+                self.unite(one.host, other.host);
+            }
+        }
+    }
+
+    fn unite(&mut self, former: IpAddr, host: IpAddr) {
+        if let Some(was_seed) = self.counted.remove(&former) {
+            self.counted.entry(host).or_insert(was_seed);
+        }
+        for place in self.places.values_mut().filter(|place| place.host == former) {
+            place.host = host;
+        }
+    }
+
+    pub(super) fn host_of(&self, record: &Record) -> IpAddr {
+        self.places.get(&record.node.name).map_or_else(|| advertised_by(record), |place| place.host)
+    }
+
+    pub(super) fn add(&mut self, record: &Record, rejoin: &Rejoin) {
+        let host = self.host_of(record);
+        *self.counted.entry(host).or_default() |= rejoin.is_seed_host(host);
+    }
+
+    pub(super) fn all(&self, context: &Context, rejoin: &Rejoin) -> BTreeSet<IpAddr> {
+        // A host that has left both the seeds and the pool may be back with another address.
+        let is_running = |host| {
+            context.swim.roster().iter().any(|it| it.state == State::Alive && self.host_of(it) == host)
+        };
+        let others = self
+            .counted
+            .iter()
+            .filter(|&(&host, &was_seed)| !was_seed || rejoin.is_seed_host(host) || is_running(host));
+        let own = context.swim.local().filter(|own| rejoin.speaks_for_seed(context, &own.node));
+        let mut hosts: BTreeSet<_> =
+            others.map(|(host, _)| *host).chain(own.map(|own| self.host_of(own))).collect();
+        // Nodes that start before their network advertise loopback at first.
+        if !hosts.iter().all(IpAddr::is_loopback) {
+            hosts.retain(|host| !host.is_loopback());
+        }
+        hosts
+    }
+}

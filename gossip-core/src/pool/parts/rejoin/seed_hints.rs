@@ -1,0 +1,56 @@
+//! What an operator should check when a seed can't be joined.
+
+use std::net::SocketAddr;
+
+use crate::base::limit::warn_limited;
+use crate::pool::context::Context;
+use crate::pool::exchange::ExchangeError;
+
+pub(super) fn seed_hint(error: &ExchangeError) -> &'static str {
+    match error {
+        ExchangeError::Connect(broken) if broken.is_refusal() => {
+            "check that the seed is running, and its port"
+        }
+        ExchangeError::Connect(_) | ExchangeError::ConnectTimeout | ExchangeError::Timeout => {
+            "check the seed's address, the route and the firewalls"
+        }
+        ExchangeError::Closed | ExchangeError::Reset(_) => {
+            "compare the pool id, framing and label with the seed's, and check its cidrs_allowed, and that no load balancer sends the PROXY protocol"
+        }
+        ExchangeError::Foreign(_) => {
+            "check the seed's port, and that no load balancer sends the PROXY protocol"
+        }
+        _ => "compare the keys, name and versions with the seed's",
+    }
+}
+
+/// Workers have the same pool id and framing, and other ways to go wrong.
+pub(super) fn worker_hint(
+    context: &Context,
+    addr: SocketAddr,
+    error: &ExchangeError,
+) -> Option<&'static str> {
+    let own = context.own_host();
+    Some(match error {
+        ExchangeError::Connect(_) if own.is_loopback() && !addr.ip().is_loopback() => {
+            "this worker has only a loopback address; check the network of this host, bind_addr (GOSSIP_BIND) and advertise_addr"
+        }
+        ExchangeError::Connect(broken) if broken.is_refusal() => {
+            "check that the seed is running, that its workers have the seeds too (GOSSIP_SEEDS), that this is their bind_port (GOSSIP_BIND), and that no firewall rejects it"
+        }
+        ExchangeError::Closed | ExchangeError::Reset(_) if context.config.cidrs_allowed.is_empty() => {
+            "another program or application has that seed port; compare the application's name (the label) and bind_port (GOSSIP_BIND) with that host's, and read its log"
+        }
+        _ => return None,
+    })
+}
+
+/// No worker of this application responds on the seed port of its own host.
+pub(super) fn warn_of_own_seed_port(context: &mut Context, addr: SocketAddr, error: &ExchangeError) {
+    let hint = if error.is_timeout() {
+        "a frozen worker or another program has the seed port of this host, or a firewall blocks it; `ss -tulpn` shows the process"
+    } else {
+        "another program has the seed port of this host; stop it, or give all hosts another bind_port, as with GOSSIP_BIND=:8946"
+    };
+    warn_limited!(context.limiter, context.now(), reason: hint, "cannot join a seed", hint: hint, %addr, %error);
+}
