@@ -267,6 +267,12 @@ impl Exchange {
         self.acknowledge(now, Some(answer), if self.is_map { AfterAck::KeepOpen } else { AfterAck::Close });
     }
 
+    /// The peer of an inbound exchange runs on this host, so compressing the map for it would only cost time.
+    #[cfg(feature = "net")]
+    pub(crate) fn set_on_this_host(&mut self) {
+        self.is_near = true;
+    }
+
     fn begin_watch(&mut self) {
         self.is_watch = true;
         self.stage = ExchangeStage::Watching;

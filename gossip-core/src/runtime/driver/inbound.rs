@@ -79,6 +79,10 @@ impl Driver {
             exchange.allow_watch();
         }
         exchange.allow_link();
+        let peer = inbound.peer.ip().to_canonical();
+        if peer.is_loopback() || self.core.machine.local().is_some_and(|own| own.addr().ip() == peer) {
+            exchange.set_on_this_host();
+        }
         self.streams.serve(id, exchange, inbound.stream);
     }
 }

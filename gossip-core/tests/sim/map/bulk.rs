@@ -150,7 +150,7 @@ fn traffic(world: &World, nodes: &[HostId]) -> (u64, u64) {
 
 #[test]
 fn a_fast_writer_sends_batches_even_beside_a_paused_member() {
-    for rate in [900, 400] {
+    for rate in [4000, 2000] {
         for_each_seed(1, |world| {
             let nodes = pool(world, 10, &config());
             world.pause(nodes[9]);

@@ -2,11 +2,13 @@
 //!
 //! If a member that was away brings back an entry, its tombstone is compared again and so reaches that member.
 
-#![allow(clippy::indexing_slicing, reason = "the index is one of the four classes")]
+#![allow(clippy::indexing_slicing, reason = "the index is a class or a group")]
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::format::GROUPS;
+use super::table::fingerprint;
 use crate::base::time::Time;
 use crate::pool::api::map::tree::EntryTree;
 use crate::pool::api::map_entry::MapEntry;
@@ -18,12 +20,21 @@ const GRACE: Duration = Duration::from_secs(120);
 const MISSED: usize = 1;
 const LASTING: usize = 2;
 
+/// A group has the stamps of one period of 2²⁶ µs, about a minute, in every [`GROUPS`] periods. Members mostly differ in
+/// the tombstones that they have retired last or forgotten first, and those fall into few groups.
+const PERIOD_BITS: u32 = 26;
+
+/// One of so many tombstones is sent even if the receiver has it. That bounds the work for one response.
+const SKIPPED_MAX: usize = 64;
+
 #[derive(Debug, Default)]
 pub(super) struct OldTombstones {
     by_id: EntryTree,
     /// Each class by the time at which they are forgotten, and then by their stamps.
     by_time: [BTreeSet<(Time, u64, MapEntry)>; 4],
     bytes: [usize; 4],
+    /// The sum of each group, or nothing before the first tombstone.
+    sums: Vec<u64>,
     /// Missed tombstones that were forgotten early.
     pub(super) forgotten: u64,
 }
@@ -41,6 +52,22 @@ impl OldTombstones {
         self.by_id.starting_at(id).skip_while(move |entry| entry.id() == id)
     }
 
+    pub(super) fn sums(&self) -> &[u64] {
+        &self.sums
+    }
+
+    /// The tombstones after `id` that a member with these `sums` may lack.
+    pub(super) fn missing_after(&self, id: &[u8], sums: &[u64]) -> impl Iterator<Item = &MapEntry> {
+        let differs: [bool; GROUPS] = std::array::from_fn(|group| {
+            self.sums.get(group).is_some_and(|own| *own != 0 && sums.get(group) != Some(own))
+        });
+        let candidates = differs.contains(&true).then(|| self.after(id)).into_iter().flatten();
+        let sent = candidates
+            .zip(1..)
+            .filter(move |(entry, count)| differs[group_of(entry)] || count % SKIPPED_MAX == 0);
+        sent.map(|(entry, _)| entry)
+    }
+
     pub(super) fn snapshot(&self) -> EntryTree {
         self.by_id.clone()
     }
@@ -50,6 +77,9 @@ impl OldTombstones {
         self.remove(entry.id());
         let (class, place) = place_of(&entry);
         self.bytes[class] += entry.cost();
+        self.sums.resize(GROUPS, 0);
+        let sum = &mut self.sums[group_of(&entry)];
+        *sum = sum.wrapping_add(summand_of(&entry));
         self.by_time[class].insert(place);
         self.by_id.insert(entry);
         while let Some(class) = self.class_without_room(limit)
@@ -75,6 +105,8 @@ impl OldTombstones {
         if let Some(entry) = self.by_id.get(id) {
             let (class, place) = place_of(entry);
             self.bytes[class] -= entry.cost();
+            let sum = &mut self.sums[group_of(entry)];
+            *sum = sum.wrapping_sub(summand_of(entry));
             self.by_time[class].remove(&place);
             self.by_id.remove(id);
         }
@@ -84,6 +116,15 @@ impl OldTombstones {
     pub(super) fn first(&self) -> Option<&(Time, u64, MapEntry)> {
         self.by_time.iter().filter_map(BTreeSet::first).min()
     }
+}
+
+fn group_of(entry: &MapEntry) -> usize {
+    ((entry.fields().version.stamp >> PERIOD_BITS) % GROUPS as u64) as usize
+}
+
+/// A member that would forget a tombstone must learn that another one keeps it for ever.
+fn summand_of(entry: &MapEntry) -> u64 {
+    fingerprint(entry).rotate_left(u32::from(entry.fields().kept == Time::FAR))
 }
 
 fn place_of(entry: &MapEntry) -> (usize, (Time, u64, MapEntry)) {
