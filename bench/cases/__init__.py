@@ -17,6 +17,7 @@ from .idle import idle
 from .join import join
 from .map_join import map_join
 from .map_read import map_read
+from .map_redis import build_map_redis, map_redis
 from .map_write import map_write
 from .memory import memory
 from .messages import messages
@@ -45,6 +46,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "mapwrite": (map_write, 120),
     "mapread": (map_read, 15),
     "mapjoin": (map_join, 70),
+    "mapredis": (map_redis, 150),
     "workers": (workers, 20),
     "dial": (dial, 2),
     "python": (python, 55),
@@ -72,6 +74,7 @@ HEADLINES = (
     "map",
     "mapwrite",
     "mapread",
+    "mapredis",
     "dial",
     "requests",
     "messages",
@@ -84,6 +87,7 @@ OWN_BUILDS: dict[str, Callable[[], None]] = {
     "requests": build_requests,
     "headers": build_plain,
     "subscriptions": build_plain,
+    "mapredis": build_map_redis,
     "workers": build_plain,
     "publish": build_publish,
     "rooms": build_rooms,

@@ -34,7 +34,7 @@ def with_version(title: str, broker: str) -> str:
 
 
 @contextmanager
-def running(broker: str) -> Iterator[Server]:
+def running(broker: str, *options: str) -> Iterator[Server]:
     """A broker that accepts connections, for as long as the block lasts."""
     check_wanted(broker)
     if not (server := server_of(broker)):
@@ -44,7 +44,7 @@ def running(broker: str) -> Iterator[Server]:
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         reserved.bind((HOST, 0))
         port = reserved.getsockname()[1]
-        command = [server, *OPTIONS[broker], "--port", str(port)]
+        command = [server, *OPTIONS[broker], *options, "--port", str(port)]
         with subprocess.Popen(command, cwd=folder, stdout=log, stderr=log, text=True) as process:
             try:
                 if not comes_up(process, port):
