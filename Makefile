@@ -95,7 +95,7 @@ A release
   make test-upgrade      rolling updates under load, also from the former RELEASE
   make test-dist         the packages in clean systems
   make test-ffi          other languages that call the C interface
-  make test-hosts        a node in Redis, nginx and PostgreSQL
+  make test-hosts        a node in Redis, nginx, PostgreSQL and Mosquitto
   make test-extra        the example for tonic, and the release build: size, order of functions, valgrind
   make planted           whether the campaigns find planted bugs
   make miri              the unsafe code under Miri
@@ -190,9 +190,10 @@ python-reference: built
 	@sh tests/python.sh tools
 	@sh tests/python.sh reference
 
-# Redis, nginx and PostgreSQL with a node in them.
+# Redis, nginx, PostgreSQL and Mosquitto with a node in them.
 test-hosts: built
 	$(PYTHON) tests/hosts/run.py $(BUILD)/debug
+	$(PYTHON) tests/hosts/brokers.py $(BUILD)/debug
 
 # ARM and musl under qemu, and a compile check for macOS. Only one: make test-platforms PLATFORMS=arm64
 test-platforms:

@@ -162,7 +162,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     # One of its trials needs the build of the last release.
     yield Job("compat", "workers", WORKERS, stage=1, lane="calm", seconds=30)
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
-    short = make("bench", "SHORT=1", "CASE=memory idle headers publish rooms subscriptions workers")
+    short = make("bench", "SHORT=1", "CASE=memory idle headers publish rooms subscriptions workers mapredis")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
     yield Job("bench", "faults", make("faults", "SHORT=1"), stage=1, lane="bench")
 
@@ -210,7 +210,8 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
     kills = [PYTHON, "bindings/python/tests/journal/killed_writers.py", "1000"]
     yield Job("python", "killed-writers", kills, environment={"PYTHONPATH": "bindings/python/src"}, seconds=100)
     yield Job("ffi", "languages", [PYTHON, "tests/ffi/ffi.py", TARGET / "debug/libgossip.so"], seconds=40)
-    yield Job("ffi", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"])
+    yield Job("ffi", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"], lane="hosts")
+    yield Job("ffi", "brokers", [PYTHON, "tests/hosts/brokers.py", TARGET / "debug"], lane="hosts")
     yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
     yield Job("install", "optimise", [PYTHON, "tests/test_optimise.py", "Profiles"])
     yield Job("install", "ctest", ["sh", "tests/install/run.sh", "programs"], lane="cargo")

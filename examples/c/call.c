@@ -1,4 +1,4 @@
-/* Serves the topic "greet", and calls it. In a cluster, any member that serves the topic may reply. */
+/* Serves the topic "greet", and calls it. Any running copy of this program may reply. */
 #include <gossip/gossip.h>
 #include <stdio.h>
 
@@ -9,14 +9,12 @@ static void greet(void *text, const gossip_event_t *request)
 
 int main(void)
 {
-    const char *settings[] = {"name", "ada", "bind_addr", "127.0.0.1", "bind_port", "0", "seeds", "", NULL};
-    gossip_t *node;
     gossip_pool_t *pool;
     gossip_event_t *reply;
     gossip_error_t *err;
     size_t len;
 
-    if (gossip_open(settings, NULL, &node, &pool, &err) != GOSSIP_OK ||
+    if (gossip_connect("example", NULL, NULL, 30000, &pool, &err) != GOSSIP_OK ||
         gossip_pool_serve_with(pool, "greet", 1, greet, "hello", NULL, &err) != GOSSIP_OK ||
         gossip_pool_call(pool, "greet", NULL, 0, "hi", 2, 5000, &reply, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
@@ -26,7 +24,5 @@ int main(void)
     printf("%.*s from %s\n", (int)len, text, gossip_member_name(gossip_event_member(reply), NULL));
 
     gossip_event_free(reply);
-    gossip_leave(node, 5000, NULL);
-    gossip_pool_free(pool);
-    gossip_free(node);
+    return gossip_disconnect(pool, 5000, NULL, NULL) != GOSSIP_OK;
 }

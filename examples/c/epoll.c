@@ -1,8 +1,6 @@
 /*
  * A small event loop with epoll, for Linux. It greets every member, and leaves on SIGTERM.
- *
- *     ./epoll ada 7946
- *     ./epoll bob 7947 127.0.0.1:7946
+ * Not even its start blocks. Run ./epoll in two terminals.
  */
 #define _GNU_SOURCE
 
@@ -13,13 +11,12 @@
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
 
-enum { GREET = 1, LEAVE }; /* our tags for asynchronous calls */
+enum { READY = 1, GREET, LEAVE }; /* our tags for asynchronous calls */
 
-static gossip_t *node;
 static gossip_pool_t *pool;
 static gossip_queue_t *queue;
 static gossip_error_t *err;
-static int has_left;
+static int is_leaving, has_left;
 
 static void check(gossip_status_t status)
 {
@@ -29,12 +26,26 @@ static void check(gossip_status_t status)
     }
 }
 
-static void start(const char *name, const char *port, const char *seeds)
+/* With the timeout 0, gossip_connect doesn't wait for other members. The readiness arrives as an event. */
+static void start(void)
 {
-    const char *settings[] = {"name", name, "bind_addr", "127.0.0.1", "bind_port", port, "seeds", seeds, NULL};
-
     check(gossip_queue_new(10000, 64 << 20, &queue)); /* limits: events, bytes */
-    check(gossip_open(settings, queue, &node, &pool, &err));
+    check(gossip_connect("example", NULL, queue, 0, &pool, &err));
+    check(gossip_pool_wait_ready_async(pool, 15000, queue, READY, &err));
+}
+
+static void on_readiness(const gossip_event_t *event)
+{
+    char why[512] = "";
+
+    check(gossip_event_result(event, &err));
+    if (gossip_event_readiness(event) != GOSSIP_READINESS_INCOMPLETE) {
+        puts("ready"); /* a real program begins to serve here */
+        return;
+    }
+    gossip_pool_why_not_ready(pool, why, sizeof why, NULL);
+    printf("not ready: %s\n", why);
+    check(gossip_pool_wait_ready_async(pool, 15000, queue, READY, &err));
 }
 
 static void handle(const gossip_event_t *event)
@@ -58,13 +69,15 @@ static void handle(const gossip_event_t *event)
     case GOSSIP_EVENT_RESULT:
         if (gossip_event_tag(event) == GREET)
             printf("greeting: %s\n", gossip_status_name(gossip_event_result(event, NULL)));
-        else
+        else if (gossip_event_tag(event) == LEAVE)
             has_left = 1;
+        else if (!is_leaving)
+            on_readiness(event);
     }
     fflush(stdout);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     struct epoll_event events = {.events = EPOLLIN}, term = {.events = EPOLLIN | EPOLLONESHOT}, ready;
     int loop = epoll_create1(EPOLL_CLOEXEC);
@@ -72,14 +85,10 @@ int main(int argc, char **argv)
     gossip_fd_t fd;
     sigset_t signals;
 
-    if (argc < 3) {
-        fprintf(stderr, "usage: epoll NAME PORT [SEED]\n");
-        return 2;
-    }
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &signals, NULL);
-    start(argv[1], argv[2], argc > 3 ? argv[3] : "");
+    start();
     term.data.fd = signalfd(-1, &signals, SFD_CLOEXEC);
     check(gossip_queue_fd(queue, &fd));
     events.data.fd = fd;
@@ -87,16 +96,17 @@ int main(int argc, char **argv)
     epoll_ctl(loop, EPOLL_CTL_ADD, fd, &events);
 
     while (!has_left) {
-        if (epoll_wait(loop, &ready, 1, -1) == 1 && ready.data.fd == term.data.fd)
+        if (epoll_wait(loop, &ready, 1, -1) == 1 && ready.data.fd == term.data.fd) {
+            is_leaving = 1;
             check(gossip_pool_leave_async(pool, 5000, queue, LEAVE, &err));
+        }
         /* Under load the queue is never empty. The limit gives the signal its turn. */
         for (int i = 0; i < 64 && gossip_queue_poll(queue, 0, &event) == GOSSIP_OK; i++) {
             handle(event);
             gossip_event_free(event);
         }
     }
-    gossip_free(node); /* shuts it down */
-    gossip_pool_free(pool);
+    gossip_pool_free(pool); /* shuts its node down */
     gossip_queue_free(queue);
     return 0;
 }

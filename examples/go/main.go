@@ -3,7 +3,8 @@
 //	export PKG_CONFIG_PATH=$HOME/.local/lib/pkgconfig LD_LIBRARY_PATH=$HOME/.local/lib
 //	go run .    # in each of two terminals
 //
-// Then type "publish room:42 hello", "call shout hello" or "get KEY". Ctrl-D, Ctrl-C and SIGTERM make it leave.
+// Then type "publish room:42 hello", "call shout hello", "put KEY VALUE", "get KEY" or "delete KEY".
+// Ctrl-D, Ctrl-C and SIGTERM make it leave.
 package main
 
 import (
@@ -68,11 +69,15 @@ func execute(node *Node, line string) (output string, err error) {
 	case "call":
 		reply, err := node.Call(name, []byte(text))
 		return fmt.Sprintf("reply %q\n", reply), err
+	case "put":
+		return "", node.Put(name, []byte(text))
+	case "delete":
+		return "", node.Delete(name)
 	case "get":
 		if value, found, err := node.Get(name); found || err != nil {
 			return fmt.Sprintf("value %q\n", value), err
 		}
 		return "no value\n", nil
 	}
-	return "", fmt.Errorf("unknown command %s; use publish, call or get", command)
+	return "", fmt.Errorf("unknown command %s; use publish, call, put, get or delete", command)
 }

@@ -24,7 +24,7 @@ type status = C.gossip_status_t
 type errOut = **C.gossip_error_t
 
 // Node is a member of one pool. Its methods wait in Go, because each call that waits in C would hold a thread.
-// Publish, Call and Get may run concurrently, but must have returned before Close.
+// Publish, Call and the methods of the map may run concurrently, but must have returned before Close.
 // Subjects, topics and keys are C strings, so they must not contain a zero byte.
 type Node struct {
 	pool     *C.gossip_pool_t
@@ -209,6 +209,23 @@ func (n *Node) Get(key string) (value []byte, found bool, err error) {
 		return nil, false, errors.New(C.GoString(C.gossip_status_message(result)))
 	}
 	return value[:size], result == C.GOSSIP_OK, nil
+}
+
+// Put writes an entry of the shared map. With a map_file, it waits in C until the worker's journal has the entry.
+func (n *Node) Put(key string, value []byte) error {
+	if len(value) == 0 {
+		return n.write(key, pointer([]byte{0}), 0) // a nil pointer would delete the entry
+	}
+	return n.write(key, pointer(value), len(value))
+}
+
+// Delete removes an entry of the shared map.
+func (n *Node) Delete(key string) error { return n.write(key, nil, 0) }
+
+func (n *Node) write(key string, value unsafe.Pointer, size int) error {
+	return check(func(err errOut) status {
+		return C.gossip_pool_put(n.pool, cString(key), value, C.size_t(size), C.GOSSIP_PUT_SHARED, 0, err)
+	})
 }
 
 // Close answers the accepted requests, delivers the publications, leaves the pool, and frees the node.

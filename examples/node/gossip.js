@@ -8,7 +8,7 @@ const koffi = require("koffi");
 // gossip.constants.json, beside gossip.h, lists all constants.
 const [OK, AGAIN, BUFFER_TOO_SMALL, NOT_FOUND] = [0, -6, -8, -10];
 const [RESULT, REQUEST, PUBLICATION, PUBLICATIONS_LOST] = [20, 26, 28, 29];
-const INCOMPLETE = 3;
+const [INCOMPLETE, PUT_SHARED] = [3, 0];
 const [O_NONBLOCK, O_CLOEXEC] = [0o4000, 0o2000000]; // from Linux's fcntl.h
 
 const APPLICATION = "example"; // choose your own name; processes with the same name form a pool
@@ -28,6 +28,7 @@ for (const declaration of [
   `int gossip_pool_serve(void *pool, str topic, size_t limit, ${QUEUED})`,
   `int gossip_pool_call_async(void *pool, str topic, void *key, size_t key_len, void *data, size_t len, int timeout, ${QUEUED})`,
   `int gossip_pool_get(void *pool, str key, void *buf, size_t cap, _Out_ size_t *len, ${ERR})`,
+  `int gossip_pool_put(void *pool, str key, void *value, size_t len, int kind, int64_t ttl, ${ERR})`,
   `int gossip_pool_leave_async(void *pool, int timeout, ${QUEUED})`,
   "void gossip_pool_free(void *pool)",
   "int gossip_queue_new(size_t max_events, size_t max_bytes, _Out_ void **queue)",
@@ -142,6 +143,16 @@ class Node {
         if (error.status !== BUFFER_TOO_SMALL) throw error;
       }
     }
+  }
+
+  /** Writes an entry of the shared map. With a map_file, it waits until the worker's journal has the entry. */
+  put(key, value) {
+    // An empty Buffer may have a null pointer, which would delete the entry.
+    invoke(c.pool_put, this.#pool, key, value.byteLength ? value : Buffer.alloc(1), value.byteLength, PUT_SHARED, 0);
+  }
+
+  delete(key) {
+    invoke(c.pool_put, this.#pool, key, null, 0, PUT_SHARED, 0);
   }
 
   /** Answers the accepted requests, delivers the publications, leaves the pool, and frees the node. */

@@ -4,7 +4,8 @@
 //     export LD_LIBRARY_PATH=$HOME/.local/lib
 //     node main.js    # in each of two terminals
 //
-// Then type "publish room:42 hello", "call shout hello" or "get KEY". Ctrl-D, Ctrl-C and SIGTERM make it leave.
+// Then type "publish room:42 hello", "call shout hello", "put KEY VALUE", "get KEY" or "delete KEY".
+// Ctrl-D, Ctrl-C and SIGTERM make it leave.
 "use strict";
 const { createInterface } = require("node:readline");
 const { Node } = require("./gossip.js");
@@ -18,7 +19,9 @@ async function execute(node, line) {
   const data = Buffer.from(words.join(" "));
   if (command === "publish") return node.publish(name, data);
   if (command === "call") return console.log("reply", quoted(await node.call(name, data)));
-  if (command !== "get") throw new Error(`unknown command ${command}; use publish, call or get`);
+  if (command === "put") return node.put(name, data);
+  if (command === "delete") return node.delete(name);
+  if (command !== "get") throw new Error(`unknown command ${command}; use publish, call, put, get or delete`);
   const value = node.get(name);
   console.log(value === undefined ? "no value" : `value ${quoted(value)}`);
 }

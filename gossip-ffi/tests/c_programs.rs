@@ -136,6 +136,11 @@ fn connecting_workers() {
 }
 
 #[test]
+fn workers_with_a_node_of_their_own() {
+    passes("connect_config");
+}
+
+#[test]
 fn opening_with_settings() {
     passes("open");
 }

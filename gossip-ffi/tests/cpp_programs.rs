@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-use support::chatter::{Chatter, check_rejoin_example, the_registry_works};
+use support::chatter::{Chatter, WorkerHost, check_rejoin_example};
 use support::compile::compile_stale;
 use support::{has, has_header, include_dir, library_dir, programs, root, run};
 
@@ -175,7 +175,19 @@ fn the_shared_map() {
 #[ignore = "slow"]
 fn the_registry_example_works() {
     if has("g++", "the example of the map") {
-        the_registry_works(&compile("g++", "examples/cpp/map.cpp", "example-map", &["-std=c++17"]));
+        let (program, host) =
+            (compile("g++", "examples/cpp/map.cpp", "example-map", &["-std=c++17"]), WorkerHost::new());
+        let mut ada = Chatter::of(host.command(&program, "ada").arg("http://ada"));
+        assert_eq!(ada.hears(""), "web: http://ada");
+        let mut bob = Chatter::of(host.command(&program, "bob").arg("http://bob"));
+        assert_eq!(bob.hears(""), "web: http://ada http://bob");
+        ada.ends();
+        let is_gone = (0..100_000).any(|_| {
+            bob.says("\n");
+            bob.hears("") == "web: http://bob"
+        });
+        assert!(is_gone);
+        bob.ends();
     }
 }
 

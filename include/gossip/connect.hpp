@@ -86,26 +86,37 @@ public:
     }
 
 private:
+    friend struct connect_config;
+
+    /// Empty after an error.
+    static std::vector<const char *> as_list(const std::vector<setting> &settings, on_error &fail)
+    {
+        std::vector<const char *> list;
+        for (const setting &each : settings) {
+            if (each.is_null) {
+                fail.ok(GOSSIP_ERR_NULL_ARG, detail::null_text);
+                return {};
+            }
+            if (each.key.find('\0') != std::string::npos || each.value.find('\0') != std::string::npos) {
+                fail.ok(GOSSIP_ERR_CONFIG, detail::nul_in_text);
+                return {};
+            }
+            list.push_back(each.key.c_str());
+            list.push_back(each.value.c_str());
+        }
+        list.push_back(nullptr);
+        return list;
+    }
+
     void open(string_arg name, const std::vector<setting> &settings, const gossip_queue_t *into, milliseconds timeout,
               on_error &fail)
     {
         const detail::c_text application(name, fail);
         if (!application)
             return;
-        std::vector<const char *> list;
-        for (const setting &each : settings) {
-            if (each.is_null) {
-                fail.ok(GOSSIP_ERR_NULL_ARG, detail::null_text);
-                return;
-            }
-            if (each.key.find('\0') != std::string::npos || each.value.find('\0') != std::string::npos) {
-                fail.ok(GOSSIP_ERR_CONFIG, detail::nul_in_text);
-                return;
-            }
-            list.push_back(each.key.c_str());
-            list.push_back(each.value.c_str());
-        }
-        list.push_back(nullptr);
+        const std::vector<const char *> list = as_list(settings, fail);
+        if (list.empty())
+            return;
         gossip_pool_t *made = nullptr;
         gossip_status_t status = gossip_abi_check(GOSSIP_ABI_VERSION);
         if (status == GOSSIP_OK)
@@ -113,6 +124,37 @@ private:
         reset(made);
         fail.ok(status);
     }
+};
+
+/// The configurations that `connected_pool` would use, with the same defaults, variables and checks. A node that you
+/// build from them is a worker too, and can have a log, a delegate, listeners and further pools:
+///
+///     const gossip::connect_config shop("shop", {});
+///     const gossip::node node(shop.of_node);
+///     const gossip::pool pool = node.register_pool(shop.of_pool, hooks);
+struct connect_config {
+    /// It opens nothing. The node logs the warnings about the settings when you start it.
+    ///
+    /// Errors: config; both configurations are empty then.
+    connect_config(string_arg name, const std::vector<connected_pool::setting> &settings, on_error fail GOSSIP_HPP_OR_THROW)
+    {
+        const detail::c_text application(name, fail);
+        if (!application)
+            return;
+        const std::vector<const char *> list = connected_pool::as_list(settings, fail);
+        if (list.empty())
+            return;
+        gossip_config_t *made_of_node = nullptr;
+        gossip_pool_config_t *made_of_pool = nullptr;
+        fail.ok(gossip_connect_config(application.get(), list.data(), &made_of_node, &made_of_pool, fail.c_handle()));
+        of_node = gossip::config(made_of_node);
+        of_pool = gossip::pool_config(made_of_pool);
+    }
+
+    /// For the constructor of `node`.
+    gossip::config of_node{static_cast<gossip_config_t *>(nullptr)};
+    /// For `node::register_pool`.
+    gossip::pool_config of_pool;
 };
 
 } // namespace GOSSIP_HPP_NAMESPACE

@@ -388,6 +388,10 @@ gossip_status_t gossip_pool_config_new(int32_t id,
                                        int32_t preset,
                                        gossip_pool_config_t **config,
                                        gossip_error_t **err);
+gossip_status_t gossip_pool_config_further_pool(const gossip_pool_config_t *first,
+                                                int32_t id,
+                                                gossip_pool_config_t **config,
+                                                gossip_error_t **err);
 gossip_status_t gossip_pool_config_set(gossip_pool_config_t *config,
                                        const char *key,
                                        const char *value,
@@ -431,6 +435,11 @@ gossip_status_t gossip_connect(const char *name,
                                int32_t timeout_ms,
                                gossip_pool_t **pool,
                                gossip_error_t **err);
+gossip_status_t gossip_connect_config(const char *name,
+                                      const char *const *settings,
+                                      gossip_config_t **config,
+                                      gossip_pool_config_t **pool_config,
+                                      gossip_error_t **err);
 gossip_status_t gossip_disconnect(gossip_pool_t *pool,
                                   int32_t timeout_ms,
                                   int32_t *writes_may_be_lost,
@@ -547,6 +556,10 @@ gossip_status_t gossip_pool_wait_ready(const gossip_pool_t *pool,
                                        int32_t timeout_ms,
                                        int32_t *readiness,
                                        gossip_error_t **err);
+gossip_status_t gossip_pool_why_not_ready(const gossip_pool_t *pool,
+                                          char *buf,
+                                          size_t cap,
+                                          size_t *len);
 size_t gossip_joined_len(const gossip_joined_t *joined);
 size_t gossip_joined_reached(const gossip_joined_t *joined);
 size_t gossip_joined_untried(const gossip_joined_t *joined);

@@ -164,14 +164,14 @@
 //     gossip_config_new gossip_config_set gossip_config_get gossip_config_free
 //     gossip_config_key_count gossip_config_key_at
 // Pool configuration
-//     gossip_pool_config_new gossip_pool_config_set gossip_pool_config_get
-//     gossip_pool_config_add_key gossip_pool_config_set_queue gossip_pool_config_set_queue_events
-//     gossip_pool_config_set_meta gossip_pool_config_set_label gossip_pool_config_free
-//     gossip_pool_config_key_count gossip_pool_config_key_at
+//     gossip_pool_config_new gossip_pool_config_further_pool gossip_pool_config_set
+//     gossip_pool_config_get gossip_pool_config_add_key gossip_pool_config_set_queue
+//     gossip_pool_config_set_queue_events gossip_pool_config_set_meta gossip_pool_config_set_label
+//     gossip_pool_config_free gossip_pool_config_key_count gossip_pool_config_key_at
 // Nodes
-//     gossip_connect gossip_disconnect gossip_pool_node gossip_open gossip_new gossip_start
-//     gossip_stop_accepting gossip_leave gossip_shutdown gossip_free gossip_is_running
-//     gossip_node_name gossip_local_addr gossip_local_addrs gossip_advertise_addr
+//     gossip_connect gossip_connect_config gossip_disconnect gossip_pool_node gossip_open
+//     gossip_new gossip_start gossip_stop_accepting gossip_leave gossip_shutdown gossip_free
+//     gossip_is_running gossip_node_name gossip_local_addr gossip_local_addrs gossip_advertise_addr
 //     gossip_udp_recv_buffer gossip_register_pool gossip_get_pool gossip_list_pools
 //     gossip_new_with_sockets gossip_sockets_from_systemd
 // Pools
@@ -182,8 +182,9 @@
 //     gossip_pool_set_ack_payload gossip_pool_forget gossip_pool_disable_tcp_pings_for
 //     gossip_pool_shutdown gossip_pool_free
 // Joining
-//     gossip_pool_join gossip_pool_add_seeds gossip_pool_wait_ready gossip_joined_len
-//     gossip_joined_reached gossip_joined_untried gossip_joined_at gossip_joined_free
+//     gossip_pool_join gossip_pool_add_seeds gossip_pool_wait_ready gossip_pool_why_not_ready
+//     gossip_joined_len gossip_joined_reached gossip_joined_untried gossip_joined_at
+//     gossip_joined_free
 // Members
 //     gossip_members_len gossip_members_version gossip_members_get gossip_members_find
 //     gossip_members_free gossip_member_clone gossip_member_name gossip_member_meta
@@ -1232,6 +1233,18 @@ gossip_status_t gossip_pool_config_new(int32_t id,
                                        gossip_pool_config_t **config,
                                        gossip_error_t **err);
 
+/// Creates the configuration of the pool `id` on the same nodes, with the seeds, keys, label and other
+/// settings of `first`. It has the default framing, no queue, and neither a `map_file` nor `min_hosts`
+/// or `min_members`. On a worker, that pool also starts beside processes that lack it.
+///
+/// Memory: free `config` with gossip_pool_config_free. Threads: any. Blocks: no.
+/// Status: NULL_ARG; INVALID_ARG for an invalid id.
+GOSSIP_API
+gossip_status_t gossip_pool_config_further_pool(const gossip_pool_config_t *first,
+                                                int32_t id,
+                                                gossip_pool_config_t **config,
+                                                gossip_error_t **err);
+
 /// Changes the setting named `key`:
 /// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
 /// docs/configuration.md and `gossip_pool_config_key_at` list the settings. On failure nothing
@@ -1361,6 +1374,9 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 /// `timeout_ms` of 0, the call succeeds without waiting; use `gossip_pool_wait_ready` then. After a
 /// failure nothing is open.
 ///
+/// The first log that you set on the node receives the warnings about the settings. For a delegate,
+/// use `gossip_connect_config` instead.
+///
 /// Memory: copies `name` and `settings`; `pool` owns its node, and gossip_disconnect frees both.
 /// Threads: any; it reads the environment. Blocks: up to `timeout_ms`, and as gossip_register_pool.
 /// Status: those of gossip_open; ADDR_IN_USE if `worker_ports` are exhausted or belong to another
@@ -1373,6 +1389,25 @@ gossip_status_t gossip_connect(const char *name,
                                int32_t timeout_ms,
                                gossip_pool_t **pool,
                                gossip_error_t **err);
+
+/// Returns the configurations that `gossip_connect` would use, with its defaults, its environment
+/// variables and its checks. It opens nothing. `settings` are those of `gossip_connect`, except
+/// `log_level`.
+///
+/// Pass `config` to `gossip_new`, and `pool_config` to `gossip_register_pool`. You can set a log, a
+/// delegate, listeners and further pools before `gossip_start`, which logs the warnings about the
+/// settings. That node is a worker of the application `name`.
+///
+/// Memory: copies `name` and `settings`; free the results with gossip_config_free and
+/// gossip_pool_config_free. Threads: any; it reads the environment. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, CONFIG.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_connect_config(const char *name,
+                                      const char *const *settings,
+                                      gossip_config_t **config,
+                                      gossip_pool_config_t **pool_config,
+                                      gossip_error_t **err);
 
 /// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both.
 ///
@@ -1840,6 +1875,17 @@ gossip_status_t gossip_pool_wait_ready(const gossip_pool_t *pool,
                                        int32_t timeout_ms,
                                        int32_t *readiness,
                                        gossip_error_t **err);
+
+/// Writes why this node isn't ready, as a text for operators. The text is empty if the node is ready,
+/// or has been reported alone.
+///
+/// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: no.
+/// Status: NULL_ARG, BUFFER_TOO_SMALL, INVALID_STATE before the start, CLOSED, FORKED.
+GOSSIP_API
+gossip_status_t gossip_pool_why_not_ready(const gossip_pool_t *pool,
+                                          char *buf,
+                                          size_t cap,
+                                          size_t *len);
 
 /// Returns the number of addresses that were tried, including seeds that didn't resolve, or 0 for
 /// NULL.
@@ -2598,7 +2644,8 @@ gossip_status_t gossip_event_header_at(const gossip_event_t *event,
 /// is deleted, so pass "" for an empty value. `kind` is a `gossip_put_t`. The entry expires after
 /// `ttl_ms`, or never if that is 0.
 ///
-/// Memory: copies key and value. Threads: any. Blocks: no.
+/// Memory: copies key and value. Threads: any. Blocks: only in a worker with a `map_file`, for up to
+/// 250 ms, until its journal has a shared entry. The entry then survives the end of the process.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
 /// a leave; CLOSED, FORKED.
@@ -2619,7 +2666,7 @@ gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
 /// after a failure; they stay in the map.
 ///
-/// Memory: copies keys and values. Threads: any. Blocks: no.
+/// Memory: copies keys and values. Threads: any. Blocks: as gossip_pool_put.
 /// Status: as gossip_pool_put.
 GOSSIP_API
 gossip_status_t gossip_pool_put_many(const gossip_pool_t *pool,
@@ -2636,7 +2683,8 @@ gossip_status_t gossip_pool_put_many(const gossip_pool_t *pool,
 /// `gossip_pool_each`.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
-/// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0.
+/// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0;
+/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
 GOSSIP_API
 gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
                                 const char *key,
@@ -2649,7 +2697,8 @@ gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
 /// sorted by key and then by member. "" lists the whole map. Values aren't copied.
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
-/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
+/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
 GOSSIP_API
 gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
                                     const char *prefix,
@@ -2659,7 +2708,8 @@ gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
 /// Lists the own entries that the live members have for exactly `key`, sorted by member.
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
-/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
+/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
 GOSSIP_API
 gossip_status_t gossip_pool_each(const gossip_pool_t *pool,
                                  const char *key,

@@ -378,6 +378,14 @@ public:
         return static_cast<readiness>(result);
     }
 
+    /// Why this node isn't ready, as a text for operators. Empty if it is ready, or has been reported alone.
+    ///
+    /// Errors: invalid_state before the start.
+    std::string why_not_ready(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::read_text(fail, gossip_pool_why_not_ready, c_handle());
+    }
+
     /// Leaves gracefully, so that the other members list this node as left and not as dead.
     ///
     /// You needn't stop serving first: it refuses new requests, and finishes the accepted ones. Their handlers
@@ -480,7 +488,8 @@ public:
     }
 
     /// Writes an entry of the shared map, which needs the setting `map_size`. `key` has 1 to 255
-    /// bytes, and `value` up to 1 MiB. The entry expires after `ttl`.
+    /// bytes, and `value` up to 1 MiB. The entry expires after `ttl`. In a worker with a `map_file`,
+    /// a shared write waits up to 250 ms for the journal.
     ///
     /// Errors: map_full, too_large, invalid_utf8; invalid_arg for an empty key or a `ttl` that isn't
     /// positive; config if `map_size` is 0; invalid_state after a leave.
@@ -519,7 +528,8 @@ public:
 
     /// The value of the shared entry `key`, if it exists. For own entries, use `entries`.
     ///
-    /// Errors: invalid_utf8; config if `map_size` is 0.
+    /// Errors: invalid_utf8; config if `map_size` is 0; again while a pool with the settings of `connected_pool`
+    /// waits for `min_hosts`.
     std::optional<std::string> get(string_arg key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (!detail::is_given(key, fail))

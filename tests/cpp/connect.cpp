@@ -23,4 +23,13 @@ int main()
     std::error_code failed;
     CHECK(!gossip::connected_pool("shop", {{"bind_port", "0"}, {"min_members", "2"}}, 10ms, failed));
     CHECK(failed == gossip::errc::timeout);
+
+    const gossip::connect_config shop("shop", {{"bind_port", "0"}, {"min_hosts", "2"}});
+    const gossip::node node(shop.of_node);
+    const gossip::pool waiting = node.register_pool(shop.of_pool), further = node.register_pool(shop.of_pool.further_pool(2));
+    node.start();
+    THROWS(gossip::errc::again, waiting.get("flag"));
+    CHECK(waiting.why_not_ready().find("min_hosts") != std::string::npos);
+    CHECK(further.wait_ready(patience) == gossip::readiness::alone && further.why_not_ready().empty() && !further.get("flag"));
+    CHECK(!gossip::connect_config("", {}, failed).of_pool && failed == gossip::errc::config);
 }

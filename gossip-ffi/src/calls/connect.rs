@@ -3,7 +3,6 @@
 use std::ffi::c_char;
 use std::mem::MaybeUninit;
 
-use gossip_core::Gossip;
 use gossip_core::runtime::connect::{self, ConnectSettings, await_worker};
 
 use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
@@ -14,9 +13,11 @@ use crate::boundary::signals::{SignalsBlocked, remember_mask};
 use crate::boundary::status::Status::{GOSSIP_ERR_ADDR_IN_USE, GOSSIP_ERR_INVALID_ARG};
 use crate::boundary::status::gossip_status_t;
 use crate::boundary::timeout::{FOREVER, Timeout};
+use crate::calls::config::gossip_config_t;
 use crate::calls::node::{gossip_t, node_of, stop_for_good};
 use crate::calls::open::{Settings, name_bind_setting, start};
 use crate::calls::pool::{gossip_pool_t, pool_of};
+use crate::calls::pool_config::gossip_pool_config_t;
 use crate::calls::queue::{Attachment, gossip_queue_t};
 
 const OWN_KEYS: [&str; 3] = [connect::OWN_KEYS[0], connect::OWN_KEYS[1], "log_level"];
@@ -32,6 +33,9 @@ const OWN_KEYS: [&str; 3] = [connect::OWN_KEYS[0], connect::OWN_KEYS[1], "log_le
 /// `queue` may be NULL, and otherwise receives the same events as with `gossip_open`. With a
 /// `timeout_ms` of 0, the call succeeds without waiting; use `gossip_pool_wait_ready` then. After a
 /// failure nothing is open.
+///
+/// The first log that you set on the node receives the warnings about the settings. For a delegate,
+/// use `gossip_connect_config` instead.
 ///
 /// Memory: copies `name` and `settings`; `pool` owns its node, and gossip_disconnect frees both.
 /// Threads: any; it reads the environment. Blocks: up to `timeout_ms`, and as gossip_register_pool.
@@ -63,11 +67,11 @@ pub unsafe extern "C-unwind" fn gossip_connect(
 
         remember_mask();
         let blocked = SignalsBlocked::new();
-        let node = Gossip::new(settings.node).map_err(|error| name_setting(error.into()))?;
-        node.warn_about_settings(None, settings.warnings);
+        let node = settings.new_node().map_err(|error| name_setting(error.into()))?;
         // The shutdown can't fail: the node has no callbacks, and no time limit.
         let close = |_: &Failure| drop(node.shutdown(FOREVER));
         let pool = start(&node, settings.pool, log_level, queue).inspect_err(close)?;
+        pool.withhold_early_reads();
         // Ctrl-C must work during the wait.
         drop(blocked);
         let ready = await_worker(&pool, Timeout(timeout_ms).duration());
@@ -77,6 +81,41 @@ pub unsafe extern "C-unwind" fn gossip_connect(
         let mut handle = gossip_pool_t::new(gossip.sibling(pool));
         handle.node = Some(Box::new(gossip_t { gossip }));
         pool_out.write(Box::into_raw(Box::new(handle)));
+        Ok(())
+    })
+}
+
+/// Returns the configurations that `gossip_connect` would use, with its defaults, its environment
+/// variables and its checks. It opens nothing. `settings` are those of `gossip_connect`, except
+/// `log_level`.
+///
+/// Pass `config` to `gossip_new`, and `pool_config` to `gossip_register_pool`. You can set a log, a
+/// delegate, listeners and further pools before `gossip_start`, which logs the warnings about the
+/// settings. That node is a worker of the application `name`.
+///
+/// Memory: copies `name` and `settings`; free the results with gossip_config_free and
+/// gossip_pool_config_free. Threads: any; it reads the environment. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, CONFIG.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_connect_config(
+    name: *const c_char,
+    settings: *const *const c_char,
+    config: Option<&mut MaybeUninit<*mut gossip_config_t>>,
+    pool_config: Option<&mut MaybeUninit<*mut gossip_pool_config_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let (config, pool_config) = (required(config, "config")?, required(pool_config, "pool_config")?);
+        // SAFETY: the header's rule for texts.
+        let name = unsafe { text(name, "name") }?;
+        // SAFETY: the header requires NULL, or a list that ends with NULL.
+        let given = unsafe { Settings::read(settings, &connect::OWN_KEYS) }?;
+        let settings = ConnectSettings::read(name, &given.without_log_level(), std::env::vars_os())?;
+        let of_node = gossip_config_t { config: settings.node, warnings: settings.warnings };
+        let of_pool = gossip_pool_config_t { is_of_connect: true, ..settings.pool.into() };
+        config.write(Box::into_raw(Box::new(of_node)));
+        pool_config.write(Box::into_raw(Box::new(of_pool)));
         Ok(())
     })
 }

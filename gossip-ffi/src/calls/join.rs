@@ -3,9 +3,9 @@
 use std::ffi::c_char;
 use std::mem::MaybeUninit;
 
-use crate::boundary::entry::cancellable;
+use crate::boundary::entry::{cancellable, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
-use crate::boundary::pointers::{list, text, write_handle, write_optional};
+use crate::boundary::pointers::{fill_text, list, text, write_handle, write_optional};
 use crate::boundary::status::gossip_status_t;
 use crate::boundary::timeout::{Timeout, now};
 use crate::calls::pool::{gossip_pool_t, pool_of};
@@ -97,6 +97,25 @@ pub extern "C-unwind" fn gossip_pool_wait_ready(
     cancellable(err, || {
         write_optional(readiness, readiness_code(pool_of(pool)?.wait_ready(Timeout(timeout_ms).duration())?));
         Ok(())
+    })
+}
+
+/// Writes why this node isn't ready, as a text for operators. The text is empty if the node is ready,
+/// or has been reported alone.
+///
+/// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: no.
+/// Status: NULL_ARG, BUFFER_TOO_SMALL, INVALID_STATE before the start, CLOSED, FORKED.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_why_not_ready(
+    pool: Option<&gossip_pool_t>,
+    buf: *mut c_char,
+    cap: usize,
+    len: Option<&mut MaybeUninit<usize>>,
+) -> gossip_status_t {
+    uncancellable(None, || {
+        let why = pool_of(pool)?.why_not_ready()?.unwrap_or_default();
+        // SAFETY: the header's rule for buffers.
+        unsafe { fill_text(why.as_bytes(), buf, cap, len) }
     })
 }
 

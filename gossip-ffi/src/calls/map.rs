@@ -4,12 +4,12 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 use std::time::Duration;
 
-use gossip_core::{MAP_VALUE_MAX, Put};
+use gossip_core::{MAP_VALUE_MAX, Pool, Put};
 
 use crate::boundary::entry::cancellable;
 use crate::boundary::failure::{Failure, gossip_error_t};
 use crate::boundary::pointers::{bytes_up_to, fill_array, list, text, write_handle, write_out};
-use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
+use crate::boundary::status::Status::{GOSSIP_ERR_AGAIN, GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
 use crate::boundary::status::gossip_status_t;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::entries::gossip_entries_t;
@@ -42,7 +42,8 @@ pub enum gossip_put_t {
 /// is deleted, so pass "" for an empty value. `kind` is a `gossip_put_t`. The entry expires after
 /// `ttl_ms`, or never if that is 0.
 ///
-/// Memory: copies key and value. Threads: any. Blocks: no.
+/// Memory: copies key and value. Threads: any. Blocks: only in a worker with a `map_file`, for up to
+/// 250 ms, until its journal has a shared entry. The entry then survives the end of the process.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
 /// a leave; CLOSED, FORKED.
@@ -77,7 +78,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_put(
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
 /// after a failure; they stay in the map.
 ///
-/// Memory: copies keys and values. Threads: any. Blocks: no.
+/// Memory: copies keys and values. Threads: any. Blocks: as gossip_pool_put.
 /// Status: as gossip_pool_put.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_put_many(
@@ -127,11 +128,21 @@ fn put_of(kind: i32, ttl_ms: i64) -> Result<Put, Failure> {
     Ok(Put { own, ttl: (ttl > 0).then(|| Duration::from_millis(ttl)) })
 }
 
+fn readable(pool: Option<&gossip_pool_t>) -> Result<Pool, Failure> {
+    let pool = pool_of(pool)?;
+    if pool.withholds_reads() && pool.config().map_size > 0 {
+        let text = "the map may be outdated, because this worker still waits for min_hosts; read it when the worker is ready";
+        return Err(Failure::new(GOSSIP_ERR_AGAIN, text));
+    }
+    Ok(pool)
+}
+
 /// Copies the value of the shared entry `key`, without adding a NUL. For own entries, use
 /// `gossip_pool_each`.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
-/// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0.
+/// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0;
+/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_get(
     pool: Option<&gossip_pool_t>,
@@ -143,7 +154,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_get(
 ) -> gossip_status_t {
     cancellable(err, || {
         // SAFETY: the header's rule for texts.
-        let entry = pool_of(pool)?.get(unsafe { text(key, "key") }?)?;
+        let entry = readable(pool)?.get(unsafe { text(key, "key") }?)?;
         let entry =
             entry.ok_or_else(|| Failure::new(GOSSIP_ERR_NOT_FOUND, "no shared entry has this key"))?;
         // SAFETY: the header's rule for arrays.
@@ -155,7 +166,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_get(
 /// sorted by key and then by member. "" lists the whole map. Values aren't copied.
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
-/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
+/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_entries(
     pool: Option<&gossip_pool_t>,
@@ -165,7 +177,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_entries(
 ) -> gossip_status_t {
     cancellable(err, || {
         // SAFETY: the header's rule for texts.
-        let (pool, prefix) = (pool_of(pool)?, unsafe { text(prefix, "prefix") }?);
+        let (pool, prefix) = (readable(pool)?, unsafe { text(prefix, "prefix") }?);
         write_handle(entries, "entries", || Ok(pool.entries(prefix)?.into()))
     })
 }
@@ -173,7 +185,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_entries(
 /// Lists the own entries that the live members have for exactly `key`, sorted by member.
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
-/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
+/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_each(
     pool: Option<&gossip_pool_t>,
@@ -183,7 +196,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_each(
 ) -> gossip_status_t {
     cancellable(err, || {
         // SAFETY: the header's rule for texts.
-        let (pool, key) = (pool_of(pool)?, unsafe { text(key, "key") }?);
+        let (pool, key) = (readable(pool)?, unsafe { text(key, "key") }?);
         write_handle(entries, "entries", || Ok(pool.map()?.each(key).cloned().collect::<Vec<_>>().into()))
     })
 }

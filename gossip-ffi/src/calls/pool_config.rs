@@ -26,11 +26,19 @@ pub struct gossip_pool_config_t {
     pub(crate) queue: Option<Attachment>,
     /// The events that the queue receives.
     pub(crate) wants: EventKinds,
+    /// The map can't be read while the pool waits for `min_hosts`.
+    pub(crate) is_of_connect: bool,
 }
 
 impl From<PoolConfig> for gossip_pool_config_t {
     fn from(config: PoolConfig) -> Self {
-        Self { config, warnings: keys::Warnings::default(), queue: None, wants: kinds_of(DEFAULT_TYPES) }
+        Self {
+            config,
+            warnings: keys::Warnings::default(),
+            queue: None,
+            wants: kinds_of(DEFAULT_TYPES),
+            is_of_connect: false,
+        }
     }
 }
 
@@ -68,6 +76,25 @@ pub extern "C-unwind" fn gossip_pool_config_new(
                 Failure::argument(GOSSIP_ERR_INVALID_ARG, "preset", rule)
             })?;
         write_handle(config, "config", || Ok(preset(id).into()))
+    })
+}
+
+/// Creates the configuration of the pool `id` on the same nodes, with the seeds, keys, label and other
+/// settings of `first`. It has the default framing, no queue, and neither a `map_file` nor `min_hosts`
+/// or `min_members`. On a worker, that pool also starts beside processes that lack it.
+///
+/// Memory: free `config` with gossip_pool_config_free. Threads: any. Blocks: no.
+/// Status: NULL_ARG; INVALID_ARG for an invalid id.
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_pool_config_further_pool(
+    first: Option<&gossip_pool_config_t>,
+    id: i32,
+    config: Option<&mut MaybeUninit<*mut gossip_pool_config_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let further = required(first, "first")?.config.further_pool(pool_id(id)?);
+        write_handle(config, "config", || Ok(gossip_pool_config_t { is_of_connect: true, ..further.into() }))
     })
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use gossip_core::{Config, Framing, Gossip, PoolConfig};
 
-use crate::support::chatter::{Chatter, check_rejoin_example, the_registry_works};
+use crate::support::chatter::{Chatter, WorkerHost, check_rejoin_example, the_registry_works};
 use crate::support::compile::compile_c;
 use crate::support::{has, root, run};
 
@@ -37,7 +37,8 @@ fn the_examples_compile_and_the_first_one_runs() {
 #[test]
 fn the_first_call_gets_its_reply() {
     if has("cc", "the example of a call") {
-        assert_eq!(run(&mut Command::new(compile_c("examples/c/call.c"))), "hello from ada\n");
+        let told = run(&mut WorkerHost::new().command(&compile_c("examples/c/call.c"), "ada"));
+        assert!(told.starts_with("hello from ada-"), "{told}");
     }
 }
 
@@ -45,12 +46,13 @@ fn the_first_call_gets_its_reply() {
 fn a_publisher_that_leaves_at_once_reaches_the_subscriber() {
     if has("cc", "the example of publications") {
         let program = compile_c("examples/c/publish.c");
-        let mut ada = Chatter::start(&program, &["ada"]);
-        let seed = ada.hears("seed: ").split_off("seed: ".len());
+        let host = WorkerHost::new();
+        let mut ada = Chatter::of(&mut host.command(&program, "ada"));
+        ada.hears("subscribed");
 
-        run(Command::new(&program).args(["bob", &seed, "room:42", "hello"]));
+        run(host.command(&program, "bob").args(["room:42", "hello"]));
 
-        assert_eq!(ada.hears(""), "bob in room:42: hello");
+        assert!(ada.hears("bob-").ends_with(" in room:42: hello"));
         ada.dies();
     }
 }
@@ -130,9 +132,9 @@ fn the_code_in_the_manual_compiles_and_its_program_runs() {
 }
 
 #[test]
-fn a_forked_worker_runs_a_node_on_the_sockets_of_its_parent() {
+fn forked_workers_connect() {
     if has("cc", "the example prefork") {
-        run(&mut Command::new(compile_c("examples/c/prefork.c")));
+        run(&mut WorkerHost::new().command(&compile_c("examples/c/prefork.c"), "ada"));
     }
 }
 
@@ -143,25 +145,29 @@ fn the_epoll_example_greets_members_and_leaves_under_load() {
     }
     let program = compile_c("examples/c/epoll.c");
 
-    let mut ada = Chatter::start(&program, &["ada", "0"]);
-    let addr = ada.hears("ada joined at ").split_off("ada joined at ".len());
-    ada.hears("message: hello");
-    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
+    let host = WorkerHost::new();
+    let mut ada = Chatter::of(&mut host.command(&program, "ada"));
+    let joined = ada.hears("ada-");
+    let (name, addr) = joined.split_once(" joined at ").expect("its first event is its own join");
+    ada.hears("ready");
+    let mut bob = Chatter::of(&mut host.command(&program, "bob"));
     // One greeting is bob's own.
     bob.hears("message: hello");
     bob.hears("message: hello");
     bob.obeys_sigterm();
-    ada.hears("bob is gone: left");
-    leaves_although_its_queue_is_never_empty(ada, addr);
+    ada.hears("bob-");
+    assert!(ada.hears("bob-").ends_with(" is gone: left"));
+    leaves_although_its_queue_is_never_empty(ada, name, addr);
 }
 
 /// The program blocks on its output, and gets a new message for each line that is read.
-fn leaves_although_its_queue_is_never_empty(mut ada: Chatter, addr: String) {
+fn leaves_although_its_queue_is_never_empty(mut ada: Chatter, name: &str, addr: &str) {
     let node = loopback_node("load");
-    let pool = node.register_pool(PoolConfig::lan(1), None).unwrap();
+    let pool =
+        node.register_pool(PoolConfig { label: "example".into(), ..PoolConfig::lan(1) }, None).unwrap();
     node.start().unwrap();
     pool.join(&[addr], DEADLINE).unwrap();
-    let send = || pool.send_reliable("ada", &[b'x'; 10_000], DEADLINE).is_ok();
+    let send = || pool.send_reliable(name, &[b'x'; 10_000], DEADLINE).is_ok();
     assert!((0..200).all(|_| send()));
     ada.gets_sigterm();
 

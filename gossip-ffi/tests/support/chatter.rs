@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader, Lines, Write};
 use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 
 use socket2::{Domain, Socket, Type};
 
@@ -16,12 +17,12 @@ pub(crate) struct Chatter {
 impl Chatter {
     /// Starts it with these arguments.
     pub(crate) fn start(program: &Path, arguments: &[&str]) -> Self {
-        let mut child = Command::new(program)
-            .args(arguments)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("it starts");
+        Self::of(Command::new(program).args(arguments))
+    }
+
+    /// Starts this command.
+    pub(crate) fn of(command: &mut Command) -> Self {
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("it starts");
         let lines = BufReader::new(child.stdout.take().expect("it talks")).lines();
         Self { child, lines }
     }
@@ -63,6 +64,25 @@ impl Chatter {
     }
 }
 
+/// A loopback address of its own, for examples that call `connect`.
+pub(crate) struct WorkerHost(String);
+
+impl WorkerHost {
+    /// Its ports differ from those of a developer's own workers.
+    pub(crate) fn new() -> Self {
+        static HOSTS: AtomicU8 = AtomicU8::new(1);
+        let [.., high, low] = std::process::id().to_be_bytes();
+        Self(format!("127.{}.{low}.{}:17946", high | 0x80, HOSTS.fetch_add(1, Relaxed)))
+    }
+
+    /// The worker's name begins with `name` and a hyphen.
+    pub(crate) fn command(&self, program: &Path, name: &str) -> Command {
+        let mut command = Command::new(program);
+        command.env("GOSSIP_BIND", &self.0).env("GOSSIP_NAME", name).env_remove("GOSSIP_MAP_FILE");
+        command
+    }
+}
+
 /// A free port on loopback, and a TCP socket that holds it without listening. The kernel then doesn't choose the port
 /// for another TCP socket, but a node can bind it with `SO_REUSEADDR` (socket(7)).
 fn reserved_port() -> (String, Socket) {
@@ -100,7 +120,7 @@ pub(crate) fn check_rejoin_example(program: &Path) {
     ben.ends();
 }
 
-/// Runs two copies of `examples/c/map.c` or `examples/cpp/map.cpp`.
+/// Runs two copies of `examples/c/map.c`.
 pub(crate) fn the_registry_works(program: &Path) {
     let mut ada = Chatter::start(program, &["ada", "http://ada"]);
     let seed = ada.hears("seed: ").split_off("seed: ".len());

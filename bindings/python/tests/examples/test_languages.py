@@ -181,6 +181,8 @@ def test_the_example_uses_every_feature(command: list[str], start: Start, pool: 
     member.says("ready")
     assert answer("get long") == f'value "{"v" * 5000}"'
     assert (answer("get empty"), answer("get other")) == ('value ""', "no value")
+    assert (answer("put tea 3 €\nget tea"), answer("put long\nget long")) == ('value "3 €"', 'value ""')
+    assert answer("delete empty\nget empty") == "no value"
 
     for data in (b"", b"a\0b", b"x" * (1 << 20)):
         assert pool.call("shout", data, timeout=DEADLINE).data == data.upper()

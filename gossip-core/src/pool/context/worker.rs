@@ -16,11 +16,17 @@ pub(crate) struct Worker {
     pub(crate) opens_seed_port: bool,
     /// The ports of the range that were in use on this host just after the node had bound its own.
     pub(crate) neighbours: Vec<SocketAddr>,
+    /// This isn't the worker's first pool, so other processes of the application may lack it.
+    pub(crate) is_further_pool: bool,
 }
 
 impl Context {
     pub(crate) fn is_worker(&self) -> bool {
         self.worker.is_some()
+    }
+
+    pub(crate) fn is_further_pool(&self) -> bool {
+        self.worker.as_ref().is_some_and(|worker| worker.is_further_pool)
     }
 
     pub(crate) fn neighbours(&self) -> &[SocketAddr] {

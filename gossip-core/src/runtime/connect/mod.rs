@@ -21,7 +21,9 @@ pub use settings::{ConnectSettings, OWN_KEYS, clean};
 /// `keys` in base64, or `allow_unencrypted`. They override the environment.
 ///
 /// After `timeout`, it fails with [`Error::NotReady`], which names the cause. With a timeout of zero it doesn't wait;
-/// call [`Pool::wait_ready`] then. After an error nothing stays open.
+/// call [`Pool::wait_ready`] then, because until then the map may be outdated. After an error nothing stays open.
+///
+/// For a delegate or further pools, use [`ConnectSettings`].
 ///
 /// ```no_run
 /// use gossip_core::{Put, connect};
@@ -36,8 +38,7 @@ pub use settings::{ConnectSettings, OWN_KEYS, clean};
 /// ```
 pub fn connect(name: &str, settings: &[(&str, &str)], timeout: Duration) -> Result<ConnectedPool, Error> {
     let settings = ConnectSettings::read(name, settings, std::env::vars_os())?;
-    let node = Gossip::new(settings.node)?;
-    node.warn_about_settings(None, settings.warnings);
+    let node = settings.new_node()?;
     let start = || {
         let pool = node.register_pool(settings.pool, None)?;
         node.start()?;

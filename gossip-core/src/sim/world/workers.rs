@@ -72,8 +72,13 @@ impl World {
             let id = self.add_stopped(None, None, pool.clone(), Script::default());
             let host = &mut self.hosts[id.index()];
             let neighbours = bound.iter().copied().filter(|other| *other != addr).collect();
-            host.worker =
-                Some(Worker { ports: WORKER_PORTS, seed_port: SEED_PORT, opens_seed_port: true, neighbours });
+            host.worker = Some(Worker {
+                ports: WORKER_PORTS,
+                seed_port: SEED_PORT,
+                opens_seed_port: true,
+                neighbours,
+                is_further_pool: false,
+            });
             host.worker_host = Some(ip);
             host.identity.addr = addr.into();
             host.disk.file.clone_from(&file);

@@ -1,0 +1,106 @@
+/* Workers with a node, a log or a further pool of their own. They use free ports, and the first one is the seed. */
+#include "queue.h"
+
+#define SETTINGS(...) ((const char *[]){__VA_ARGS__, NULL})
+
+enum { WAIT_MS = 30000 };
+
+static void expect_record(gossip_queue_t *log, const char *text)
+{
+    for (int is_found = 0; !is_found;) {
+        gossip_event_t *event = await(log, GOSSIP_EVENT_LOG);
+        const gossip_record_t *record = gossip_event_record(event);
+        is_found = strstr(gossip_record_message(record), text) || strstr(gossip_record_fields(record), text);
+        gossip_event_free(event);
+    }
+}
+
+static void an_own_node_has_the_variables_and_warnings_of_connect(void)
+{
+    gossip_queue_t *log = open_queue(ROOMY);
+    gossip_config_t *config;
+    gossip_pool_config_t *first, *further, *keyless;
+    gossip_t *node;
+    gossip_pool_t *pool, *worker;
+    gossip_addr_t addr;
+    char text[GOSSIP_ADDR_TEXT_SIZE];
+
+    OK(gossip_connect_config("shop", NULL, &config, &first, &err));
+    OK(gossip_pool_config_further_pool(first, 2, &further, &err));
+    OK(gossip_pool_config_new(3, GOSSIP_PRESET_LAN, &keyless, &err));
+    OK(gossip_new(config, &node, &err));
+    OK(gossip_set_log_queue(node, GOSSIP_LOG_WARN, log, 0, &err));
+    OK(gossip_register_pool(node, first, NULL, &pool, &err));
+    OK(gossip_register_pool(node, further, NULL, NULL, &err));
+    OK(gossip_start(node, &err));
+    expect_record(log, "GOSSIP_SEED");
+    OK(gossip_register_pool(node, keyless, NULL, NULL, &err));
+    expect_record(log, "this pool has no encryption key");
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(further, "label", text, sizeof text, NULL));
+    CHECK(strcmp(text, "shop") == 0);
+
+    OK(gossip_pool_wait_ready(pool, WAIT_MS, NULL, &err));
+    EXPECT(GOSSIP_OK, gossip_pool_why_not_ready(pool, text, sizeof text, NULL));
+    CHECK(text[0] == '\0');
+    OK(gossip_pool_put(pool, "flag", "on", 2, GOSSIP_PUT_SHARED, 0, &err));
+    EXPECT(GOSSIP_OK, gossip_local_addr(node, &addr));
+    EXPECT(GOSSIP_OK, gossip_addr_format(&addr, text, sizeof text, NULL));
+    OK(gossip_connect("shop", SETTINGS("seeds", text, "min_hosts", "2", "log_level", "off"), NULL, WAIT_MS, &worker, &err));
+    size_t len;
+    OK(gossip_pool_get(worker, "flag", text, sizeof text, &len, &err));
+
+    gossip_pool_free(worker);
+    gossip_pool_free(pool);
+    gossip_free(node);
+    gossip_pool_config_free(keyless);
+    gossip_pool_config_free(further);
+    gossip_pool_config_free(first);
+    gossip_config_free(config);
+    gossip_queue_free(log);
+    EXPECT(GOSSIP_ERR_CONFIG, gossip_connect_config("", NULL, &config, &first, NULL));
+}
+
+static void the_first_log_after_connect_gets_the_warnings(void)
+{
+    gossip_queue_t *log = open_queue(ROOMY);
+    gossip_pool_t *pool;
+
+    OK(gossip_connect("shop", SETTINGS("log_level", "off"), NULL, 0, &pool, &err));
+    OK(gossip_set_log_queue(gossip_pool_node(pool), GOSSIP_LOG_WARN, log, 0, &err));
+    expect_record(log, "GOSSIP_SEED");
+    gossip_pool_free(pool);
+    gossip_queue_free(log);
+}
+
+static void reads_while_waiting_for(const char *minimum, int are_refused)
+{
+    gossip_pool_t *pool, *other_handle;
+    gossip_entries_t *all = NULL, *each = NULL;
+    char text[256];
+    size_t len;
+
+    OK(gossip_connect("shop", SETTINGS(minimum, "2", "log_level", "off"), NULL, 0, &pool, &err));
+    EXPECT(GOSSIP_OK, gossip_get_pool(gossip_pool_node(pool), 1, &other_handle));
+    EXPECT(are_refused ? GOSSIP_ERR_AGAIN : GOSSIP_ERR_NOT_FOUND, gossip_pool_get(pool, "flag", text, 1, &len, NULL));
+    EXPECT(are_refused ? GOSSIP_ERR_AGAIN : GOSSIP_OK, gossip_pool_entries(other_handle, "", &all, NULL));
+    EXPECT(are_refused ? GOSSIP_ERR_AGAIN : GOSSIP_OK, gossip_pool_each(pool, "flag", &each, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_why_not_ready(pool, text, sizeof text, NULL));
+    CHECK(strstr(text, minimum) != NULL);
+    gossip_entries_free(all);
+    gossip_entries_free(each);
+    gossip_pool_free(other_handle);
+    gossip_pool_free(pool);
+}
+
+int main(void)
+{
+    CHECK(setenv("GOSSIP_BIND", ":0", 1) == 0 && setenv("GOSSIP_SEED", "127.0.0.1", 1) == 0);
+    CHECK(setenv("GOSSIP_KEY", "MDEyMzQ1Njc4OWFiY2RlZg==", 1) == 0);
+    start_watchdog();
+    an_own_node_has_the_variables_and_warnings_of_connect();
+    the_first_log_after_connect_gets_the_warnings();
+    reads_while_waiting_for("min_hosts", 1);
+    reads_while_waiting_for("min_members", 0);
+    EVENTUALLY(is_single_threaded(SANITIZER));
+    return 0;
+}
