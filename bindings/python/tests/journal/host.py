@@ -17,7 +17,6 @@ from support import DEADLINE, PACKAGE, config, eventually
 
 HERE = Path(__file__).parent
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(PACKAGE / "src")}
-LARGE_MAP = "pool.map.update({f'ballast/{n}': bytes(1 << 20) for n in range(8)})"
 
 
 def own_address() -> str:
@@ -81,6 +80,14 @@ class Host:
         worker.put("saved")
         eventually(lambda: worker.counter("map_saves") == 1)
         return worker
+
+    def saver_of_large_map(self, mebibytes: int) -> Worker:
+        """A worker that has written the file once."""
+        (filler := self.start())(f"pool.map.update({{f'ballast/{{n}}': bytes(1 << 20) for n in range({mebibytes})}})")
+        filler.leave()
+        (saver := self.start()).put("ballast")
+        eventually(lambda: saver.counter("map_saves") == 1)
+        return saver
 
     def journals(self) -> list[Path]:
         return list(self.file.parent.glob("*.jnl-*"))

@@ -7,7 +7,7 @@ import sys
 import pytest
 from support import eventually
 
-from .host import ENVIRONMENT, HERE, LARGE_MAP, Host, host, own_address
+from .host import ENVIRONMENT, HERE, Host, host, own_address
 
 __all__ = ["host"]
 
@@ -44,6 +44,20 @@ def test_a_worker_learns_from_the_journals_when_a_neighbour_dies(host: Host) -> 
     eventually(lambda: survivor("'unsent' in pool.map"))
 
 
+def test_values_that_another_host_has_deleted_do_not_overfill_a_restored_map(host: Host) -> None:
+    writer = host.resting_saver(map_size=1 << 20)
+    remote = host.start(bind_addr=own_address(), seeds=[host.address], map_file=str(host.folder / "remote.map"))
+    for key in "abcdef":
+        writer(f"pool.map.put({key!r}, bytes(500_000))")
+        eventually(lambda key=key: remote(f"pool.map.pop({key!r}, None) is not None"))
+        eventually(lambda: writer("len(pool.map)") == 1)
+    remote.die_after()
+
+    writer.die_after("pool.map.put('last', b'1')")
+
+    assert host.start(map_size=1 << 20)("list(pool.map)") == ["last", "saved"]
+
+
 def test_a_leave_without_changes_completes_the_file(host: Host) -> None:
     idle = host.resting_saver()
     host.start(bind_addr=own_address(), map_save_interval=3600).die_after("pool.map.put('unsent', b'1')")
@@ -64,9 +78,8 @@ def test_the_journals_of_killed_scripts_do_not_pile_up(host: Host) -> None:
 
 @pytest.mark.slow
 def test_a_large_map_is_rewritten_rarely_but_has_the_writes_of_other_hosts(host: Host) -> None:
-    (filler := host.start())(LARGE_MAP)
-    filler.leave()
-    saver, neighbour, before = host.start(), host.start(), host.file.read_bytes()
+    saver = host.saver_of_large_map(8)
+    neighbour, before = host.start(), host.file.read_bytes()
     remote = host.start(bind_addr=own_address(), seeds=[host.address], map_file=str(host.folder / "remote.map"))
 
     for key in "abc":
@@ -74,7 +87,7 @@ def test_a_large_map_is_rewritten_rarely_but_has_the_writes_of_other_hosts(host:
         remote.put(key)
         eventually(lambda saved=saved: saver.counter("map_saved_bytes") > saved)
 
-    assert saver.counter("map_saved_bytes") < 1000 and neighbour.counter("map_saved_bytes") == 0
+    assert saver.counter("map_saved_bytes") < len(before) + 1000 and neighbour.counter("map_saved_bytes") == 0
     assert host.file.read_bytes() == before and sorted(host.restored()) == ["a", "b", "c"]
     saver.process.send_signal(signal.SIGSTOP)
     eventually(lambda: neighbour.counter("map_saved_bytes") > len(before), "the neighbour has replaced the saver")
@@ -83,15 +96,13 @@ def test_a_large_map_is_rewritten_rarely_but_has_the_writes_of_other_hosts(host:
 
 @pytest.mark.slow
 def test_a_large_file_catches_up_and_the_other_workers_do_not_read_it(host: Host) -> None:
-    (filler := host.start())("pool.map.update(ballast=bytes(1 << 20))")
-    filler.leave()
-    saver, neighbour = host.start(), host.start()
+    saver, neighbour = host.saver_of_large_map(1), host.start()
     read = "int(__import__('pathlib').Path('/proc/self/io').read_text().split()[1])"
     before = neighbour(read)
 
     neighbour.put("flag")
 
-    eventually(lambda: saver.counter("map_saves") > 0 and neighbour.counter("map_saves") > 0)
+    eventually(lambda: saver.counter("map_saves") > 1 and neighbour.counter("map_saves") > 0)
     assert host.restored(journals=False) == {"flag": "1"} and neighbour(read) - before < 500_000
 
 

@@ -10,7 +10,7 @@ use rustix::fs::{AtFlags, OFlags, renameat, unlinkat};
 use rustix::io::Errno;
 use tracing::{info, warn};
 
-use super::{list, open_for_writing, read_header};
+use super::{INFIX, length_of, list, open_for_writing, read_header};
 use crate::pool::machine::map_file::{JournalHeader, MapSnapshot, RECORDS_AT};
 use crate::runtime::clock::Clock;
 use crate::runtime::map_file::disk::{self, LockedFile, SaveMark};
@@ -84,20 +84,29 @@ impl MergedJournals {
     }
 
     /// Call it when the map's file has all merged entries, and is on the disk. A journal that is new or has grown stays
-    /// for the next save, and so does one that can't be sealed.
+    /// for the next save.
     pub(crate) fn remove(self, map: &LockedFile) {
-        let base = map.present_mark().filter(|mark| !mark.is_ahead_of_clock()).map(|mark| mark.time());
-        for (name, len) in list(&map.folder, &map.name).unwrap_or_default() {
-            let merged = self.merged.iter().find(|merged| merged.name == name);
-            if merged.is_some_and(|merged| merged.is_damaged && merged.len == len) {
+        let base = base_of(map);
+        for (mut name, len) in list(&map.folder, &map.name).unwrap_or_default() {
+            let merged = self.merged.iter().find(|merged| merged.name == name && merged.len >= len);
+            if merged.is_some_and(|merged| merged.is_damaged) {
                 set_aside(map, &name);
-            } else if let Ok(len) = seal(&map.folder, &name, base)
-                && merged.is_some_and(|merged| merged.len == len)
-            {
+                continue;
+            }
+            let sealed = seal(&map.folder, &name, base).ok();
+            let Some(merged) = merged else { continue };
+            if sealed.or_else(|| take_from_writer(map, &mut name)).is_some_and(|len| len <= merged.len) {
                 let _ = unlinkat(&map.folder, &name, AtFlags::empty());
             }
         }
     }
+}
+
+/// A new name has the effect of a seal, also on the journal of another user. Returns the length after that.
+fn take_from_writer(map: &LockedFile, name: &mut PathBuf) -> Option<u64> {
+    let former = std::mem::replace(name, disk::random_name(&map.name, INFIX).ok()?);
+    renameat(&map.folder, former, &map.folder, &*name).ok()?;
+    length_of(&map.folder, name).ok()?
 }
 
 /// Merges the first `len` bytes of a journal. Returns whether they are damaged.
@@ -155,11 +164,27 @@ fn set_aside(map: &LockedFile, name: &Path) {
 
 /// Call it before a save whose time is earlier than that of the present file. The journals then belong to both.
 pub(crate) fn forget_bases(map: &LockedFile) {
+    replace_bases(map, |_| true, None);
+}
+
+/// Ties the journals to a save of version 0.1.6, which seals none. An older copy of the file would otherwise get their entries.
+pub(crate) fn advance_bases(map: &LockedFile) {
+    if let Some(time) = base_of(map) {
+        replace_bases(map, |base| base < time && Duration::from_micros(time - base) < OUTDATED, Some(time));
+    }
+}
+
+fn base_of(map: &LockedFile) -> Option<u64> {
+    map.present_mark().filter(|mark| !mark.is_ahead_of_clock()).map(|mark| mark.time())
+}
+
+fn replace_bases(map: &LockedFile, is_wrong: impl Fn(u64) -> bool, new: Option<u64>) {
     for (name, _) in list(&map.folder, &map.name).unwrap_or_default() {
         if let Ok(journal) = open_for_writing(&map.folder, &name)
-            && let Ok(JournalHeader::Base(_)) = read_header(&journal)
+            && let Ok(JournalHeader::Base(base)) = read_header(&journal)
+            && is_wrong(base)
         {
-            let _ = journal.write_all_at(&JournalHeader::encode(None), 0).and_then(|()| journal.sync_data());
+            let _ = journal.write_all_at(&JournalHeader::encode(new), 0);
         }
     }
 }

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, FileType, OFlags, statat};
 
 pub(super) use self::appender::Appender;
-pub(super) use self::merging::{MergedJournals, discard, forget_bases, orphans};
+pub(super) use self::merging::{MergedJournals, advance_bases, discard, forget_bases, orphans};
 pub(crate) use self::write_queue::WriteQueue;
 use super::disk;
 use crate::pool::machine::map_file::{JournalHeader, SEAL_AT};
