@@ -12,10 +12,13 @@ from ._config import CONFIG_KEYS, POOL_KEYS, Config, Key, PoolConfig
 from ._log_records import get_logger, log
 from ._logging import print_warnings
 
-__all__ = ["ISOLATED", "as_given_now", "as_texts", "logger", "resolve"]
+__all__ = ["ISOLATED", "as_given_now", "as_texts", "isolated_folder", "isolated_folders", "logger", "resolve"]
 
 ISOLATED = "GOSSIP_TEST_ISOLATED"
 """The variable that names the folder of `gossip.testing.isolated`."""
+
+isolated_folders: list[str] = []
+"""The folders of the open blocks in this process, because a test may clear the environment."""
 
 ISOLATED_PORT = 17946
 """Away from the ports of a development server, which may listen on every address, and below the ephemeral ports."""
@@ -59,10 +62,15 @@ def as_texts(settings: Mapping[str, Any]) -> list[tuple[str, str]]:
     return texts
 
 
+def isolated_folder() -> str | None:
+    """The folder of the innermost block of `gossip.testing.isolated`, in this process or else in a parent."""
+    return next(reversed(isolated_folders), None) or os.environ.get(ISOLATED)
+
+
 def resolve(app: str, settings: Mapping[str, Any]) -> tuple[Config, PoolConfig]:
     """Adds the defaults and the environment, and warns of misspelt variables."""
     variables = list(os.environb.items())
-    if folder := os.environ.get(ISOLATED):
+    if folder := isolated_folder():
         settings, variables = _isolated(app, settings, folder), []
     node, pool, keys, warnings = _core.connect_settings(app, as_texts(settings), variables)
     for warning in warnings:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from tempfile import TemporaryDirectory
 
-from .._app_settings import ISOLATED
+from .._app_settings import ISOLATED, isolated_folders
 from .._connection import close_all
 
 __all__ = ["isolated"]
@@ -18,12 +18,15 @@ def isolated() -> Iterator[None]:
     That includes pools that were created at import, and child processes that inherit the environment. The map lasts
     until the end of the block. Both ends of the block close the nodes that `connect` has opened in this process.
     """
-    close_all()
     with TemporaryDirectory(prefix="gossip-", ignore_cleanup_errors=True) as folder, ExitStack() as stack:
         if (outer := os.environ.get(ISOLATED)) is None:
             stack.callback(os.environ.pop, ISOLATED, None)
         else:
             stack.callback(os.environ.update, {ISOLATED: outer})
         os.environ[ISOLATED] = folder
+        isolated_folders.append(folder)
+        stack.callback(isolated_folders.remove, folder)
         stack.callback(close_all)
+        # Only now, or another thread could open the real pool again.
+        close_all()
         yield
