@@ -104,7 +104,7 @@ pub(crate) fn forked() -> PyErr {
     new(
         "ForkedError",
         "this object belongs to the parent process, and its threads did not survive the fork; \
-         create the node in the child",
+         create the node in the child (with uWSGI, set lazy-apps)",
     )
 }
 

@@ -94,7 +94,8 @@ class ConnectedPool(Pool):
     def start(self) -> None:
         """Opens the node without waiting, and keeps it until the process ends. Then you can call `serve`.
 
-        Call it in the hook that starts a worker, such as gunicorn's `post_worker_init`, and not at import.
+        Call it in `wsgi.py`, or in the hook that starts a worker, so that an idle server is a member too. uWSGI needs
+        `lazy-apps`. With gunicorn's `--preload`, `wsgi.py` runs in the master, so call `serve` in `post_worker_init`.
         """
         self._connection.hold()
         _sigterm.begin_block(open_workers)
@@ -114,7 +115,7 @@ class ConnectedPool(Pool):
         super().wait_for(condition, timeout=timeout)
 
     def __enter__(self) -> Self:
-        self._enter(BLOCK_TIMEOUT)
+        self._enter(BLOCK_TIMEOUT, is_script=True)
         return self
 
     def __exit__(
@@ -130,8 +131,8 @@ class ConnectedPool(Pool):
     def __repr__(self) -> str:
         return f"<gossip.ConnectedPool {self._connection.app!r}>"
 
-    def _enter(self, ready_within: float | None) -> None:
-        self._held.append(worker := self._connection.hold())
+    def _enter(self, ready_within: float | None, *, is_script: bool) -> None:
+        self._held.append(worker := self._connection.hold(is_script=is_script))
         with ExitStack() as stack:
             stack.push(self)
             _sigterm.begin_block(open_workers)
@@ -141,11 +142,17 @@ class ConnectedPool(Pool):
 
     @contextmanager
     def _block(self) -> Iterator[None]:
-        """For the commands: `with` without the wait for readiness."""
-        self._enter(None)
+        """For the commands: `with` without the wait for readiness, and without the warning of an empty pool."""
+        self._enter(None, is_script=False)
         with ExitStack() as stack:
             stack.push(self)
             yield
+
+    @contextmanager
+    def _subscribing(self, subject: str, prefix: bool) -> Iterator[Any]:
+        with super()._subscribing(subject, prefix) as parts:
+            self._worker().may_be_alone = True
+            yield parts
 
     def _worker(self) -> Worker:
         return self._connection.worker()

@@ -5,14 +5,15 @@ from collections.abc import Callable, Iterator
 from types import TracebackType
 from typing import Generic, Self, TypeVar
 
-from . import _core
+from . import _core, _termination
 from ._address import Seconds, optional_seconds
-from ._events import RawEvent
+from ._dispatcher import current_hook_runner
+from ._events import EntryChanged, MemberLeft, PoolEnded, RawEvent, ServersChanged
 from ._types import QueueStats
 from ._wait import deadline_of, handles_signals, seconds_until
 from .errors import ClosedError, ForkedError
 
-__all__ = ["Subscription"]
+__all__ = ["Subscription", "must_withhold"]
 
 T_co = TypeVar("T_co", covariant=True)
 
@@ -95,7 +96,10 @@ class Subscription(Generic[T_co]):
     def __iter__(self) -> Iterator[T_co]:
         """Yields events until the subscription has ended and is empty."""
         while (event := self._next(None)) is not None:
+            if _termination.has_begun and must_withhold(event):
+                break
             yield event
+        _termination.suspend(lambda: self._closed)
 
     def __enter__(self) -> Self:
         return self
@@ -127,6 +131,11 @@ class Subscription(Generic[T_co]):
         if (rest := seconds_until(deadline)) != 0 and not self.ended:
             _core.check_interrupt()
         return self._queue.wait(1, rest, handles_signals())
+
+
+def must_withhold(event: object) -> bool:
+    """Whether the leave after SIGTERM may have caused an event. Handlers still get it, as the leave waits for them."""
+    return isinstance(event, EntryChanged | MemberLeft | PoolEnded | ServersChanged) and not current_hook_runner.get()
 
 
 _ALL = 1 << 30

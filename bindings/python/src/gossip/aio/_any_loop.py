@@ -1,6 +1,7 @@
 """Lets any number of event loops use the node of `connect`."""
 
 import asyncio
+import weakref
 from collections.abc import Awaitable
 from contextlib import suppress
 from typing import Any
@@ -27,21 +28,20 @@ class AnyLoopCalls:
         """Not a coroutine itself, which would slow every call down."""
         if (worker := self._connection.ready) is None:
             return self._run_when_ready(operation, timeout, progress)
-        pool = pool_on_this_loop(worker)
-        return pool._calls.run(pool._core, operation, timeout, progress)
+        return _calls_of_this_loop(worker).run(worker.pool._core, operation, timeout, progress)
 
     async def take_or_wait(self, queue: _core.Events) -> RawEvent | None:
         """Opens no node, because a subscription ends with its own."""
         if (worker := self._connection.ready) is None:
             queue.close()
             return None
-        return await pool_on_this_loop(worker)._calls.take_or_wait(queue)
+        return await _calls_of_this_loop(worker).take_or_wait(queue)
 
     async def _run_when_ready(self, operation: _core.Operation, timeout: float | None, progress: Any) -> Any:
         deadline = ready_deadline(timeout)
         await settle(worker := self._connection.worker(), deadline)
         core = worker.ready_core(0.0)
-        return await pool_on_this_loop(worker)._calls.run(core, operation, time_left(timeout, deadline), progress)
+        return await _calls_of_this_loop(worker).run(core, operation, time_left(timeout, deadline), progress)
 
 
 async def settle(worker: Worker, deadline: float | None) -> None:
@@ -53,24 +53,26 @@ async def settle(worker: Worker, deadline: float | None) -> None:
 
 def pool_on_this_loop(worker: Worker) -> Pool:
     """Returns an ordinary pool for the running loop."""
-    loop = asyncio.get_running_loop()
-    pools: dict[asyncio.AbstractEventLoop, Pool] = worker.async_pools
-    if (pool := pools.get(loop)) is not None:
-        return pool
-    if not pools:
-        worker.at_end.callback(_release, pools, only_closed=False)
-    pool = pools[loop] = Pool(worker.pool, Calls())
-    # Django's `async_to_sync` creates a loop for each call.
-    _release(pools, only_closed=True)
-    return pool
+    return Pool(worker.pool, _calls_of_this_loop(worker))
 
 
-def _release(pools: dict[asyncio.AbstractEventLoop, Pool], *, only_closed: bool) -> None:
-    for loop in pools.copy():
-        if only_closed and not loop.is_closed() or (pool := pools.pop(loop, None)) is None:
-            continue
-        with suppress(RuntimeError):  # the loop is closed
-            if loop.is_running():
-                loop.call_soon_threadsafe(pool._calls.close)
-            else:
-                pool._calls.close()
+def _calls_of_this_loop(worker: Worker) -> Calls:
+    """Only the loop keeps them alive, because many programs create a loop for each request, and never close it."""
+    known: dict[int, weakref.ref[Calls]] = worker.loop_calls
+    key = id(asyncio.get_running_loop())
+    if (reference := known.get(key)) and (calls := reference()):
+        return calls
+    if not worker.has_had_loop:
+        worker.has_had_loop = True
+        worker.at_end.callback(_close_all, known)
+    calls = Calls()
+    calls.give_to_loop()
+    # They refer to their loop, so its id isn't used again before this callback.
+    known[key] = weakref.ref(calls, lambda _: known.pop(key, None))
+    return calls
+
+
+def _close_all(known: dict[int, weakref.ref[Calls]]) -> None:
+    for reference in known.copy().values():
+        if calls := reference():
+            calls.close_from_any_thread()

@@ -3,9 +3,10 @@
 import asyncio
 import os
 import socket
+import weakref
 from collections.abc import Callable
 from contextlib import suppress
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from typing import Any
 
 from .. import _core
@@ -30,6 +31,7 @@ class Calls:
         self._face = socket.socket(fileno=self.core.readiness_fd())
         self._loop: asyncio.AbstractEventLoop | None = None
         self._is_watching = False
+        self._belongs_to_loop = False
         self._idle_check: asyncio.TimerHandle | None = None
         self._futures: dict[int, asyncio.Future[Any]] = {}
         self._on_progress: dict[int, Callable[[Any], object]] = {}
@@ -44,6 +46,14 @@ class Calls:
                 f"this node belongs to {self._loop!r} and cannot be used in {loop!r}; create a node in each loop"
             )
         return loop
+
+    def give_to_loop(self) -> None:
+        """Makes the running loop watch, and so keep this object, until the loop is closed or garbage-collected."""
+        # The loop would otherwise keep the context variables of its first request.
+        Context().run(self.bind().add_reader, self._face.fileno(), self._drain)
+        self._is_watching = self._belongs_to_loop = True
+        # The collector could otherwise reach the socket first, which would warn.
+        weakref.finalize(self, self._face.close).atexit = False
 
     async def run(
         self,
@@ -90,16 +100,26 @@ class Calls:
             return self._face.close()
         futures, self._futures = self._futures, {}
         for future in futures.values():
-            if not future.done():
+            if not future.done() and not future.get_loop().is_closed():
                 future.set_exception(ClosedError("node or pool is shut down"))
         if self._face.fileno() >= 0:
             self._unwatch_if_idle()
             self.core.close()
             self._face.close()
 
+    def close_from_any_thread(self) -> None:
+        """Calls `close` on the loop, or at once if that isn't running."""
+        with suppress(RuntimeError):  # the loop is closed
+            if self._loop is not None and self._loop.is_running():
+                self._loop.call_soon_threadsafe(self.close)
+            else:
+                self.close()
+
     def __del__(self) -> None:
         # The node already emits a ResourceWarning.
-        if "_face" in vars(self):
+        if vars(self).get("_belongs_to_loop"):
+            self._face.close()
+        elif "_face" in vars(self):
             self.close()
 
     def _expect(self, loop: asyncio.AbstractEventLoop, number: int) -> asyncio.Future[Any]:
@@ -117,6 +137,8 @@ class Calls:
             # A forked child has nothing to abort.
             with suppress(ForkedError):
                 self.core.forget(number)
+        if self._belongs_to_loop:
+            return
         if self._idle_check is None and self._is_watching and not self._futures and not loop.is_closed():
             self._idle_check = loop.call_later(WATCHED_FOR, self._unwatch_if_idle)
 

@@ -101,8 +101,9 @@ class ConnectedPool(Pool):
 
     @asynccontextmanager
     async def lifespan(self, app: object) -> AsyncIterator[None]:
-        """A block for FastAPI and Starlette, which only warns of lost writes. Without it, uvicorn ends like a crash."""
+        """A block for FastAPI and Starlette, which only warns of lost writes. For Django, see `gossip.contrib.asgi`."""
         await self.__aenter__()
+        self._held[-1].may_be_alone = True
         try:
             yield
         finally:

@@ -5,7 +5,9 @@ from collections.abc import AsyncIterator
 from types import TracebackType
 from typing import Generic, Self, TypeVar, final
 
+from .. import _termination
 from .._subscription import Subscription as SyncSubscription
+from .._subscription import must_withhold
 from .._types import QueueStats
 from ..errors import ClosedError
 from ._calls import Calls
@@ -88,8 +90,11 @@ class Subscription(Generic[T_co]):
             try:
                 event = await self.get()
             except ClosedError:
-                return
+                break
+            if _termination.has_begun and must_withhold(event):
+                break
             yield event
+        await _termination.suspend_async(lambda: self._sync.closed)
 
     def __enter__(self) -> Self:
         return self
