@@ -112,6 +112,17 @@ def test_a_chained_handler_runs_once_and_to_its_end(host: Host) -> None:
     assert (script.end(), script.output) == (-signal.SIGTERM, "before\nafter\n")
 
 
+def test_the_process_ends_by_the_signal_even_if_the_main_thread_blocks_it(host: Host) -> None:
+    script = host.script("""
+        with pool:
+            threading.Thread(target=threading.Event().wait).start()
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+            os.kill(os.getpid(), signal.SIGTERM)
+            list(pool.map.watch('a'))
+    """)
+    assert script.end() == -signal.SIGTERM
+
+
 @pytest.mark.parametrize("has_thread", [False, True])
 def test_uvicorn_finishes_its_request_within_a_block(host: Host, has_thread: bool) -> None:
     need("uvicorn")
