@@ -16,7 +16,7 @@ pub(crate) struct MapView(pub(crate) CoreMapView);
 
 /// Key, value, writer, whether it is an own entry, Unix time of the write, expiry by the node's clock, and the size of
 /// the whole value.
-type EntryRow<'py> =
+pub(crate) type EntryRow<'py> =
     (Bound<'py, PyString>, Bound<'py, PyBytes>, Bound<'py, PyString>, bool, f64, Option<f64>, usize);
 
 /// Key, value, and the time to live in seconds.
@@ -130,7 +130,7 @@ pub(crate) fn unix_time(time: SystemTime) -> f64 {
     time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs_f64()
 }
 
-fn row<'py>(py: Python<'py>, entry: &MapEntry, max_value: Option<usize>) -> EntryRow<'py> {
+pub(crate) fn row<'py>(py: Python<'py>, entry: &MapEntry, max_value: Option<usize>) -> EntryRow<'py> {
     let value = entry.value();
     let shown = PyBytes::new(py, max_value.and_then(|max| value.get(..max)).unwrap_or(value));
     let expires = entry.expires().map(|at| at.since(Time::ZERO).as_secs_f64());
