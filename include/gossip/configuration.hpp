@@ -164,8 +164,8 @@ public:
         reset(detail::output<gossip_pool_config_t *>(fail, gossip_pool_config_new, id, static_cast<std::int32_t>(like)));
     }
 
-    /// The configuration of the pool `id` on the same nodes, with this pool's seeds, keys, label and other settings.
-    /// It has the default framing, no queue, and neither a `map_file` nor `min_hosts` or `min_members`.
+    /// The configuration of the pool `id` on the same nodes, with this pool's seeds, keys and other settings. Its label is
+    /// `LABEL/ID`. It has the default framing, no queue, and neither a `map_file` nor `min_hosts` or `min_members`.
     ///
     /// Errors: invalid_arg for an invalid id.
     pool_config further_pool(std::int32_t id, on_error fail GOSSIP_HPP_OR_THROW) const

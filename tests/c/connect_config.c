@@ -37,7 +37,7 @@ static void an_own_node_has_the_variables_and_warnings_of_connect(void)
     OK(gossip_register_pool(node, keyless, NULL, NULL, &err));
     expect_record(log, "this pool has no encryption key");
     EXPECT(GOSSIP_OK, gossip_pool_config_get(further, "label", text, sizeof text, NULL));
-    CHECK(strcmp(text, "shop") == 0);
+    CHECK(strcmp(text, "shop/2") == 0);
 
     OK(gossip_pool_wait_ready(pool, WAIT_MS, NULL, &err));
     EXPECT(GOSSIP_OK, gossip_pool_why_not_ready(pool, text, sizeof text, NULL));

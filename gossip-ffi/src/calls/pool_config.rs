@@ -79,9 +79,9 @@ pub extern "C-unwind" fn gossip_pool_config_new(
     })
 }
 
-/// Creates the configuration of the pool `id` on the same nodes, with the seeds, keys, label and other
-/// settings of `first`. It has the default framing, no queue, and neither a `map_file` nor `min_hosts`
-/// or `min_members`. On a worker, that pool also starts beside processes that lack it.
+/// Creates the configuration of the pool `id` on the same nodes, with the seeds, keys and other
+/// settings of `first`. Its label is `LABEL/ID`. It has the default framing, no queue, and neither a
+/// `map_file` nor `min_hosts` or `min_members`. On a worker, it also starts beside processes that lack it.
 ///
 /// Memory: free `config` with gossip_pool_config_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG; INVALID_ARG for an invalid id.

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use gossip_core::{Config, Framing, Gossip, PoolConfig};
+use gossip_core::{Config, ConnectSettings, Framing, Gossip, PoolConfig, Readiness};
 
 use crate::support::chatter::{Chatter, WorkerHost, check_rejoin_example, the_registry_works};
 use crate::support::compile::compile_c;
@@ -114,7 +114,8 @@ fn the_code_in_the_manual_compiles_and_its_program_runs() {
     let manual = fs::read_to_string(root().join("docs/c.md")).expect("docs/c.md is there");
     // loops.rs checks the fragment for libuv.
     let blocks = manual.split("```c\n").skip(1).filter_map(|rest| rest.split("```").next());
-    let blocks: Vec<_> = blocks.filter(|block| !block.contains("uv_")).collect();
+    let blocks: Vec<_> =
+        blocks.filter(|block| !block.contains("uv_") && !block.contains("gossip_delegate_t")).collect();
     assert!(blocks.len() > 1, "only {} blocks found", blocks.len());
     let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual.c");
     // The first block is a program, and the others add functions to it.
@@ -129,6 +130,36 @@ fn the_code_in_the_manual_compiles_and_its_program_runs() {
     server.obeys_sigterm();
 
     assert_eq!(call.unwrap().result.unwrap(), "hello");
+}
+
+#[test]
+fn the_manuals_own_node_has_a_delegate_two_pools_and_a_listener() {
+    if !has("cc", "the program of the manual") {
+        return;
+    }
+    let manual = fs::read_to_string(root().join("docs/c.md")).expect("docs/c.md is there");
+    let block = manual
+        .split("```")
+        .find(|block| block.contains("gossip_delegate_t delegate"))
+        .expect("it has the program");
+    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual_node.c");
+    fs::write(&source, &block["c".len()..]).expect("it can be written");
+    let program = compile_c(source.to_str().expect("the path is text"));
+    let mut worker = Chatter::of(&mut WorkerHost::new().command(&program, "ada"));
+    let addr = worker.hears("joined: ").split_off("joined: ".len());
+
+    let settings = ConnectSettings::read("shop", &[("bind_port", "0"), ("seeds", &addr)], []).unwrap();
+    let node = settings.new_node().unwrap();
+    let pools =
+        [settings.pool.further_pool(2), settings.pool].map(|pool| node.register_pool(pool, None).unwrap());
+    node.start().unwrap();
+    assert!(pools.iter().all(|pool| pool.wait_ready(DEADLINE).unwrap() == Readiness::Joined));
+    assert_eq!(worker.hears(""), format!("joined: {}", node.local_addr()));
+
+    let (mut client, mut greeting) = (TcpStream::connect(&addr).expect("the port accepts"), [0; 6]);
+    client.write_all(b"hi\n").and_then(|()| client.read_exact(&mut greeting)).expect("it responds");
+    assert_eq!(&greeting, b"hello\n");
+    worker.ends();
 }
 
 #[test]

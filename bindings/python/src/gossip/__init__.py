@@ -107,7 +107,7 @@ from .errors import (
 if TYPE_CHECKING:
     from . import aio as aio
     from . import testing as testing
-    from ._connect import ConnectedPool, connect
+    from ._connect import ConnectedPool, connect, connect_config
     from ._diagnosis import (
         Check,
         CheckKind,
@@ -229,6 +229,7 @@ __all__ = [
     "UnknownPoolError",
     "WritesLostError",
     "connect",
+    "connect_config",
     "dial",
     "exit_on_signals",
     "owners",
@@ -263,6 +264,7 @@ _LAZY = {
     "TLSListener": "_listener",
     "UnansweredProbe": "_diagnosis",
     "connect": "_connect",
+    "connect_config": "_connect",
     "dial": "_dial",
     "exit_on_signals": "_signals",
     "sockets_from_systemd": "_inherit",

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING, Any, Self, Unpack, cast
 
 from . import _core, _sigterm
 from ._address import Seconds, optional_seconds
-from ._app_settings import resolve
+from ._app_settings import as_given_now, resolve
 from ._base_pool import BasePool
 from ._changes import ConnectSettings
-from ._config import PoolConfig
+from ._config import Config, PoolConfig
 from ._connection import Connection, connection_to, open_workers
 from ._map import SharedMap
 from ._pool import Pool
 from ._wait import deadline_of, seconds_until
 from ._worker import Worker
 
-__all__ = ["ConnectedPool", "connect"]
+__all__ = ["ConnectedPool", "connect", "connect_config"]
 
 BLOCK_TIMEOUT = 30.0
 """Seconds that `with` waits for readiness."""
@@ -44,6 +44,22 @@ def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool"
         b'4.50'
     """
     return ConnectedPool(connection_to(app, settings))
+
+
+def connect_config(app: str, /, **settings: Unpack[ConnectSettings]) -> tuple[Config, PoolConfig]:
+    """Returns the configurations that `connect` would use now, with its variables, checks and warnings.
+
+    A node that you build from them is a worker of `app`, and can have a delegate, listeners and further pools. It is an
+    ordinary `Gossip`, so configure logging, and call `wait_ready` before you read the map.
+
+        >>> import gossip
+        >>> with gossip.testing.isolated():
+        ...     config, shop = gossip.connect_config("shop")
+        ...     with gossip.Gossip(config) as node:
+        ...         [node.register_pool(pool).id for pool in (shop, shop.further_pool(2))]
+        [1, 2]
+    """
+    return resolve(app, as_given_now(settings))
 
 
 def _direct(

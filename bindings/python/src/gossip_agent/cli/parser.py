@@ -257,7 +257,7 @@ def _add_members(commands: Any) -> None:
 def _add_map(commands: Any) -> None:
     more = (
         "The pool must have the setting map_size. Reading values and changing entries require the\n"
-        "control socket or the token.\n"
+        "control socket or the token. With --app, they require only the pool's key, if it has one.\n"
         "  gossip map --set flags/dark on --ttl 2h\n"
         "  gossip map --dump --file map.json; gossip map --load map.json"
     )
