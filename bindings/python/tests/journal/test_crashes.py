@@ -49,7 +49,8 @@ def test_values_that_another_host_has_deleted_do_not_overfill_a_restored_map(hos
     remote = host.start(bind_addr=own_address(), seeds=[host.address], map_file=str(host.folder / "remote.map"))
     for key in "abcdef":
         writer(f"pool.map.put({key!r}, bytes(500_000))")
-        eventually(lambda key=key: remote(f"pool.map.pop({key!r}, None) is not None"))
+        eventually(lambda key=key: remote(f"{key!r} in pool.map"))
+        remote(f"len(pool.map.pop({key!r}))")
         eventually(lambda: writer("len(pool.map)") == 1)
     remote.die_after()
 

@@ -15,7 +15,8 @@ fn churn(world: &mut World, node: HostId, prefix: &str, count: usize) {
 
 #[test]
 fn a_start_fetches_the_deletions_that_its_file_lacks_and_few_others() {
-    for (missed, bytes_max) in [(0, 4000), (50, 12_000)] {
+    // All tombstones would take about 160,000 bytes. Each comparison that the peer begins brings 2,000.
+    for (missed, bytes_max) in [(0, 16_000), (50, 32_000)] {
         for_each_seed(1, |world| {
             let nodes = pool(world, 2, &PoolConfig { enable_compression: false, ..with_file() });
             let stats = |world: &World, node: usize| world.machine(nodes[node]).stats();
