@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 pool = gossip.connect("shop")
 
 SITE = """
-import gossip
+import gossip, os, threading, time
 from django.conf import settings
 from django.core.{kind} import get_{kind}_application
 from django.http import HttpResponse
@@ -35,6 +35,14 @@ urlpatterns = [path("prices/<item>", price)]
 settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"])
 application = get_{kind}_application()
 {line}
+
+def report_readiness():
+    # It only looks, because any use would open the node.
+    while not pool._connection.ready:
+        time.sleep(0.02)
+    os.write(1, b"is a member")
+
+threading.Thread(target=report_readiness, daemon=True).start()
 """
 
 GUNICORN = "gunicorn wsgi --no-control-socket --bind=127.0.0.1:{port}"
@@ -68,7 +76,8 @@ def test_an_idle_host_takes_over_and_leaves_at_its_stop(host: Host, server: str)
     active, active_port = start(host, server)
     host.set(GOSSIP_BIND=second, GOSSIP_MAP_FILE="second.map")
     standby, standby_port = start(host, server)
-    eventually(lambda: len(list(Path().glob("*.map.lock"))) == 2, "both hosts have a node")
+    active.says("is a member")
+    standby.says("is a member")
 
     assert request(active_port, "PUT") == b"4.50"
     eventually(lambda: any(b"4.50" in file.read_bytes() for file in Path().glob("second.map")), "the standby's copy")
