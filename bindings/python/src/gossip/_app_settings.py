@@ -20,6 +20,8 @@ ISOLATED = "GOSSIP_TEST_ISOLATED"
 isolated_folders: list[str] = []
 """The folders of the open blocks in this process, because a test may clear the environment."""
 
+_inherited_folder = os.environ.get(ISOLATED)
+
 ISOLATED_PORT = 17946
 """Away from the ports of a development server, which may listen on every address, and below the ephemeral ports."""
 
@@ -64,7 +66,7 @@ def as_texts(settings: Mapping[str, Any]) -> list[tuple[str, str]]:
 
 def isolated_folder() -> str | None:
     """The folder of the innermost block of `gossip.testing.isolated`, in this process or else in a parent."""
-    return next(reversed(isolated_folders), None) or os.environ.get(ISOLATED)
+    return next(reversed(isolated_folders), None) or os.environ.get(ISOLATED) or _inherited_folder
 
 
 def resolve(app: str, settings: Mapping[str, Any]) -> tuple[Config, PoolConfig]:

@@ -34,6 +34,12 @@ def test_without_variables():
 """
 
 
+def test_a_child_that_clears_its_environment_stays_isolated(host: Host) -> None:
+    with gossip.testing.isolated():
+        script = host.script("os.environ.clear(); print(pool.config.label)")
+        assert (script.end(), script.output.strip()) == (0, gossip.connect("shop").config.label)
+
+
 @pytest.mark.slow
 def test_the_real_map_stays_empty(host: Host) -> None:
     page = (ROOT / "docs/python-testing.md").read_text()
