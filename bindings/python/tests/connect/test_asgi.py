@@ -32,7 +32,7 @@ def replies_of(application: Any) -> list[tuple[str, bool]]:
 
 
 @pytest.mark.parametrize("reaction", ["raises", "returns", "responds"])
-def test_an_application_without_a_lifespan(reaction: str) -> None:
+def test_an_application_without_a_lifespan(reaction: str, caplog: pytest.LogCaptureFixture) -> None:
     async def application(scope: Any, receive: Any, send: Any) -> None:
         if reaction == "raises":
             raise ValueError("only HTTP")
@@ -41,6 +41,7 @@ def test_an_application_without_a_lifespan(reaction: str) -> None:
             await send({"type": "http.response.start", "status": 200})
 
     assert replies_of(application) == JOINS_AND_LEAVES
+    assert ("failed at lifespan.startup" in caplog.text) == (reaction == "responds")
 
 
 def test_the_applications_own_lifespan_runs_within() -> None:

@@ -4,6 +4,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack
 from typing import Any
 
+from .._app_settings import logger
+
 __all__ = ["Receive", "Send", "run_lifespan"]
 
 Receive = Callable[[], Awaitable[Any]]
@@ -33,6 +35,8 @@ async def run_lifespan(
             # Before the first reply, this is how an application says that it has no lifespan.
             if lifespan.has_replied:
                 raise
+            if not lifespan.unread:
+                logger.exception("the application has failed at lifespan.startup; the server starts anyway")
         await lifespan.finish()
 
 
@@ -40,15 +44,15 @@ class _Lifespan:
     """Stands between the server and the inner application, and takes the steps that the latter leaves out."""
 
     def __init__(self, startup: Any, receive: Receive, send: Send, stack: AsyncExitStack) -> None:
-        self._unread = [startup]
+        self.unread = [startup]
         self._receive, self._send, self._stack = receive, send, stack
         self.has_replied = False
         self._is_stopping = False
         self._has_ended = False
 
     async def receive(self) -> Any:
-        if self._unread:
-            return self._unread.pop()
+        if self.unread:
+            return self.unread.pop()
         shutdown = await self._receive()
         self._is_stopping = True
         return shutdown
