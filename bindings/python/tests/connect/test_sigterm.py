@@ -127,9 +127,13 @@ def test_the_process_ends_by_the_signal_even_if_the_main_thread_blocks_it(host: 
 def test_uvicorn_finishes_its_request_within_a_block(host: Host, has_thread: bool) -> None:
     need("uvicorn")
     script = host.script(f"""
-        import asyncio
+        import asyncio, warnings
         from gossip.contrib import uvicorn
+        warnings.simplefilter('ignore', DeprecationWarning)
         async def app(scope, receive, send):
+            if os.fork() == 0:
+                os._exit(signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL)
+            assert os.wait()[1] == 0
             signal.raise_signal(signal.SIGTERM)
             await asyncio.sleep(0.5)
             await send(dict(type='http.response.start', status=200))
@@ -146,10 +150,11 @@ def test_uvicorn_finishes_its_request_within_a_block(host: Host, has_thread: boo
         asyncio.run(main())
     """)
     script.says("\n")
-    with closing(HTTPConnection("127.0.0.1", port := int(script.output), timeout=DEADLINE)) as client:
+    with closing(HTTPConnection("127.0.0.1", int(script.output), timeout=DEADLINE)) as client:
         client.request("GET", "/")
         assert client.getresponse().read() == b"paid"
-    assert (script.end(), script.output) == (128 + signal.SIGTERM if has_thread else 0, f"{port}\n")
+    assert script.end() == (128 + signal.SIGTERM if has_thread else 0)
+    assert ["the program is ended" in line for line in script.output.splitlines()[1:]] == [True] * has_thread
 
 
 def test_a_child_leaves_although_its_main_thread_misses_the_signal(host: Host) -> None:
