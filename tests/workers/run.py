@@ -20,7 +20,9 @@ from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("bench", "tests/compat")]
 
+import mistakes
 import operating
+import outages
 import replacing
 import saving
 import starting
@@ -29,7 +31,7 @@ from history import ROOT
 from lab import NAMES, SCRATCH, Lab, kill
 from release_build import released_package
 
-TRIALS = [*saving.TRIALS, *starting.TRIALS, *replacing.TRIALS, *operating.TRIALS]
+TRIALS = [trial for part in (mistakes, outages, saving, starting, replacing, operating) for trial in part.TRIALS]
 # The small trials mostly wait.
 AT_ONCE = 3
 

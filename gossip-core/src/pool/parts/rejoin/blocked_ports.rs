@@ -1,0 +1,62 @@
+//! Notices a firewall that admits the seed port of a host, but not its `worker_ports`.
+//!
+//! The evidence is a worker that responds in another way, while connections to its own port keep failing. One connection to
+//! any worker of that host ends the suspicion for good, so a later outage isn't blamed on the firewall.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::Rejoin;
+use crate::base::limit::warn_limited;
+use crate::base::time::Time;
+use crate::pool::context::Context;
+use crate::pool::exchange::ExchangeError;
+
+/// A worker that leaves closes its port a moment before its last response.
+const GRACE: Duration = Duration::from_secs(3);
+
+/// What connections to the workers behind one seed port have shown.
+#[derive(Debug, Default)]
+pub(super) struct WorkerPorts {
+    are_open: bool,
+    failing_since: Option<Time>,
+    /// The advertised address of the worker that has last responded on the seed port, and when that was.
+    pub(super) holder: Option<(SocketAddr, Time)>,
+}
+
+impl Rejoin {
+    /// A connection that this node has opened to `peer` has ended.
+    pub(crate) fn on_connection_ended(
+        &mut self,
+        context: &mut Context,
+        peer: SocketAddr,
+        error: Option<&ExchangeError>,
+    ) {
+        let Some(worker) = context.worker.as_ref().filter(|worker| worker.opens_seed_port) else { return };
+        let Some(seed) = self.seeds.table.get_mut(&SocketAddr::new(peer.ip(), worker.seed_port)) else {
+            return;
+        };
+        let ports = &mut seed.worker_ports;
+        if ports.are_open
+            || peer.port() == worker.seed_port
+            || !worker.ports.contains(&peer.port())
+            || context.is_own_host(peer.ip())
+        {
+            return;
+        }
+        let Some(error @ (ExchangeError::Connect(_) | ExchangeError::ConnectTimeout)) = error else {
+            ports.are_open = error.is_none();
+            return;
+        };
+        let now = context.now();
+        let on_seed_port = ports.holder.filter(|(addr, _)| *addr == peer).map(|(_, at)| at);
+        let responded = on_seed_port.max(context.record_at(peer).map(|record| record.last_heard()));
+        if responded > Some(*ports.failing_since.get_or_insert(now) + GRACE) {
+            warn_limited!(
+                context.limiter, now, "a worker on another host is running, but its port cannot be reached",
+                hint: "open all worker_ports between the hosts, for both TCP and UDP; the seed port alone is not enough",
+                addr = %peer, worker_ports = format!("{}-{}", worker.ports.start(), worker.ports.end()), %error
+            );
+        }
+    }
+}
