@@ -1,4 +1,5 @@
-//! The environment variables of `connect`. Those that the agent also reads have the same format.
+//! The environment variables of `connect`. The agent has its own reader, which treats a blank `GOSSIP_KEY` and a port
+//! in `GOSSIP_ADVERTISE` differently.
 
 use std::ffi::OsString;
 use std::net::IpAddr;

@@ -9,7 +9,6 @@ from typing import Any
 
 from .._config import Config, PoolConfig
 from ._seed_addresses import is_loopback
-from ._worker_ports import port_range
 
 __all__ = ["WorkerSettings"]
 
@@ -35,7 +34,7 @@ class WorkerSettings:
         for name in settings.keys() & {"hosts", "url"}:
             raise TypeError(f"{name} is a setting for Redis; remove it, and list the hosts of your servers in seeds")
         settings = dict(settings)
-        self.ports: range | None = port_range(settings.pop("worker_ports", None))
+        self.ports: range | None = _port_range(settings.pop("worker_ports", None))
         node_fields = {field.name for field in fields(Config)}
         of_node = {name: value for name, value in settings.items() if name in node_fields}
         of_pool = {name: value for name, value in settings.items() if name not in node_fields}
@@ -93,3 +92,18 @@ def _with_port(seed: str, port: int) -> str:
     if ":" in host and not host.startswith("["):
         host = f"[{host}]"
     return f"{name}{slash}{host}:{port}"
+
+
+def _port_range(value: object) -> range | None:
+    """Reads text such as `7947-7999`, a pair of the first and the last port, one port, or a `range`."""
+    text = "-".join(map(str, value)) if isinstance(value, tuple | list) else str(value)
+    if value is None or not text.strip():
+        return None
+    if isinstance(value, range) and value.step == 1:
+        text = f"{value.start}-{value.stop - 1}"
+    # iptables and ufw write a range with a colon.
+    if found := re.fullmatch(r"(\d{1,5})(?:\s*[-:]\s*(\d{1,5}))?", text.strip()):
+        first, last = int(found[1]), int(found[2] or found[1])
+        if 1 <= first <= last <= 65535:
+            return range(first, last + 1)
+    raise ValueError(f"worker_ports is {value!r}, must be a range of ports from 1 to 65535, such as '7947-7999'")
