@@ -57,10 +57,14 @@ def the_mark_of_the_last_host_ends(lab: Lab) -> None:
             refused(worker, "TIMEOUT", "min_hosts")
 
 
-def a_host_boots_before_its_network(lab: Lab) -> None:
+def a_host_boots_before_its_network(lab: Lab, other_network: str = "") -> None:
     early, other = lab.make(2, GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
     network = early.run("ip", "-4", "-brief", "address", "show", "dev", "eth0").split()[2]
     early.run("ip", "address", "flush", "dev", "eth0")
+    if other_network:
+        early.run("ip", "link", "add", "eth1", "up", "type", "veth", "peer", "name", "eth2")
+        early.run("ip", "link", "set", "eth2", "up")
+        early.run("ip", "address", "add", other_network, "dev", "eth1")
     shorten_ready_timeout(lab)
     waiting = lab.start(early)
     assert_waiting(waiting)
@@ -69,7 +73,11 @@ def a_host_boots_before_its_network(lab: Lab) -> None:
     assert_waiting(waiting)
     ready(lab.start(other) + waiting, {})
     lab.expect_one_pool()
-    assert not any("claim" in worker.log() for worker in waiting)
+    assert not any(text in worker.log() for worker in waiting for text in ("claim", "declared this node dead"))
+
+
+def a_host_boots_with_only_its_second_network(lab: Lab) -> None:
+    a_host_boots_before_its_network(lab, "172.17.0.1/16")
 
 
 def a_seed_host_crashes(lab: Lab) -> None:
@@ -87,4 +95,4 @@ def a_seed_host_crashes(lab: Lab) -> None:
     lab.expect_one_pool()
 
 
-TRIALS = [a_seed_host_crashes, the_last_host_reloads, the_mark_of_the_last_host_ends, a_host_boots_before_its_network]
+TRIALS: list[Callable[[Lab], None]] = [a_seed_host_crashes, the_last_host_reloads, the_mark_of_the_last_host_ends, a_host_boots_before_its_network, a_host_boots_with_only_its_second_network]

@@ -154,8 +154,8 @@ pub(crate) struct OwnAddress {
     known_as: Option<IpAddr>,
     /// The latest node that connected while this one was alone.
     caller: Option<SocketAddr>,
-    /// When a datagram from another host last arrived at the address.
-    used: Option<Time>,
+    /// When a datagram from another host last arrived at the address, and its source.
+    used: Option<(Time, IpAddr)>,
     /// Whether the host had the address at the last check; `None` if it never had it, as behind NAT.
     is_here: Option<bool>,
     /// A datagram has arrived at the address since the last check, so the next check can be skipped.
@@ -205,7 +205,7 @@ impl OwnAddress {
         // A local route can deliver to an address that no check finds. It would seem lost as soon as datagrams pause.
         self.is_reached |= self.is_here == Some(true) && to == Some(self.advertised.ip.ip());
         if to == Some(self.advertised.ip.ip()) && to != Some(from) {
-            self.used = Some(now);
+            self.used = Some((now, from));
         }
     }
 
@@ -328,8 +328,19 @@ impl OwnAddress {
 
     /// Whether other hosts send to `ip`, or the node has met its members under it and they can all reach it.
     fn is_in_use(&mut self, now: Time, ip: IpAddr, machine: &Machine) -> bool {
+        // Workers that start before their network meet at whichever address there is, and accept each other's moves.
+        let is_provisional = self.known_as != Some(ip)
+            && machine.is_worker()
+            && !machine.config().seeds.is_empty()
+            && self.seeds.iter().all(|seed| seed.ip() != ip);
+        if is_provisional && self.used.is_none_or(|(_, from)| is_here(from)) {
+            return false;
+        }
         // Members refuse a move as a conflict while the old address answers them.
-        if self.used.is_some_and(|at| now.since(at) < IN_USE_FOR) {
+        if self.used.is_some_and(|(at, _)| now.since(at) < IN_USE_FOR) {
+            if is_provisional {
+                self.known_as = Some(ip);
+            }
             return true;
         }
         let live = || others(machine).filter(|member| member.state.is_live());

@@ -20,6 +20,7 @@ fn workers_that_start_before_their_network_are_one_host_without_conflicts() {
         for &node in &workers {
             assert!(why(world, node).starts_with("min_hosts needs 1 more"));
             assert_eq!(world.machine(node).stats().swim.conflicts, 0);
+            assert!(world.app(node).declared_dead.is_empty());
             assert!(world.machine(node).members().all(|it| it.addr().ip() == ip(1) && it.state.is_live()));
         }
         world.spawn_workers(ip(2), 1, &config);
