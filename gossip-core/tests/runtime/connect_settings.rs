@@ -143,6 +143,7 @@ fn the_variables_of_kubernetes_the_agent_and_the_program_get_none() {
         ("GOSSIP_READY_TIMEOUT", "5"),
         ("GOSSIP_SEED", "7"),
         ("GOSSIP_HOME", "/opt"),
+        ("GOSSIP_NOTIFICATIONDISPATCHER_SERVICE_HOST", "192.0.2.1"),
     ];
 
     assert_eq!(read(&[], &variables).unwrap().warnings.about_variables(), [""; 0]);
@@ -163,7 +164,11 @@ fn a_key_in_the_name_of_a_variable_is_not_printed() {
         "export GOSSIP_KEY ",
     ];
     for start in starts {
-        for key in KEYS.map(str::to_owned).into_iter().chain([KEYS[1..].join(",")]) {
+        for key in KEYS
+            .map(str::to_owned)
+            .into_iter()
+            .chain([KEYS[1..].join(","), KEYS[2].replace('+', "-").replace('/', "_")])
+        {
             let name = format!("{start}{}", key.trim_end_matches('='));
 
             let lines = read(&[], &[(&name, "")]).unwrap().warnings.about_variables();
