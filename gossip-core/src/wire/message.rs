@@ -171,6 +171,8 @@ pub mod feature {
     pub const BROADCAST_SYNC: u8 = 4;
     /// The node's own announcement has the key `Topics`.
     pub const TOPICS: u8 = 8;
+    /// Only in the dead record of a lost host's worker: its crash has been proved.
+    pub(crate) const CRASHED: u8 = 64;
 }
 
 /// The address, metadata and versions of a node.

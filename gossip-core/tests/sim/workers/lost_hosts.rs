@@ -26,7 +26,10 @@ fn crash_second_host(world: &mut World) -> [Vec<HostId>; 2] {
 }
 
 fn rotate(world: &mut World, node: HostId) -> MigrationReport {
-    let to = Migration::Key(Key::new(&[2; 16]).unwrap());
+    migrate(world, node, Migration::Key(Key::new(&[2; 16]).unwrap()))
+}
+
+fn migrate(world: &mut World, node: HostId, to: Migration) -> MigrationReport {
     let task = world.task(node, |machine, now| machine.migrate(now, to, MigrationOptions::default(), None));
     world.run_until(SECOND * 30, |world| world.outcome(node, task).is_some());
     let Some(Outcome::Migrated(report)) = world.outcome(node, task) else { panic!("no report") };
@@ -59,7 +62,7 @@ fn new_workers_inherit_the_loss_until_it_is_forgotten() {
             world.run_for(SECOND * 20);
         }
         assert_eq!((lost(world, a[0]), rotate(world, a[1]).missing.len()), (2, 2));
-        assert_eq!(warnings("a seed host is lost"), [""; 0]);
+        assert_eq!(warnings("a seed host is lost").len(), 4, "one for each new worker");
 
         for node in b {
             let name = world.name(node);
@@ -125,5 +128,22 @@ fn a_restart_a_killed_script_and_a_stop_just_after_a_kill_cause_no_alert() {
         world.run_for(SECOND * 30);
 
         assert_eq!((lost(world, a[0]), warnings("a seed host is lost")), (0, Vec::new()));
+    });
+}
+
+#[test]
+fn the_proof_outlasts_a_reload_and_a_script_on_the_lost_host() {
+    for_each_seed(3, |world| {
+        let [a, _] = crash_second_host(world);
+        let script = world.spawn(1, &PoolConfig { seeds: vec!["10.5.0.1:7946".into()], ..keyed() })[0];
+        world.restart_at(script, (ip(2), 30_000).into());
+        assert_eq!(wait(world, script, SECOND * 5), Readiness::Joined);
+        let heir = start(world, 1, 1, &keyed())[0];
+        stop(world, &[script, a[0], a[1]]);
+        world.run_for(SECOND * 5);
+
+        let report = migrate(world, heir, Migration::Key(Key::new(&[2; 16]).unwrap().without_crashed()));
+
+        assert!(report.is_complete() && report.lost.len() == 2, "{report}");
     });
 }

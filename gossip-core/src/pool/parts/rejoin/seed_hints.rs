@@ -49,6 +49,8 @@ pub(super) fn worker_hint(
 pub(super) fn warn_of_own_seed_port(context: &mut Context, addr: SocketAddr, error: &ExchangeError) {
     let hint = if error.is_timeout() {
         "a frozen worker or another program has the seed port of this host, or a firewall blocks it; `ss -tulpn` shows the process"
+    } else if matches!(error, ExchangeError::Connect(broken) if broken.is_refusal()) {
+        "another program has the seed port of this host for UDP or on another address, or advertise_addr is not this host's; check `ss -tulpn`, and change bind_port (GOSSIP_BIND) on all hosts"
     } else {
         "another program has the seed port of this host; stop it, or give all hosts another bind_port, as with GOSSIP_BIND=:8946"
     };
