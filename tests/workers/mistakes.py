@@ -47,7 +47,9 @@ def on_both(make: Make) -> Make:
 
 
 def firewall(*rules: str) -> Make:
-    return on_both(lambda host, _: [host.run("nft", f"insert rule inet firewall arriving iif eth0 {it}") for it in rules])
+    return on_both(
+        lambda host, _: [host.run("nft", f"insert rule inet firewall arriving iif eth0 {it}") for it in rules]
+    )
 
 
 def other_program(kind: str) -> Make:

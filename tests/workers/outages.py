@@ -37,10 +37,17 @@ def the_mark_of_the_last_host_ends(lab: Lab) -> None:
         [worker] = ready([host.worker()], MAP)
         resource.prlimit(worker.process.pid, resource.RLIMIT_FSIZE, (file.stat().st_size + 100,) * 2)
         worker.do(f"put large {'x' * 120}")
-        wait_until("the mark has ended", lambda: BOOT_ID.read_bytes() not in file.with_name("shop.map.last").read_bytes())
+        wait_until(
+            "the mark has ended", lambda: BOOT_ID.read_bytes() not in file.with_name("shop.map.last").read_bytes()
+        )
         kill([worker])
 
-    ends: list[Callable[[Path, bytes], object]] = [Path.write_bytes, lambda file, _: file.unlink(), reboot, fail_to_save]
+    ends: list[Callable[[Path, bytes], object]] = [
+        Path.write_bytes,
+        lambda file, _: file.unlink(),
+        reboot,
+        fail_to_save,
+    ]
     hosts = lab.make(2 * len(ends), GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
     for end, last, other in zip(ends, hosts[::2], hosts[1::2], strict=True):
         last.variables["GOSSIP_SEEDS"] = other.variables["GOSSIP_SEEDS"] = f"{last.address},{other.address}"
@@ -95,4 +102,10 @@ def a_seed_host_crashes(lab: Lab) -> None:
     lab.expect_one_pool()
 
 
-TRIALS: list[Callable[[Lab], None]] = [a_seed_host_crashes, the_last_host_reloads, the_mark_of_the_last_host_ends, a_host_boots_before_its_network, a_host_boots_with_only_its_second_network]
+TRIALS: list[Callable[[Lab], None]] = [
+    a_seed_host_crashes,
+    the_last_host_reloads,
+    the_mark_of_the_last_host_ends,
+    a_host_boots_before_its_network,
+    a_host_boots_with_only_its_second_network,
+]

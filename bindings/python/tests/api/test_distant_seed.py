@@ -2,9 +2,8 @@
 
 import asyncio
 
-from support import DEADLINE
-
 from gossip import Config, PoolConfig, aio
+from support import DEADLINE
 
 
 async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -20,7 +19,7 @@ async def is_ready_after_one_join() -> bool:
         """Further joins take longer than the wait."""
         connections.append(writer)
         if len(connections) == 1:
-            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", server.local_addr[1])
+            far_reader, far_writer = await asyncio.open_connection(*server.address)
             connections.append(far_writer)
             await asyncio.gather(copy(reader, far_writer), copy(far_reader, writer), return_exceptions=True)
 

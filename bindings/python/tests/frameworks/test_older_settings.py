@@ -17,7 +17,9 @@ def test_min_members_may_count_the_former_seed_node(make_layer: MakeLayer) -> No
     assert run(worker.receive("thumbnails")) == numbered(1)
 
 
-def test_the_first_worker_port_usually_stays_free_for_a_second_site(make_layer: MakeLayer, deployment: Deployment) -> None:
+def test_the_first_worker_port_usually_stays_free_for_a_second_site(
+    make_layer: MakeLayer, deployment: Deployment
+) -> None:
     # Linux doesn't choose these ports by itself.
     ports = range(22300, 22400)
     for _ in range(4):
