@@ -1,6 +1,7 @@
 """Workers that build their node from `connect_config`, and have a second pool."""
 
 import base64
+from pathlib import Path
 
 import gossip
 import pytest
@@ -60,3 +61,22 @@ def test_a_second_pool_spans_hosts_whose_seed_ports_lack_it(host: Host) -> None:
 
     assert [pool.wait_ready(DEADLINE) for pool in seconds] == [gossip.Readiness.JOINED] * 2
     assert [len(pool) for pool in seconds] == [2, 2]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_file", [False, True])
+def test_a_second_pool_follows_the_rotation_of_a_script_that_lacks_it(host: Host, has_file: bool) -> None:
+    Path("shop.key").touch(0o600)
+    Path("shop.key").write_text(text := base64.b64encode(KEY).decode())
+    host.set(**{"GOSSIP_KEY_FILE": "shop.key"} if has_file else {"GOSSIP_KEY": text})
+    first, second = worker(host, 2)
+    first.wait_ready(DEADLINE)
+
+    with gossip.connect("shop") as script:
+        script.rotate_key(new := KEY[::-1], timeout=DEADLINE)
+
+    eventually(lambda: list(second.keyring.keys()) == [new])
+    if not has_file:
+        host.set(GOSSIP_KEY=base64.b64encode(new).decode())
+    for pool in worker(host, 2):
+        assert pool.wait_ready(DEADLINE) is gossip.Readiness.JOINED and list(pool.keyring.keys()) == [new]

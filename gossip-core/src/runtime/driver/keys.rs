@@ -3,19 +3,45 @@
 
 use std::sync::Arc;
 
+use tokio::sync::mpsc::UnboundedSender;
+
 use crate::base::config_error::ConfigError;
 use crate::base::limit::warn_limited;
 use crate::base::time::Time;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::{Input, Requester};
 use crate::runtime::error::Error;
-use crate::wire::keyring::KeyChange;
+use crate::wire::keyring::{KeyChange, Keyring};
+
+/// A further pool that has taken its keys from this one. A rotation usually comes from a process that lacks that pool, and
+/// the next worker would start it with the new key.
+pub(crate) struct KeyFollower {
+    pub(crate) inputs: UnboundedSender<Input>,
+    /// The keys that it has been given.
+    pub(crate) keys: Keyring,
+}
 
 impl Driver {
     pub(super) fn change_keys(&mut self, now: Time, change: KeyChange, requester: Requester) {
         self.key_changes.push_back((change, requester));
         if self.key_changes.len() == 1 {
             self.continue_key_changes(now);
+        }
+    }
+
+    pub(super) fn pass_on_key_changes(&mut self) {
+        let keys = self.core.machine.keyring();
+        self.key_followers.retain(|follower| !follower.inputs.is_closed());
+        for follower in self.key_followers.iter_mut().filter(|follower| follower.keys != *keys) {
+            let Some(primary) = keys.primary() else { return };
+            let former = std::mem::replace(&mut follower.keys, keys.clone());
+            let added = keys.keys().iter().filter(|key| !former.contains(key)).cloned().map(KeyChange::Add);
+            let used = (former.primary() != Some(primary)).then(|| KeyChange::Use(primary.clone()));
+            let removed =
+                former.keys().iter().filter(|key| !keys.contains(key)).cloned().map(KeyChange::Remove);
+            for change in added.chain(used).chain(removed) {
+                let _ = follower.inputs.send(Input::FollowKeys(Box::new(change)));
+            }
         }
     }
 
@@ -64,6 +90,16 @@ impl Driver {
                 // Keys reduce the size of broadcasts. The caller must see the new limit when it gets the reply.
                 self.shared.update_limit(machine);
                 let _ = reply.send(result);
+            }
+            Requester::FirstPool => {
+                if let Err(error) =
+                    saved.map_err(Error::from).and_then(|()| Ok(machine.change_keys(&change)?))
+                {
+                    warn_limited!(
+                        self.limiter, now, "this pool cannot follow a change of the first pool's keys",
+                        hint: "rotate it to the first pool's key before a worker restarts", %error
+                    );
+                }
             }
             Requester::Migration => {
                 if let Err(error) = &saved {
