@@ -1233,9 +1233,9 @@ gossip_status_t gossip_pool_config_new(int32_t id,
                                        gossip_pool_config_t **config,
                                        gossip_error_t **err);
 
-/// Creates the configuration of the pool `id` on the same nodes, with the seeds, keys, label and other
-/// settings of `first`. It has the default framing, no queue, and neither a `map_file` nor `min_hosts`
-/// or `min_members`. On a worker, that pool also starts beside processes that lack it.
+/// Creates the configuration of the pool `id` on the same nodes, with the seeds, keys and other
+/// settings of `first`. Its label is `LABEL/ID`. It has the default framing, no queue, and neither a
+/// `map_file` nor `min_hosts` or `min_members`. On a worker, it also starts beside processes that lack it.
 ///
 /// Memory: free `config` with gossip_pool_config_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG; INVALID_ARG for an invalid id.
