@@ -56,7 +56,9 @@ impl World {
         let pool = self.checked(config);
         let mut bound: Vec<_> = self.hosts_at(ip).filter(|host| host.is_up()).map(Host::addr).collect();
         bound.retain(|addr| WORKER_PORTS.contains(&addr.port()));
-        bound.iter_mut().for_each(|addr| addr.set_ip(advertised));
+        for addr in &mut bound {
+            addr.set_ip(advertised);
+        }
         let range = WORKER_PORTS.map(|port| SocketAddr::new(advertised, port));
         let free: Vec<_> = range.filter(|addr| !bound.contains(addr)).take(count).collect();
         if free.len() < count {
@@ -94,7 +96,7 @@ impl World {
     }
 
     fn hosts_at(&self, ip: IpAddr) -> impl Iterator<Item = &Host> {
-        self.hosts.iter().filter(move |host| host.worker_host.unwrap_or(host.addr().ip()) == ip)
+        self.hosts.iter().filter(move |host| host.worker_host.unwrap_or_else(|| host.addr().ip()) == ip)
     }
 
     /// A process has ended or resumed, so a worker may find the seed port free.
