@@ -24,6 +24,7 @@ fn names<C>(keys: &[Key<C>]) -> BTreeSet<String> {
 fn every_field_has_a_key_but_those_without_a_text_form() {
     let mut of_node = fields(&Config::default());
     assert!(of_node.remove("bind_addr_is_explicit"));
+    assert!(of_node.remove("worker_port_is_random"));
     assert_eq!(of_node, names(NODE_KEYS));
 
     let mut of_pool = fields(&PoolConfig::default());
