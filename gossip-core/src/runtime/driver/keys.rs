@@ -3,23 +3,13 @@
 
 use std::sync::Arc;
 
-use tokio::sync::mpsc::UnboundedSender;
-
 use crate::base::config_error::ConfigError;
 use crate::base::limit::warn_limited;
 use crate::base::time::Time;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::{Input, Requester};
 use crate::runtime::error::Error;
-use crate::wire::keyring::{KeyChange, Keyring};
-
-/// A further pool that has taken its keys from this one. A rotation usually comes from a process that lacks that pool, and
-/// the next worker would start it with the new key.
-pub(crate) struct KeyFollower {
-    pub(crate) inputs: UnboundedSender<Input>,
-    /// The keys that it has been given.
-    pub(crate) keys: Keyring,
-}
+use crate::wire::keyring::KeyChange;
 
 impl Driver {
     pub(super) fn change_keys(&mut self, now: Time, change: KeyChange, requester: Requester) {
