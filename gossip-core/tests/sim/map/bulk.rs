@@ -202,3 +202,22 @@ fn batches_are_compressed_only_for_distant_members() {
         });
     }
 }
+
+#[test]
+fn many_writers_send_batches_at_a_rate_at_which_one_would_not() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 8, &config());
+        let before = traffic(world, &nodes).0;
+
+        for number in 0..300 {
+            for (place, &node) in nodes.iter().enumerate() {
+                world.put(node, &format!("{place}/{number}"), b"1", SHARED).unwrap();
+            }
+            world.run_for(SECOND / 800);
+        }
+
+        world.run_until(SECOND / 10, |world| all_hold(world, &nodes, 2400));
+        let datagrams = traffic(world, &nodes).0 - before;
+        assert!(datagrams < 2400 * 7 / 2, "{datagrams} datagrams");
+    });
+}
