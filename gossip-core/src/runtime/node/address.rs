@@ -328,9 +328,14 @@ impl OwnAddress {
 
     /// Whether other hosts send to `ip`, or the node has met its members under it and they can all reach it.
     fn is_in_use(&mut self, now: Time, ip: IpAddr, machine: &Machine) -> bool {
+        // If all seeds are on loopback, no route will ever show the neighbours where to move.
+        let lacks_guide = !ip.is_loopback()
+            && self.seeds.len() >= machine.config().seeds.len()
+            && self.seeds.iter().all(|seed| seed.ip().is_loopback());
         // Workers that start before their network meet at whichever address there is, and accept each other's moves.
         let is_provisional = self.known_as != Some(ip)
             && machine.is_worker()
+            && !lacks_guide
             && !machine.config().seeds.is_empty()
             && self.seeds.iter().all(|seed| seed.ip() != ip);
         if is_provisional && self.used.is_none_or(|(_, from)| is_here(from)) {
