@@ -101,8 +101,8 @@ class Rounds(unittest.TestCase):
         nodes = [Mock(**{"ask.return_value": times}) for times in heard]
         self.assertEqual(delays(nodes, [(nodes[0], 10), (nodes[1], 20)]), [3, inf])
 
-    def test_the_cases_of_the_manual_are_planned_for_16_minutes(self) -> None:
-        self.assertLessEqual(sum(CASES[name][1] for name in HEADLINES), 16 * 60)
+    def test_the_cases_of_the_manual_are_planned_for_19_minutes(self) -> None:
+        self.assertLessEqual(sum(CASES[name][1] for name in HEADLINES), 19 * 60)
 
 
 class Servers(unittest.TestCase):

@@ -6,6 +6,7 @@ Each is given what it needs to come to an end by itself; without an entry below 
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +17,8 @@ ROOT = Path(__file__).resolve().parents[2]
 NEEDS: dict[str, tuple[list[str], str]] = {
     "hello": (["ada", "0"], "\n"),
     "map": (["ada", "http://ada"], "\n"),
+    "cpp/map": (["http://ada"], "\n"),
+    "publish": (["room:42", "hello"], ""),
     "chat": (["ada", "0"], "hello\n"),
     "pool": (["ada", "0"], "hello\n/quit\n"),
 }
@@ -28,13 +31,27 @@ def sources() -> list[Path]:
 
 def run(program: Path, environment: dict[str, str] | None = None) -> None:
     """Runs an example, which must end well."""
-    arguments, text = NEEDS.get(program.name, ([], ""))
+    # The examples that call `connect` must not join the developer's own pool.
+    environment = {name: value for name, value in (environment or os.environ).items() if not name.startswith("GOSSIP_")}
+    environment["GOSSIP_BIND"] = ":0"
+    if program.name == "epoll":
+        return stop_when_ready(program, environment)
+    arguments, text = NEEDS.get(f"{program.parent.name}/{program.name}") or NEEDS.get(program.name, ([], ""))
     ended = subprocess.run(
         [str(program), *arguments], input=text, env=environment, capture_output=True, text=True, timeout=60, check=False
     )
     explained = ended.returncode == 2 and "usage" in ended.stderr
     if ended.returncode != 0 and not (explained and program.name not in NEEDS):
         raise AssertionError(f"{program.name} ended with {ended.returncode}\n{ended.stdout}{ended.stderr}")
+
+
+def stop_when_ready(program: Path, environment: dict[str, str]) -> None:
+    """Runs an example that ends only on SIGTERM, which `timeout` passes on."""
+    command = ["timeout", "--preserve-status", "--kill-after=60", "60", str(program)]
+    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as process:
+        assert process.stdout and "ready\n" in process.stdout, f"{program.name} has not become ready"
+        process.terminate()
+        assert process.wait() == 0, f"{program.name} has failed to leave"
 
 
 def main(folder: Path) -> None:
