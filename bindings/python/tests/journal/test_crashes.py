@@ -3,6 +3,7 @@
 import signal
 import subprocess
 import sys
+from functools import partial
 
 import pytest
 from support import eventually
@@ -49,7 +50,7 @@ def test_values_that_another_host_has_deleted_do_not_overfill_a_restored_map(hos
     remote = host.start(bind_addr=own_address(), seeds=[host.address], map_file=str(host.folder / "remote.map"))
     for key in "abcdef":
         writer(f"pool.map.put({key!r}, bytes(500_000))")
-        eventually(lambda key=key: remote(f"{key!r} in pool.map"))
+        eventually(partial(remote, f"{key!r} in pool.map"))
         remote(f"len(pool.map.pop({key!r}))")
         eventually(lambda: writer("len(pool.map)") == 1)
     remote.die_after()
@@ -86,7 +87,7 @@ def test_a_large_map_is_rewritten_rarely_but_has_the_writes_of_other_hosts(host:
     for key in "abc":
         saved = saver.counter("map_saved_bytes")
         remote.put(key)
-        eventually(lambda saved=saved: saver.counter("map_saved_bytes") > saved)
+        eventually(partial(saver, f"pool.stats().counters['map_saved_bytes'] > {saved}"))
 
     assert saver.counter("map_saved_bytes") < len(before) + 1000 and neighbour.counter("map_saved_bytes") == 0
     assert host.file.read_bytes() == before and sorted(host.restored()) == ["a", "b", "c"]
