@@ -53,6 +53,17 @@ fn hosts_with_workers_keep_the_promises() {
     check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() }, starts::play_workers);
 }
 
+/// In these seeds, a member hears of a worker's loopback address after the worker has moved, or the worker dies before
+/// its neighbours have heard of the move.
+#[test]
+fn an_early_address_causes_no_conflict_move_or_alert() {
+    for seed in [850_000_062, 860_000_203, 860_000_581, 860_001_742, 860_001_911, 860_002_989] {
+        let mut findings = Findings { seed, ..Findings::default() };
+        starts::play_workers(&mut findings, false);
+        assert!(findings.broken.is_empty(), "seed {seed}: {:?}", findings.broken.values());
+    }
+}
+
 fn check_seeds(armed: &[Promise], play: fn(u64, bool) -> Findings, add: fn(&mut Findings, bool)) {
     let totals = Mutex::new(Totals::default());
 
