@@ -54,10 +54,10 @@ fn hosts_with_workers_keep_the_promises() {
 }
 
 /// In these seeds, a member hears of a worker's loopback address after the worker has moved, or the worker dies before
-/// its neighbours have heard of the move.
+/// its neighbours have heard of the move. In the last seed, another host lists the loopback address without a boot id.
 #[test]
 fn an_early_address_causes_no_conflict_move_or_alert() {
-    for seed in [850_000_062, 860_000_203, 860_000_581, 860_001_742, 860_001_911, 860_002_989] {
+    for seed in [850_000_062, 860_000_203, 860_000_581, 860_001_742, 860_001_911, 860_002_989, 880_010_150] {
         let mut findings = Findings { seed, ..Findings::default() };
         starts::play_workers(&mut findings, false);
         assert!(findings.broken.is_empty(), "seed {seed}: {:?}", findings.broken.values());
