@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use thiserror::Error;
 
+use crate::base::compact;
+
 /// Some of the texts are not valid networks.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{} {} such as 10.0.0.0/8", quoted(.invalid), if .invalid.len() == 1 { "is not a network" } else { "are not networks" })]
@@ -39,7 +41,7 @@ impl Networks {
     /// Creates the union of `networks`.
     pub fn new(networks: &[IpNet]) -> Self {
         let mut list = IpNet::aggregate(&networks.to_vec());
-        list.sort_unstable_by_key(IpNet::network);
+        compact::sort_by_key(&mut list, IpNet::network);
         Self { list }
     }
 

@@ -9,6 +9,7 @@ use if_addrs::Interface;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
 use crate::base::addr::NodeAddr;
+use crate::base::compact;
 use crate::net::address::source::{is_here, network, source_towards, stable};
 use crate::net::error::NetError;
 
@@ -151,7 +152,7 @@ fn is_guest_bridge(name: &str) -> bool {
 /// first, the larger network first. Addresses that only guests of this host can reach come last.
 fn in_order(candidates: &[Candidate], bound: &[SocketAddr], preference: Preference) -> Vec<HostAddr> {
     let mut usable: Vec<_> = candidates.iter().filter(|candidate| is_usable(candidate.ip, bound)).collect();
-    usable.sort_by_key(|&&Candidate { ip, prefix_len, has_default_route, is_for_guests }| {
+    compact::sort_by_key(&mut usable, |&&Candidate { ip, prefix_len, has_default_route, is_for_guests }| {
         let is_fallback = preference == Preference::Ipv4 && ip.is_ipv6();
         (is_for_guests, is_fallback, !is_private(ip), !has_default_route, ip.is_ipv6(), prefix_len)
     });

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use crate::base::compact;
 use crate::net::address::advertise::{HostAddr, is_usable};
 use crate::net::address::source::{is_here, source_towards, stable};
 
@@ -39,7 +40,7 @@ impl Facts<'_> {
             let is_unlisted = |ip: &IpAddr| !ip.is_loopback() && self.host.iter().all(|addr| addr.ip != *ip);
             ranking.extend(self.current.filter(is_unlisted));
         }
-        ranking.sort_by_key(|ip| {
+        compact::sort_by_key(&mut ranking, |ip| {
             let (leads_to_members, leads_to_seeds) = (to_members.contains(ip), self.to_seeds.contains(ip));
             let stays = self.current == Some(*ip) && (leads_to_members || leads_to_seeds || ip.is_ipv4());
             (!leads_to_members, !leads_to_seeds, !stays)

@@ -16,6 +16,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::base::addr::Target;
+use crate::base::compact;
 use crate::base::endpoint::Endpoint;
 use crate::base::seed::{Seed, ServiceQuery};
 use crate::net::address::dns::{self, Addresses};
@@ -86,7 +87,7 @@ impl Endpoint {
             addrs.extend(std::iter::from_fn(|| arrived.try_recv().ok()).flatten());
             if dns_config.is_some() {
                 // Its servers answer for the two families in any order.
-                addrs.sort_by_key(SocketAddr::is_ipv6);
+                compact::sort_by_key(&mut addrs, SocketAddr::is_ipv6);
             }
             match ended {
                 Some(Err(error)) if addrs.is_empty() => return self.found(Err(error)),

@@ -1,6 +1,5 @@
 //! The rule for all alternatives in a lookup: a timeout starts the next attempt, but ends none.
 
-use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
@@ -8,6 +7,8 @@ use std::task::Poll;
 use std::time::Duration;
 
 use tokio::time::sleep;
+
+use crate::base::small_map::SmallMap;
 
 /// The head start of an attempt whose alternative gives the same answer: another server or transport.
 pub(super) const SAME_ANSWER: Duration = Duration::from_secs(1);
@@ -49,7 +50,7 @@ pub(super) async fn first_in_order<T>(
 ) -> io::Result<T> {
     let mut waiting = attempts.into_iter().enumerate();
     let mut running: Vec<_> = waiting.next().into_iter().collect();
-    let mut ended = BTreeMap::new();
+    let mut ended = SmallMap::new();
     let mut errors = Vec::new();
     while !running.is_empty() {
         tokio::select! {

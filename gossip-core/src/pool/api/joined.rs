@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
+use crate::base::compact;
 use crate::pool::exchange::ExchangeError;
 
 /// The result of a join.
@@ -60,8 +61,8 @@ impl Joined {
     /// Combines two results. For a seed that is in both, `later` wins.
     #[must_use]
     pub fn and(&self, later: Self) -> Self {
-        let known: BTreeSet<_> = later.reached.iter().map(SocketAddr::to_string).collect();
-        let told: BTreeSet<_> = later.failed.iter().map(|failed| &failed.seed).collect();
+        let known: BTreeSet<_> = compact::collect(later.reached.iter().map(SocketAddr::to_string));
+        let told: BTreeSet<_> = compact::collect(later.failed.iter().map(|failed| &failed.seed));
         let is_new = |seed: &String| !known.contains(seed) && !told.contains(seed);
         let reached = self.reached.iter().filter(|addr| is_new(&addr.to_string())).copied();
         let failed = self.failed.iter().filter(|failed| is_new(&failed.seed)).cloned();

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use crate::base::compact;
 use crate::base::name::NodeName;
 use crate::base::named_enum::named;
 use crate::pool::exchange::ExchangeError;
@@ -130,7 +131,7 @@ impl MigrationReport {
             *count += 1;
             ranked.push(((missing.trouble == Trouble::Waiting, *count), missing));
         }
-        ranked.sort_by_key(|(rank, _)| *rank);
+        compact::sort_by_key(&mut ranked, |(rank, _)| *rank);
         ranked.into_iter().take(NAMED_MAX).map(|(_, missing)| missing)
     }
 }

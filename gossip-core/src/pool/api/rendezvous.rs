@@ -71,7 +71,10 @@ pub fn first_owners<'a>(
             worst = heap.first().copied().map(place_of);
         }
     }
-    heap.sort_unstable_by_key(|index| place_of(*index));
+    for end in (1..wanted).rev() {
+        heap.swap(0, end);
+        sift_down(heap.split_at_mut(end).0, 0, place_of);
+    }
     wanted
 }
 

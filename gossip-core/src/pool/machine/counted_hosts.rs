@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use crate::base::compact;
 use crate::base::name::NodeName;
+use crate::base::small_map::SmallMap;
 use crate::pool::context::Context;
 use crate::pool::parts::rejoin::Rejoin;
 use crate::swim::node::State;
@@ -12,7 +14,7 @@ use crate::swim::roster::Record;
 #[derive(Debug, Default)]
 pub(super) struct CountedHosts {
     /// The hosts of the other members whose maps have counted, and whether the seeds had their addresses then.
-    counted: BTreeMap<IpAddr, bool>,
+    counted: SmallMap<IpAddr, bool>,
     /// The listed nodes, including this one.
     places: BTreeMap<NodeName, Place>,
 }
@@ -87,7 +89,7 @@ impl CountedHosts {
             .filter(|&(&host, &was_seed)| !was_seed || rejoin.is_seed_host(host) || is_running(host));
         let own = context.swim.local().filter(|own| rejoin.speaks_for_seed(context, &own.node));
         let mut hosts: BTreeSet<_> =
-            others.map(|(host, _)| *host).chain(own.map(|own| self.host_of(own))).collect();
+            compact::collect(others.map(|(host, _)| *host).chain(own.map(|own| self.host_of(own))));
         // Nodes that start before their network advertise loopback at first.
         if !hosts.iter().all(IpAddr::is_loopback) {
             hosts.retain(|host| !host.is_loopback());

@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
+use crate::base::compact;
 use crate::base::ids::PoolId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -135,7 +136,7 @@ brief!(
     /// and also works before the start. See also [`allow_tcp_ping`](crate::Delegate::allow_tcp_ping) and the setting
     /// `disable_tcp_pings`.
     pub async fn disable_tcp_pings_for<S: AsRef<[u8]>>(&self, names: &[S]) -> Result<(), Error> {
-        let names: BTreeSet<_> = names.iter().map(|name| NodeName::from(name.as_ref())).collect();
+        let names: BTreeSet<_> = compact::collect(names.iter().map(|name| NodeName::from(name.as_ref())));
         self.set_published("no tcp pings", move |machine| {
             machine.disable_tcp_pings_for(names.clone());
             Ok(())

@@ -12,6 +12,7 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::sleep;
 
 use crate::base::addr::Target;
+use crate::base::compact;
 use crate::base::endpoint::Endpoint;
 use crate::base::rng::Rng;
 use crate::net::address::resolve::{resolve, resolve_in_background};
@@ -78,7 +79,7 @@ impl Lookup {
                 (index, result.or_else(to_member))
             });
         }
-        let open = seeds.into_iter().enumerate().collect();
+        let open = compact::collect(seeds.into_iter().enumerate());
         Lookups { tasks, open, results: Vec::new(), resolved: Resolved::default() }
     }
 
@@ -104,7 +105,7 @@ impl Lookup {
                 (index, result.map_err(|error| unresolved(seed, &error)))
             });
         }
-        let open = seeds.into_iter().enumerate().collect();
+        let open = compact::collect(seeds.into_iter().enumerate());
         Lookups { tasks, open, results: Vec::new(), resolved: Resolved::default() }
     }
 }
@@ -208,10 +209,11 @@ impl Resolved {
 
     /// Adds results, and returns the new addresses.
     fn add(&mut self, mut results: Vec<SeedResult>) -> Result<Vec<Target>, Error> {
-        results.sort_unstable_by_key(|(index, _)| *index);
+        compact::sort_by_key(&mut results, |(index, _)| *index);
         let mut rng = Rng::from_seed(entropy::seed().map_err(Error::System)?);
         let known = self.targets.len();
-        let mut seen: BTreeSet<_> = self.targets.iter().map(|it| (it.name.clone(), it.addr)).collect();
+        let mut seen: BTreeSet<_> =
+            compact::collect(self.targets.iter().map(|it| (it.name.clone(), it.addr)));
         for (_, find) in results {
             match find {
                 Ok(mut targets) => {
@@ -221,7 +223,7 @@ impl Resolved {
                         targets.truncate(ADDRS_PER_SEED);
                     }
                     // The route to the first address decides what this node advertises. Members may lack IPv6.
-                    targets.sort_by_key(|target| target.addr.is_ipv6());
+                    compact::sort_by_key(&mut targets, |target| target.addr.is_ipv6());
                     if targets.windows(2).any(|pair| pair[0].addr.is_ipv6() != pair[1].addr.is_ipv6()) {
                         self.dual_stack.extend(targets.iter().map(|target| target.addr));
                     }

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use tracing::debug;
 
+use crate::base::compact;
 use crate::base::name::NodeName;
 use crate::base::small_map::SmallMapExt;
 use crate::base::time::Time;
@@ -167,7 +168,7 @@ impl Swim {
         let targets = &self.suspicions.sweep.targets;
         let mut turns: Vec<_> =
             targets.iter().map(|(name, targets)| (targets.escalated, name.clone())).collect();
-        turns.sort();
+        compact::sort_by_key(&mut turns, Clone::clone);
         // A round counts only if some host responds, and those that refuse connections may be the only ones.
         if let Some(place) =
             turns.iter().position(|(_, name)| targets.get(name).is_some_and(|it| it.is_refused))

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Broadcast, LOST_PAUSE, boot_id_of, stored_for};
+use crate::base::compact;
 use crate::base::name::NodeName;
 use crate::base::small_map::{SmallMap, SmallMapExt};
 use crate::base::time::Time;
@@ -115,7 +116,8 @@ impl Broadcast {
             self.absences.unsure_until = Some(now + storage_time / 4);
             let live = context.swim.roster().iter().filter(|record| record.state.is_live());
             let names = live.filter(|record| record.compares_broadcasts()).map(|record| &record.node.name);
-            self.absences.stayed = names.filter(|name| *name != context.swim.name()).cloned().collect();
+            self.absences.stayed =
+                compact::collect(names.filter(|name| *name != context.swim.name()).cloned());
             self.absences.has_replaced = false;
             if context.swim.roster().iter().any(|record| record.state.is_live() && record.only_relays()) {
                 self.lose(context);

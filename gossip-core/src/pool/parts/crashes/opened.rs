@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tracing::debug;
 
+use crate::base::compact;
 use crate::base::ids::{AskId, ExchangeId};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -152,7 +153,7 @@ impl OpenedWatches {
             }
         }
         let held = self.candidates.iter().filter(|candidate| candidate.holds_address());
-        let held: BTreeSet<_> = held.map(|candidate| candidate.process.addr()).collect();
+        let held: BTreeSet<_> = compact::collect(held.map(|candidate| candidate.process.addr()));
         table.keep_addresses(watcher, &held);
     }
 

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::compact;
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -113,8 +114,9 @@ impl Survey {
         hashes.sort_unstable();
         // A subscriber is certain to understand the question, and has a connection already.
         let mut members: Vec<_> = members(context).filter(|record| record.node.name != *own).collect();
-        members
-            .sort_by_key(|it| (!context.servers.serves(&it.node.name, SUBSCRIBERS), !it.runs_this_library()));
+        compact::sort_by_key(&mut members, |it| {
+            (!context.servers.serves(&it.node.name, SUBSCRIBERS), !it.runs_this_library())
+        });
         let members: Vec<_> = members.into_iter().map(|record| record.node.name.clone()).collect();
         if lists_others(context, &hashes) {
             attempts.on_failure(context.now());

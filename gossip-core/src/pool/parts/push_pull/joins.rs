@@ -8,6 +8,7 @@ use tracing::debug;
 
 use super::{Join, PushPull, PushPullNeed};
 use crate::base::addr::Target;
+use crate::base::compact;
 use crate::base::ids::TaskId;
 use crate::pool::api::action::Outcome;
 use crate::pool::context::{Context, TaskKind, Timer};
@@ -79,7 +80,7 @@ impl PushPull {
         if join.running.is_empty() {
             join.waiting.extend(join.silent.drain(..));
             join.overdue = 0;
-            let again: BTreeSet<_> = join.waiting.iter().map(|target| target.addr).collect();
+            let again: BTreeSet<_> = compact::collect(join.waiting.iter().map(|target| target.addr));
             join.report.failed.retain(|(addr, _)| !again.contains(addr));
         } else if join.has_member {
             self.give_up_overdue(id);

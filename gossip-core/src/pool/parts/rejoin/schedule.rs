@@ -8,6 +8,7 @@ use super::lost_hosts::LOOKUP_INTERVAL;
 use super::seeds::{Seed, SeedContact, SeedOrigin};
 use super::{JoinAttempt, Rejoin};
 use crate::base::addr::Target;
+use crate::base::compact;
 use crate::base::endpoint::Endpoint;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
@@ -93,7 +94,7 @@ impl Rejoin {
             table.contains_key(addr) && (urgency.wants_members || context.peer_at(*addr).is_none())
         });
         // New addresses go first, however many others are silent.
-        self.queue.sort_by_key(|addr| table[addr].contact != SeedContact::Untried);
+        compact::sort_by_key(&mut self.queue, |addr| table[addr].contact != SeedContact::Untried);
         let count = self.queue.len().min(SEEDS_AT_ONCE).min(RUNNING_MAX.saturating_sub(self.running.len()));
         let round: Vec<_> = self.queue.drain(..count).map(|addr| table[&addr].target.clone()).collect();
         for target in round {
