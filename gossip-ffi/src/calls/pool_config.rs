@@ -93,8 +93,9 @@ pub extern "C-unwind" fn gossip_pool_config_further_pool(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let further = required(first, "first")?.config.further_pool(pool_id(id)?);
-        write_handle(config, "config", || Ok(gossip_pool_config_t { is_of_connect: true, ..further.into() }))
+        let first = required(first, "first")?;
+        let (further, is_of_connect) = (first.config.further_pool(pool_id(id)?), first.is_of_connect);
+        write_handle(config, "config", || Ok(gossip_pool_config_t { is_of_connect, ..further.into() }))
     })
 }
 
