@@ -343,3 +343,12 @@ def test_a_slow_reader_delays_nothing_else() -> None:
 def test_text_of_others_cannot_move_the_cursor() -> None:
     assert clean("plain é 日本") == "plain é 日本"
     assert clean("\x1b[2J\r\n\x9b\u202e\udcff\0") == r"\x1b[2J\r\n\x9b\u202e\udcff\x00"
+
+
+@pytest.mark.parametrize("words", [["forget", "--app", "shop", "web2"], ["explain", "web2", "--app=shop"]])
+def test_a_command_without_app_says_that_it_needs_an_agent(
+    words: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit):
+        parse(words)
+    assert "this command needs an agent" in capsys.readouterr().err

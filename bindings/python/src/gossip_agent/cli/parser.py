@@ -64,6 +64,8 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Prints one line that points to `--help`."""
+        if message.startswith("unrecognized arguments") and "--app" in message.replace("=", " ").split():
+            message += "; this command needs an agent, and can't join an application"
         complain(f"{message}; see {self.prog} --help")
         self.exit(2)
 
