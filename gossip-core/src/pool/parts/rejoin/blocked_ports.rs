@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::Rejoin;
 use crate::base::limit::warn_limited;
+use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
@@ -19,7 +20,8 @@ const GRACE: Duration = Duration::from_secs(3);
 #[derive(Debug, Default)]
 pub(super) struct WorkerPorts {
     are_open: bool,
-    failing_since: Option<Time>,
+    /// The first failure at each port.
+    failing_since: SmallMap<u16, Time>,
     /// The advertised address of the worker that has last responded on the seed port, and when that was.
     pub(super) holder: Option<(SocketAddr, Time)>,
 }
@@ -50,8 +52,14 @@ impl Rejoin {
         };
         let now = context.now();
         let on_seed_port = ports.holder.filter(|(addr, _)| *addr == peer).map(|(_, at)| at);
-        let responded = on_seed_port.max(context.record_at(peer).map(|record| record.last_heard()));
-        if responded > Some(*ports.failing_since.get_or_insert(now) + GRACE) {
+        let record = context.record_at(peer);
+        let responded = on_seed_port.max(record.map(|record| record.last_heard()));
+        let failing_since = ports.failing_since.entry(peer.port()).or_insert(now);
+        // The earlier failure was with another worker on that port, or during an outage that has ended.
+        if record.is_some_and(|record| record.since > *failing_since) {
+            *failing_since = now;
+        }
+        if responded > Some(*failing_since + GRACE) {
             warn_limited!(
                 context.limiter, now, "a worker on another host is running, but its port cannot be reached",
                 hint: "open all worker_ports between the hosts, for both TCP and UDP; the seed port alone is not enough",
