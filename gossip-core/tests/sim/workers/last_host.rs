@@ -62,6 +62,65 @@ fn it_reloads_while_the_other_host_is_silent_and_a_script_runs_elsewhere() {
     });
 }
 
+/// Reloads host 1 as gunicorn does: the old workers begin to leave, and the new ones start after `boot`. Returns the new
+/// ones once they are ready, and how long that took.
+fn reload(world: &mut World, old: &[HostId], boot: Duration, config: &PoolConfig) -> (Vec<HostId>, Duration) {
+    let mut leaves: Vec<_> =
+        old.iter().map(|&node| (node, world.leave_within(node, SECOND * 7 / 2))).collect();
+    let (mut new, started) = (Vec::new(), world.now() + boot);
+    while (new.is_empty() || !are_ready(world, &new)) && world.now() < started + SECOND * 60 {
+        if new.is_empty() && world.now() >= started {
+            new = world.spawn_workers(ip(1), old.len(), config);
+        }
+        world.run_for(SECOND / 100);
+        if let Some(place) = leaves.iter().position(|&(node, leave)| world.outcome(node, leave).is_some()) {
+            world.shut_down(leaves.remove(place).0);
+        }
+    }
+    (new, world.now().since(started))
+}
+
+#[test]
+fn it_reloads_before_its_workers_have_noticed_the_death_of_the_other_host() {
+    // Without a recent write, the old workers exit before the pings to the dead host have timed out.
+    for (min_hosts, delay, writes) in [(1, 0, true), (2, 1, true), (2, 7, true), (1, 4, false), (2, 7, false)]
+    {
+        for_each_seed(5, |world| {
+            let config = PoolConfig { min_hosts, ..saving() };
+            let [a, b] = two_hosts(world, &config);
+            put(world, b[0], "new");
+            b.iter().for_each(|&node| world.power_off(node));
+            world.run_for(SECOND * delay);
+            if writes {
+                world.put(a[0], "newer", b"on", Put::default()).unwrap();
+            }
+
+            let (new, took) = reload(world, &a, SECOND / 5, &config);
+
+            assert!(took < SECOND * 2, "{took:?}");
+            assert!(new.iter().all(|&node| has(world, node, "new") && has(world, node, "newer") == writes));
+        });
+    }
+}
+
+#[test]
+fn a_host_that_dies_again_is_not_taken_for_a_firewall() {
+    for_each_seed(10, |world| {
+        let a = world.spawn_workers(ip(1), 2, &seeded(2));
+        world.run_for(SECOND * 30);
+        capture::begin();
+        for _ in 0..2 {
+            let b = start(world, 2, 2, &seeded(2));
+            world.run_for(SECOND * 4);
+            b.iter().for_each(|&node| world.power_off(node));
+            world.send_reliable(a[0], b[0], "hello");
+            world.run_for(SECOND * 60);
+        }
+
+        assert!(!capture::take("WARN").concat().contains("its port cannot be reached"));
+    });
+}
+
 #[test]
 fn it_waits_after_a_minute_or_a_reboot() {
     for has_rebooted in [false, true] {
