@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import sys
 import weakref
 
 import pytest
@@ -14,6 +15,22 @@ from connect.hosts import host as host
 pool = aio.connect("shop")
 
 
+@pytest.fixture
+def any_order_of_finalisers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The collector may close a loop's own socket first, and asyncio's finaliser then raises an error.
+
+    pytest would keep that error, and with it the loop.
+    """
+    report = sys.unraisablehook
+
+    def report_others(error: "sys.UnraisableHookArgs") -> None:
+        if str(error.exc_value) != "Invalid file descriptor: -1":
+            report(error)
+
+    monkeypatch.setattr(sys, "unraisablehook", report_others)
+
+
+@pytest.mark.usefixtures("any_order_of_finalisers")
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("leaves_task", [False, True])
 def test_dropped_loops_are_freed(leaves_task: bool) -> None:
@@ -29,6 +46,8 @@ def test_dropped_loops_are_freed(leaves_task: bool) -> None:
         loops = [asyncio.new_event_loop().run_until_complete(view()) for _ in range(20)]
         gc.collect()
         assert not any(loop() for loop in loops)
+        # A loop whose finaliser has raised an error is freed by the next collection.
+        gc.collect()
         assert not [each for each in sockets_and_threads() - before if "socket" in each]
 
 
