@@ -352,3 +352,10 @@ def test_a_command_without_app_says_that_it_needs_an_agent(
     with pytest.raises(SystemExit):
         parse(words)
     assert "this command needs an agent" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("words", [["demo", "--app=shop"], ["--app=shop", "members"]])
+def test_other_commands_do_not_ask_for_an_agent(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        parse(words)
+    assert "needs an agent" not in capsys.readouterr().err

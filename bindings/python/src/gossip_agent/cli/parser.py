@@ -64,8 +64,6 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Prints one line that points to `--help`."""
-        if message.startswith("unrecognized arguments") and "--app" in message.replace("=", " ").split():
-            message += "; this command needs an agent, and can't join an application"
         complain(f"{message}; see {self.prog} --help")
         self.exit(2)
 
@@ -82,7 +80,12 @@ def parse(argv: Sequence[str] | None) -> argparse.Namespace:
     # In `join A --pool 1 B`, the list of addresses ends at the option.
     if arguments.run is handlers.join:
         second.add_argument("seeds", nargs="*", action="extend", default=[])
-    arguments = second.parse_args(rest, arguments)
+    arguments, unknown = second.parse_known_args(rest, arguments)
+    if unknown:
+        has_app = any(word.partition("=")[0] == "--app" for word in unknown)
+        needs_agent = "agent" in arguments and "app" not in arguments
+        hint = "; this command needs an agent, and can't join an application" if has_app and needs_agent else ""
+        second.error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
     # In `publish -- SUBJECT --`, Python 3.11 drops the data, as if it were a second separator.
     if words[:1] == ["publish"] and arguments.message is None and words.count("--") > 1 + (arguments.subject == "--"):
         arguments.message = "--"
