@@ -24,11 +24,29 @@ mod scenarios;
 mod shapes;
 mod stories;
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use crate::checks::Check;
+
+/// The same share of late seeds as in `make promises`; see `bench/reliability.md`. Below 500 seeds, none may be late.
+const LATE_IN_10_000: usize = 20;
+
 #[test]
 fn deployments_keep_the_promises() {
-    let failed = campaign::run(checks::CHECKS.iter().map(|(check, _)| *check), stories::play);
+    let (played, late) = (AtomicUsize::new(0), AtomicUsize::new(0));
 
-    assert!(failed.is_empty(), "promises are broken");
+    let failed = campaign::run(checks::CHECKS.iter().map(|(check, _)| *check), |seed, is_replay| {
+        let outcome = stories::play(seed, is_replay);
+        let is_only_late =
+            matches!(&outcome.broken[..], [(name, ..)] if *name == format!("{:?}", Check::WantedComesAtOnce));
+        played.fetch_add(1, Relaxed);
+        late.fetch_add(is_only_late.into(), Relaxed);
+        outcome
+    });
+
+    let (played, late) = (played.into_inner(), late.into_inner());
+    assert_eq!(failed.len(), late, "promises are broken");
+    assert!(late * 10_000 <= played * LATE_IN_10_000, "{late} of {played} seeds are late");
 }
 
 #[test]
