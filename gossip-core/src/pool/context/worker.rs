@@ -4,6 +4,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use super::Context;
+use crate::swim::node::State;
+use crate::wire::message::NodeRecord;
 
 /// The ports of a node with `worker_ports`.
 #[derive(Debug, Clone)]
@@ -52,6 +54,22 @@ impl Context {
 
     pub(crate) fn is_in_worker_range(&self, port: u16) -> bool {
         self.worker.as_ref().is_some_and(|worker| worker.ports.contains(&port))
+    }
+
+    /// Whether `addr` is a port of this worker's range on its own host.
+    pub(crate) fn is_local_worker_addr(&self, addr: SocketAddr) -> bool {
+        self.is_in_worker_range(addr.port()) && self.is_own_host(addr.ip())
+    }
+
+    /// Whether the sender of a state has left. The leave of a neighbour may have overtaken its state.
+    pub(crate) fn has_sender_left(&self, sender: &NodeRecord<'_>) -> bool {
+        let is_overtaken = self.swim.roster().last_known(&sender.name).is_some_and(|known| {
+            known.state == State::Left
+                && known.incarnation >= sender.incarnation
+                && known.last_boot_id() == sender.boot_id
+                && self.is_local_worker_addr(known.node.addr.socket_addr())
+        });
+        is_overtaken || State::from_wire(sender.state) == Some(State::Left)
     }
 
     /// Whether this node is a worker, and a member with this port may be one too.

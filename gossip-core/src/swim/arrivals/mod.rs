@@ -38,8 +38,8 @@ struct PendingMembers {
     escalated: BTreeSet<u64>,
     /// This node was suspended, and may still be reading the datagrams of that time.
     stale_until: Time,
-    /// Nodes that were not in the table when they left, the latest first.
-    left: VecDeque<NodeName>,
+    /// Nodes that were not in the table when they left, with their incarnations, the latest first.
+    left: VecDeque<(NodeName, u32)>,
 }
 
 #[derive(Debug)]
