@@ -169,7 +169,8 @@ def source(dist: Path) -> None:
     file = next(dist.glob("gossip_memberlist-*.tar.gz"))
     with tempfile.TemporaryDirectory() as folder:
         run([sys.executable, "-m", "venv", folder])
-        run([f"{folder}/bin/pip", "install", "--quiet", file], CARGO_TARGET_DIR=str(dist.with_name("dist-build")))
+        # maturin dates all files to 2006, so cargo would take any earlier build for up to date.
+        run([f"{folder}/bin/pip", "install", "--quiet", file], CARGO_TARGET_DIR=f"{folder}/target")
         print(f"{'source':9} {file.name:36} {run([f'{folder}/bin/python', '-W', 'error', PACKAGE])}", flush=True)
 
 
