@@ -92,6 +92,30 @@ static void reads_while_waiting_for(const char *minimum, int are_refused)
     gossip_pool_free(pool);
 }
 
+static void a_further_pool_refuses_reads_while_it_waits_for_min_hosts(void)
+{
+    gossip_config_t *config;
+    gossip_pool_config_t *first, *further;
+    gossip_t *node;
+    gossip_pool_t *pool;
+    char value[1];
+    size_t len;
+
+    OK(gossip_connect_config("shop", NULL, &config, &first, &err));
+    OK(gossip_pool_config_further_pool(first, 2, &further, &err));
+    OK(gossip_pool_config_set(further, "min_hosts", "2", &err));
+    OK(gossip_new(config, &node, &err));
+    OK(gossip_register_pool(node, further, NULL, &pool, &err));
+    OK(gossip_start(node, &err));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_get(pool, "flag", value, sizeof value, &len, NULL));
+
+    gossip_pool_free(pool);
+    gossip_free(node);
+    gossip_pool_config_free(further);
+    gossip_pool_config_free(first);
+    gossip_config_free(config);
+}
+
 int main(void)
 {
     CHECK(setenv("GOSSIP_BIND", ":0", 1) == 0 && setenv("GOSSIP_SEED", "127.0.0.1", 1) == 0);
@@ -101,6 +125,7 @@ int main(void)
     the_first_log_after_connect_gets_the_warnings();
     reads_while_waiting_for("min_hosts", 1);
     reads_while_waiting_for("min_members", 0);
+    a_further_pool_refuses_reads_while_it_waits_for_min_hosts();
     EVENTUALLY(is_single_threaded(SANITIZER));
     return 0;
 }
