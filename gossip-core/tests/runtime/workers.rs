@@ -102,6 +102,23 @@ fn a_worker_waits_for_a_frozen_neighbour_and_names_it() {
 }
 
 #[test]
+fn a_worker_waits_for_a_neighbour_whose_advertised_address_refuses_connections() {
+    let (host, router) = (Host::new(), Host::new());
+    let settings = [("advertise_addr", router.0.as_str())];
+    let old = host.worker(&settings);
+    old.put("flag", b"on", Put::default()).unwrap();
+
+    let new = host.connect("shop", &settings, Duration::ZERO).unwrap();
+
+    eventually("the new worker has repeated its load twice", || {
+        assert!(new.why_not_ready().unwrap().is_some(), "it is ready with {:?}", value(&new, "flag"));
+        old.stats().unwrap().machine.push_pulls >= 3
+    });
+    old.disconnect(PATIENCE).unwrap();
+    eventually("the new worker is ready", || new.why_not_ready().unwrap().is_none());
+}
+
+#[test]
 fn hosts_with_equal_names_meet_at_their_seed_ports() {
     let hosts = [Host::new(), Host::new()];
     let seeds = format!("{},{}", hosts[0].0, hosts[1].0);

@@ -21,7 +21,11 @@ fn run_scripts(world: &mut World, count: usize, config: &PoolConfig, ending: End
     let mut unstarted = count;
     while unstarted + starting.len() + leaving.len() > 0 {
         if unstarted > 0 && world.rng().chance(0.3) {
-            starting.extend(world.spawn_workers(ip(1), 1, config));
+            let node = world.spawn_workers(ip(1), 1, config)[0];
+            if config.map_size > 0 && world.rng().chance(0.5) {
+                world.put(node, &format!("early/{unstarted}"), b"on", Put::default()).unwrap();
+            }
+            starting.push(node);
             unstarted -= 1;
         }
         world.run_for(STEP);
@@ -102,4 +106,42 @@ fn a_worker_whose_load_has_failed_still_waits_for_a_frozen_neighbour() {
             assert!(new.iter().all(|&node| has(world, node, "flag")));
         });
     }
+}
+
+#[test]
+fn a_neighbour_that_refuses_entries_because_it_leaves_holds_up_no_worker() {
+    for moment in 0..40 {
+        for_each_seed(3, |world| {
+            let old = start(world, 1, 1, &seeded(0))[0];
+            put(world, old, "flag");
+            let _slow = delay_all(world, STEP * 2);
+            let new = world.spawn_workers(ip(1), 1, &seeded(0))[0];
+            world.put(new, "early", b"on", Put::default()).unwrap();
+            world.run_for(STEP * moment);
+
+            stop(world, &[old]);
+
+            world.run_until(SECOND * 25, |world| world.is_ready(new));
+            assert!(has(world, new, "early"));
+        });
+    }
+}
+
+#[test]
+fn a_worker_does_not_keep_loading_from_a_neighbour_that_has_dropped_entries() {
+    for_each_seed(3, |world| {
+        let large = start(world, 1, 1, &seeded(0))[0];
+        let small = start(world, 1, 1, &PoolConfig { map_size: 100_000, ..seeded(0) })[0];
+        for key in ["a", "b", "c"] {
+            world.put(large, key, &[0; 90_000], Put::default()).unwrap();
+        }
+        world.run_until(SECOND * 5, |world| world.machine(small).stats().map_dropped > 0);
+        world.kill(large);
+        world.run_for(SECOND * 10);
+
+        let new = world.spawn_workers(ip(1), 1, &seeded(0))[0];
+        world.run_until(SECOND * 20, |world| world.is_ready(new));
+
+        assert_eq!(world.machine(new).stats().rejoins, 1);
+    });
 }
