@@ -7,7 +7,7 @@ use gossip_core::Time;
 use crate::checks::map::check_has;
 use crate::checks::writes::Load;
 use crate::mix::Joining;
-use crate::process::{Pid, Process};
+use crate::process::Pid;
 use crate::run::Run;
 use crate::table::Promise;
 
@@ -63,14 +63,7 @@ fn check_evidence(run: &mut Run, pid: Pid) {
     let has_other_seed = run.seed_addresses().iter().any(|&addr| addr != process.addr);
     let is_first_join = process.member_since == process.started;
     let is_alone = process.first_met.is_none() && is_first_join;
-    // A seed that has left still responds with its map.
-    let states = &run.world.app(process.host).states;
-    let has_responded = |(seed, other): (Pid, &Process)| {
-        other.left.is_some()
-            && other.ended.is_none_or(|ended| ended > process.started)
-            && states.iter().any(|state| *state == seed.to_string())
-    };
-    if run.mix.has_map && has_other_seed && is_alone && !run.processes.iter().enumerate().any(has_responded) {
+    if run.mix.has_map && has_other_seed && is_alone {
         let is_complete = run.world.machine(process.host).map().unwrap().is_complete();
         run.check(Promise::CompleteNeedsEvidence, !is_complete, |run| {
             format!("{} has reached no seed, but its map is complete", run.processes[pid])

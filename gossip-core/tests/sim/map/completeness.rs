@@ -169,3 +169,71 @@ fn a_join_of_a_seed_that_has_dropped_entries_leaves_the_map_incomplete() {
         finish_joins(world, vec![(new, join)], |world, new| assert!(!map(world, new).is_complete()));
     });
 }
+
+/// A node that has left but still runs, and the other member of its pool, which has the settings `other`.
+fn seed_that_has_left(world: &mut World, other: &PoolConfig) -> (HostId, HostId) {
+    let (seed, other) = (world.spawn(1, &config())[0], world.spawn(1, other)[0]);
+    fill(world, seed, "key", 10);
+    world.join(other, seed);
+    world.run_for(SECOND * 5);
+    world.leave(seed);
+    world.run_for(SECOND * 5);
+    world.set_dns("seeds", &[seed]);
+    (seed, other)
+}
+
+#[test]
+fn a_seed_that_has_left_and_lists_no_member_does_not_complete_the_map() {
+    for settings in [with_seeds(), config()] {
+        for_each_seed(3, |world| {
+            let old = pool(world, 2, &config());
+            let (seed, holder) = (old[0], old[1]);
+            fill(world, holder, "key", 10);
+            let outage = world.isolate(holder);
+            world.run_for(SECOND * 60);
+            world.leave(seed);
+            world.run_for(SECOND * 10);
+            world.set_dns("seeds", &[seed]);
+
+            let node = world.spawn(1, &settings)[0];
+            if settings.seeds.is_empty() {
+                world.join(node, seed);
+            }
+            world.run_for(SECOND * 40);
+
+            assert!(map(world, node).is_first_event_sent() && !map(world, node).is_complete());
+            drop(outage);
+            world.join(node, holder);
+            assert_eq!(size_when_complete(world, node), 10);
+        });
+    }
+}
+
+#[test]
+fn a_seed_that_has_left_and_lists_a_silent_member_does_not_complete_the_map() {
+    for_each_seed(3, |world| {
+        let (_, holder) = seed_that_has_left(world, &config());
+        let outage = world.isolate(holder);
+
+        let node = world.spawn(1, &with_seeds())[0];
+        world.run_for(SECOND * 40);
+
+        assert!(!map(world, node).is_complete());
+        drop(outage);
+        world.join(node, holder);
+        assert_eq!(size_when_complete(world, node), 10);
+    });
+}
+
+#[test]
+fn a_seed_that_has_left_is_replaced_by_the_member_that_it_lists() {
+    for (other, entries) in [(config(), 10), (PoolConfig::lan(1), 0)] {
+        for_each_seed(3, |world| {
+            seed_that_has_left(world, &other);
+
+            let node = world.spawn(1, &with_seeds())[0];
+
+            assert_eq!(size_when_complete(world, node), entries);
+        });
+    }
+}
