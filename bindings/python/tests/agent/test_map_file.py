@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from cli import StartAgent, run, run_here
-from support import ROOT
+from support import PACKAGE, ROOT
 
 
 @pytest.mark.slow
@@ -35,6 +35,31 @@ def test_the_map_survives_a_restart_and_a_check_beside_the_agent_touches_nothing
 
 def test_an_agent_that_ends_without_its_save_says_so(agent: StartAgent, tmp_path: Path) -> None:
     running = agent("a", "--set", "leave_timeout=100ms", pool=f"1,map_size=1MiB,map_file={tmp_path}/map")
+    (tmp_path / "map.tmp").mkdir()
+    assert running.tell("map", "--set", "flag", "on").returncode == 0
+
+    running.stop(signal.SIGINT)
+
+    assert f"{tmp_path}/map" in running.warning("the pool has ended without saving its map")
+
+
+SLOW_LOG = """
+import logging, time
+
+def delay(record):
+    if "has ended without saving" in record.getMessage():
+        time.sleep(0.3)
+    return True
+
+logging.getLogger("gossip.pool.1").addFilter(delay)
+"""
+
+
+@pytest.mark.slow
+def test_the_last_warning_is_printed_even_if_the_log_thread_is_slow(agent: StartAgent, tmp_path: Path) -> None:
+    (tmp_path / "sitecustomize.py").write_text(SLOW_LOG)
+    pool = f"1,map_size=1MiB,map_file={tmp_path}/map"
+    running = agent("a", "--set", "leave_timeout=100ms", pool=pool, PYTHONPATH=f"{PACKAGE / 'src'}:{tmp_path}")
     (tmp_path / "map.tmp").mkdir()
     assert running.tell("map", "--set", "flag", "on").returncode == 0
 

@@ -137,6 +137,39 @@ def test_without_a_handler_nothing_is_printed_and_with_one_nothing_is_lost_at_th
     assert "shut down" in ended.stderr, ended.stderr
 
 
+HELD_RECORD = """
+    import logging, threading, time
+    import gossip, support
+
+    class Slow(logging.Handler):
+        def handle(self, record):
+            if record.event == "pool ended":
+                taken.set()
+                time.sleep({seconds})
+                print("handled", flush=True)
+
+    taken = threading.Event()
+    logging.basicConfig(level=logging.INFO, handlers=[Slow()])
+    with gossip.Gossip(support.config("a")) as node:
+        node.register_pool(support.pool_config())
+    assert taken.wait(support.DEADLINE)
+"""
+
+
+@pytest.mark.slow
+def test_the_exit_waits_for_a_record_that_is_on_its_way_to_a_handler() -> None:
+    ended = run(HELD_RECORD.format(seconds=0.3))
+
+    assert (ended.returncode, ended.stdout) == (0, "handled\n"), ended.stderr
+
+
+@pytest.mark.slow
+def test_a_record_that_never_reaches_its_handler_does_not_prevent_the_exit() -> None:
+    ended = run(HELD_RECORD.format(seconds=3600))
+
+    assert (ended.returncode, ended.stdout) == (0, ""), ended.stderr
+
+
 def test_a_node_that_can_not_log_says_so(caplog: pytest.LogCaptureFixture) -> None:
     class Core:
         def set_log(self, *_: object) -> None:
