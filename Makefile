@@ -250,7 +250,7 @@ version:
 	$(MAKE) header
 
 # The tag or commit of the last release. tests/compat reads this line too.
-RELEASE ?= 81ca182f
+RELEASE ?= 464c9418
 
 # Compares the binary interface with that of RELEASE.
 abi:
