@@ -79,6 +79,7 @@ promises! {
     DeadWorkersAreForgotten: Eventually, "rule 22", "a dead worker causes no lasting alert", "once all hosts run";
     WorkersKeepTheirNames: Safety, "rule 8", "workers that start before their network have no name conflict", "once all hosts run";
     LastHostReloads: Eventually, "rule 24", "the last running host can replace all its workers", "after its reload";
+    MajorityServesInTime: Timeliness, "workers.md", "beside a healthy majority, a worker is ready within ready_timeout and 2 s", "after a reload beside troubled hosts";
     ReadyHostIsCurrent: Safety, "rule 23", "no ready node under min_hosts has an outdated map", "when it becomes ready";
 
     AcknowledgedHasArrived: Safety, "messages.md", "an acknowledged message has been accepted", "when the call returns";

@@ -29,6 +29,9 @@ use crate::wire::watch::WatchResponse;
 /// rate, 32 messages at a time fit a link of 1 Mbit/s.
 const RATE_MIN: u64 = 4096;
 
+/// How often the progress of a response of the map is reported. Each report wakes the machine.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
+
 /// This much padding fills a segment, unless the network has jumbo frames.
 const ETHERNET_MTU: u16 = 1500;
 
@@ -55,6 +58,8 @@ pub struct Exchange {
     gave_up: bool,
     /// The latest request was a message of the shared map.
     is_map: bool,
+    /// The earliest time of the next [`ExchangeNews::MapArriving`].
+    progress_due: Time,
     /// When an outbound exchange began to connect.
     begun: Time,
     /// The peer is on the local network, so neither requests of the shared map nor records of a link are compressed.
@@ -336,7 +341,7 @@ impl Exchange {
         }
         self.announce_push_pull();
         match frame {
-            Ok(None) => {}
+            Ok(None) => self.report_map_progress(now),
             Ok(Some(frame)) => self.handle_frame(now, frame),
             Err(refused) => self.refuse(refused),
         }
@@ -536,6 +541,7 @@ impl Exchange {
             is_idle: false,
             gave_up: false,
             is_map: false,
+            progress_due: Time::ZERO,
             begun: Time::ZERO,
             is_near: false,
             allows_watch: false,
@@ -551,6 +557,15 @@ impl Exchange {
         if is_inbound && !self.is_announced && self.reader.kind() == Some(MessageType::PushPull) {
             self.is_announced = true;
             self.news.push_back(ExchangeNews::PushPullBegun);
+        }
+    }
+
+    fn report_map_progress(&mut self, now: Time) {
+        let is_response =
+            matches!(self.stage, ExchangeStage::Awaiting(Expected::Ack { of: AckFor::Map, .. }));
+        if is_response && now >= self.progress_due {
+            self.progress_due = now + PROGRESS_INTERVAL;
+            self.news.push_back(ExchangeNews::MapArriving);
         }
     }
 

@@ -163,6 +163,9 @@ pub enum ExchangeNews {
     MapAsked(Bytes),
     /// The response to a message of the shared map. The connection is idle, and may be used again.
     MapAnswered(Bytes),
+    /// A part of that response has arrived, so the peer is slow rather than silent.
+    #[doc(hidden)]
+    MapArriving,
     /// The request of a comparison of broadcasts. The exchange waits for
     /// [`Exchange::handle_answer`](super::Exchange::handle_answer).
     RowsAsked(Bytes),

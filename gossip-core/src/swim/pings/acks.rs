@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use crate::base::time::Time;
 use crate::swim::effect::{Body, Effect};
-use crate::swim::pings::PingFor;
+use crate::swim::pings::{LeavePing, PingFor};
 use crate::swim::swim::Swim;
 use crate::wire::message::{Ack, Nack};
 
@@ -17,6 +17,12 @@ impl Swim {
             None | Some(PingFor::Member { .. } | PingFor::Application { .. })
         ) {
             self.answered_by(now, from);
+        }
+        if let Some(PingFor::Leave(LeavePing { node, .. }) | PingFor::BeforeLeave(node, _)) =
+            self.pings.get(ack.seq)
+            && let Some(record) = self.roster.get_mut(node.name.as_bytes())
+        {
+            record.heard = now;
         }
         match self.pings.get(ack.seq) {
             None => self.counters.acks_unmatched += 1,

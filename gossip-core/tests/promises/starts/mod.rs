@@ -1,8 +1,9 @@
 //! Deployments in which an address isn't one process: replicas behind a load balancer, and hosts with several workers.
 //!
-//! The other checks identify a process by its host, so each seed plays these two in worlds of their own.
+//! The other checks identify a process by its host, so each seed plays these in worlds of their own.
 
 mod balancer;
+mod troubled_hosts;
 mod workers;
 
 use std::time::Duration;
@@ -20,6 +21,7 @@ pub fn play(findings: &mut Findings, is_replay: bool) {
 
 pub fn play_workers(findings: &mut Findings, is_replay: bool) {
     play_script(workers::play, findings, is_replay);
+    play_script(troubled_hosts::play, findings, is_replay);
 }
 
 fn play_script(script: fn(&mut Stage<'_>), findings: &mut Findings, is_replay: bool) {

@@ -136,19 +136,22 @@ impl KeptConnection {
         self.bytes -= self.queue.drain(..batch.entries.len()).map(|(.., entry)| entry.size()).sum::<usize>();
         let message = MapMessage::Entries(range, batch.entries);
         match self.id {
-            Some(id) => say(context, id, &to.name, &message),
+            Some(id) => _ = say(context, id, &to.name, &message),
             None => self.id = Some(open(context, to, &message, context.config.tcp_timeout)),
         }
         (self.sent, self.ready) = (context.now(), Time::FAR);
     }
 }
 
-/// Sends another message on a connection whose last one has been answered.
-pub(super) fn say(context: &mut Context, id: ExchangeId, to: &NodeName, message: &MapMessage) {
+/// Sends another message on a connection whose last one has been answered. Returns its length in bytes.
+pub(super) fn say(context: &mut Context, id: ExchangeId, to: &NodeName, message: &MapMessage) -> usize {
     let now = context.now();
     let ticket = context.next_ticket();
     let deadline = now + context.config.tcp_timeout;
-    context.act(Action::Say { id, message: message.encode(now, to), ticket, deadline });
+    let message = message.encode(now, to);
+    let len = message.len();
+    context.act(Action::Say { id, message, ticket, deadline });
+    len
 }
 
 pub(super) fn open(context: &mut Context, to: &Node, message: &MapMessage, timeout: Duration) -> ExchangeId {

@@ -1,0 +1,124 @@
+//! How long new workers wait beside silent hosts and frozen workers, and what their maps have then.
+
+use gossip_core::sim::link::{Latency, Quality};
+
+use super::*;
+
+fn saving(min_hosts: usize) -> PoolConfig {
+    PoolConfig { min_hosts, map_file: "map".into(), ..seeded(3) }
+}
+
+/// Three hosts with two workers each, which have saved the entry "flag".
+fn three_hosts(world: &mut World, config: &PoolConfig) -> [Vec<HostId>; 3] {
+    let hosts = [1, 2, 3].map(|host| world.spawn_workers(ip(host), 2, config));
+    world.run_until(SECOND * 2, |world| are_ready(world, &hosts.concat()));
+    for node in hosts.concat() {
+        world.put(node, "load", b"0", Put { own: true, ttl: None }).unwrap();
+    }
+    put(world, hosts[2][0], "flag");
+    world.run_for(SECOND * 3);
+    hosts
+}
+
+/// Fails if one of the workers is ready without this entry.
+fn expect_ready_with(world: &mut World, workers: &[HostId], key: &str, limit: Duration) {
+    world.run_until(limit, |world| {
+        assert!(workers.iter().all(|&node| !world.is_ready(node) || has(world, node, key)));
+        are_ready(world, workers)
+    });
+}
+
+#[test]
+fn beside_a_ready_worker_a_dead_host_or_a_frozen_worker_costs_about_a_second() {
+    type Harm = fn(&mut World, &[HostId]);
+    let troubles: [Harm; 4] = [
+        |world, workers| workers.iter().for_each(|&node| world.power_off(node)),
+        |world, workers| workers.iter().for_each(|&node| world.pause(node)),
+        |world, workers| world.pause(workers[0]),
+        |world, workers| world.pause(workers[1]),
+    ];
+    for (min_hosts, harm) in [1, 2].into_iter().flat_map(|min_hosts| troubles.map(|it| (min_hosts, it))) {
+        for_each_seed(5, |world| {
+            let [a, _, c] = three_hosts(world, &saving(min_hosts));
+            harm(world, &c);
+            let delay = world.rng().up_to(SECOND * 5);
+            world.run_for(delay);
+            stop(world, &a);
+
+            let new = world.spawn_workers(ip(1), 2, &saving(min_hosts));
+
+            expect_ready_with(world, &new, "flag", SECOND * 3);
+        });
+    }
+}
+
+#[test]
+fn a_majority_that_reloads_just_after_a_power_cut_needs_at_most_ready_timeout() {
+    for_each_seed(10, |world| {
+        let [a, b, c] = three_hosts(world, &saving(2));
+        c.iter().for_each(|&node| world.power_off(node));
+        let delay = world.rng().up_to(SECOND * 5);
+        world.run_for(delay);
+        let old = [a, b].concat();
+        let leaves: Vec<_> = old.iter().map(|&node| (node, world.leave(node))).collect();
+        world.run_for(SECOND / 5);
+
+        let new = [1, 2].map(|host| world.spawn_workers(ip(host), 2, &saving(2))).concat();
+        world.run_until(SECOND * 2, |world| {
+            leaves.iter().all(|&(node, task)| world.outcome(node, task).is_some())
+        });
+        old.iter().for_each(|&node| world.shut_down(node));
+
+        expect_ready_with(world, &new, "flag", READY_TIMEOUT);
+    });
+}
+
+#[test]
+fn a_source_that_freezes_during_the_load_costs_about_a_second() {
+    for_each_seed(10, |world| {
+        let [_, b, _] = three_hosts(world, &saving(2));
+        let _slow = delay_all(world, SECOND / 100);
+        let new = world.spawn_workers(ip(1), 1, &saving(2));
+        world.run_until(SECOND, |world| world.state(new[0], b[0]).is_some());
+
+        b.iter().for_each(|&node| world.pause(node));
+
+        expect_ready_with(world, &new, "flag", SECOND * 3);
+    });
+}
+
+#[test]
+fn a_worker_whose_ready_neighbour_was_cut_off_also_merges_the_other_hosts() {
+    for_each_seed(20, |world| {
+        let mean = world.rng().up_to(SECOND / 100);
+        world.set_quality(Quality::lan().with_latency(Latency::Tail { least: Duration::ZERO, mean }));
+        let [a, b, c] = three_hosts(world, &saving(2));
+        let cut = world.partition(&[&a, &[b.clone(), c].concat()]);
+        put(world, b[0], "newer");
+        world.run_for(SECOND * 70);
+        drop(cut);
+
+        let new = world.spawn_workers(ip(1), 2, &saving(2));
+
+        expect_ready_with(world, &new, "newer", SECOND * 3);
+    });
+}
+
+/// Two outdated hosts are enough for `min_hosts`, but neither has a ready worker.
+#[test]
+fn a_cold_start_waits_for_the_only_current_host_while_that_stalls() {
+    for_each_seed(20, |world| {
+        let [a, b, c] = three_hosts(world, &saving(2));
+        stop(world, &[a, b].concat());
+        put(world, c[0], "newer");
+        world.run_for(SECOND * 70);
+        let _slow = delay_all(world, SECOND / 200);
+
+        let new = [1, 2].map(|host| world.spawn_workers(ip(host), 2, &saving(2))).concat();
+        let (delay, frozen) = (world.rng().up_to(SECOND / 10), c.clone());
+        world.after(delay, move |world| frozen.iter().for_each(|&node| world.pause(node)));
+        world.after(SECOND * 5, move |world| c.iter().for_each(|&node| world.resume(node)));
+
+        expect_ready_with(world, &new, "newer", READY_TIMEOUT + SECOND * 2);
+    });
+}
