@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds the Python package of the last release, with as little CPU time as possible."""
+"""Builds the Python package and the C library of the last release, with as little CPU time as possible."""
 
 from __future__ import annotations
 
@@ -34,25 +34,35 @@ def copy_dependencies(build: Path) -> None:
                 shutil.copy2(source, copy)
 
 
-def released_package() -> Path:
-    """Returns the folder for PYTHONPATH. A release is built only once."""
+def built_release() -> Path:
+    """Returns the folder of the release's sources and builds. A release is built only once."""
     require(RELEASE)
     name = "package-" + git("rev-parse", f"{RELEASE}^{{commit}}").decode()[:12]
     tree = TARGET / "former" / name
     if (tree / MODULE).exists():
-        return tree / SOURCES
+        return tree
 
     build = extract(RELEASE, name) / "target"
     copy_dependencies(build)
     # gossip-testing asks for the features with which the dependencies were built.
-    packages = ["--lib", "--package=gossip-python", "--package=gossip-testing"]
+    packages = ["--lib", "--package=gossip-python", "--package=gossip-ffi", "--package=gossip-testing"]
     command = [os.environ.get("CARGO", "cargo"), "build", "--locked", f"--target-dir={build}", *packages, *SETTINGS]
     # Cargo reuses the copies only with the wrapper that has built them.
     variables = {"RUSTC_WRAPPER": str(ROOT / ".cargo/rustc"), **os.environ, "CARGO_INCREMENTAL": "0"}
     subprocess.run(command, cwd=tree, env=variables, check=True)
+    (build / "debug/libgossip.so").rename(tree / "libgossip.so")
     (build / "debug/lib_core.so").rename(tree / MODULE)
     shutil.rmtree(build)
-    return tree / SOURCES
+    return tree
+
+
+def released_package() -> Path:
+    """Returns the folder for PYTHONPATH."""
+    return built_release() / SOURCES
+
+
+def released_library() -> Path:
+    return built_release() / "libgossip.so"
 
 
 if __name__ == "__main__":

@@ -42,6 +42,14 @@ Report = dict[str, Any]
 Map = dict[str, str]
 
 
+def use_own_names() -> None:
+    """In this mount namespace, names come only from the file `NAMES`."""
+    NAMES.touch()
+    (SCRATCH / "nsswitch").write_text("hosts: files\n")
+    for file, place in ((NAMES, "/etc/hosts"), (SCRATCH / "nsswitch", "/etc/nsswitch.conf")):
+        subprocess.run(["mount", "--bind", file, place], check=True)
+
+
 def wait_until(what: str, condition: Callable[[], object]) -> None:
     end, pause = time.monotonic() + DEADLINE, 0.02
     while not condition():

@@ -7,12 +7,9 @@ With --full, every trial has eight workers on each host, more repetitions, and t
 
 import argparse
 import os
-import shlex
 import shutil
-import subprocess
 import sys
 import time
-import tomllib
 import traceback
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -26,9 +23,10 @@ import outages
 import replacing
 import saving
 import starting
+from compiling import compile_program, link_library
 from faults import hosts
 from history import ROOT
-from lab import NAMES, SCRATCH, Lab, kill
+from lab import SCRATCH, Lab, kill, use_own_names
 from release_build import released_package
 
 TRIALS = [trial for part in (mistakes, outages, saving, starting, replacing, operating) for trial in part.TRIALS]
@@ -39,20 +37,9 @@ AT_ONCE = 3
 def compile_programs(library: Path) -> None:
     page = (ROOT / "docs/workers.md").read_text()
     (SCRATCH / "shop.c").write_text(page.split("```c\n")[1].split("```")[0])
-    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-    (SCRATCH / f"libgossip.so.{version.rpartition('.')[0]}").symlink_to(library / "libgossip.so")
-    compiler = [*shlex.split(os.environ.get("CC", "cc")), "-Wall", "-Wextra", "-Werror", f"-I{ROOT}/include"]
+    link_library(library / "libgossip.so", SCRATCH)
     for source in (ROOT / "tests/workers/worker.c", SCRATCH / "shop.c"):
-        linking = [f"-L{library}", f"-Wl,-rpath,{SCRATCH}", "-lgossip"]
-        subprocess.run([*compiler, source, "-o", SCRATCH / source.stem, *linking], check=True)
-
-
-def use_own_names() -> None:
-    """In this mount namespace, names come only from the file `NAMES`."""
-    NAMES.touch()
-    (SCRATCH / "nsswitch").write_text("hosts: files\n")
-    for file, place in ((NAMES, "/etc/hosts"), (SCRATCH / "nsswitch", "/etc/nsswitch.conf")):
-        subprocess.run(["mount", "--bind", file, place], check=True)
+        compile_program(source, SCRATCH)
 
 
 def passes(trial: Callable[[Lab], None], lab: Lab) -> bool:

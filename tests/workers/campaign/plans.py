@@ -1,0 +1,162 @@
+"""A seed decides a deployment and its plan, but not the kernel's timing.
+
+A plan is a text such as "power_cut 2; wait 1; restart 0; wait 20". `wait` and `rest` have a number of seconds. The other
+steps have the number of a host, and are explained in `steps`. A step that doesn't apply does nothing, so any part of a
+plan is a plan.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from random import Random
+
+# How often each step is chosen.
+WEIGHTS = {
+    "reload": 4,
+    "overlap": 3,
+    "restart": 3,
+    "deploy": 2,
+    "hard_deploy": 0.5,
+    "switch_version": 1,
+    "recycle": 4,
+    "kill": 3,
+    "freeze": 1.3,
+    "freeze_all": 0.7,
+    "cron": 3,
+    "rotate": 1,
+    "full_stop": 1,
+    "stop": 1,
+    "crash": 1,
+    "power_cut": 2,
+    "partition": 2,
+    "cut_link": 0.5,
+    "lose": 1.5,
+    "move": 0.5,
+    "wipe": 0.5,
+    "repair": 8,
+}
+BURST_WEIGHTS = WEIGHTS | {
+    "deploy": 7,
+    "crash": 2,
+    "power_cut": 3,
+    "oom": 3,
+    "repair": 1,
+    "full_stop": 0.5,
+    "rotate": 0.5,
+}
+# These last until the host is repaired.
+FAULTS = {"stop", "crash", "power_cut", "partition", "cut_link", "lose", "move", "wipe"}
+# The choices for a step's second number: seconds, or per cent.
+AMOUNTS = {"freeze": [2, 8, 25], "freeze_all": [2, 8, 25], "lose": [3, 3, 30]}
+# Entries of 64 kB that make a file larger than 1 MiB. Such a file lags behind its journals.
+LARGE_MAP = 24
+
+
+@dataclass(frozen=True)
+class Deployment:
+    """Everything that decides a run."""
+
+    name: str
+    seed: int
+    plan: str
+    hosts: int = 3
+    # On each host.
+    workers: int = 2
+    # 0 stands for a majority.
+    min_hosts: int = 0
+    # So many hosts, the last ones, begin with the last release.
+    released_hosts: int = 0
+    # Without it, the step `switch_version` does nothing.
+    is_mixed: bool = False
+    # ARP never fails in a cloud, so a dead host causes no error there.
+    is_cloud: bool = False
+    ballast: int = 0
+    # The journals are deleted before the last start, so a check must fail.
+    deletes_journals: bool = False
+
+    @property
+    def majority(self) -> int:
+        return self.hosts // 2 + 1
+
+
+def _step(rng: Random, name: str, host: int) -> str:
+    return f"{name} {host} {rng.choice(AMOUNTS[name])}" if name in AMOUNTS else f"{name} {host}"
+
+
+def _ordinary_steps(rng: Random, hosts: int, count: int) -> Iterator[str]:
+    broken: list[int] = []
+    for name in rng.choices(list(WEIGHTS), list(WEIGHTS.values()), k=count):
+        host = broken.pop(0) if name == "repair" and broken else rng.randrange(hosts)
+        if name in FAULTS:
+            broken.append(host)
+        yield _step(rng, name, host)
+        yield f"wait {rng.choice([0, 0.2, 1, 1, 2, 3, 5, 8, 12, 25])}"
+
+
+def _bursts(rng: Random, hosts: int, count: int) -> Iterator[str]:
+    """A few steps coincide. During the rest that follows, no further step hides a worker that hangs."""
+    for _ in range(count // 2):
+        for name in rng.choices(list(BURST_WEIGHTS), list(BURST_WEIGHTS.values()), k=rng.choice([2, 3, 4])):
+            yield _step(rng, name, rng.randrange(hosts))
+            yield f"wait {rng.choice([0, 0.1, 0.1, 0.3, 1, 3])}"
+        yield "rest 70"
+        yield from (f"repair {host}" for host in range(hosts) if rng.random() < 0.7)
+        yield "rest 70"
+
+
+def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
+    """Odd seeds have coinciding steps. `hosts` overrides the seed's choice."""
+    rng = Random(seed)
+    chosen_hosts = rng.choice([1, 2, 2, 3, 3, 3, 3, 3, 3, 5])
+    hosts = hosts or chosen_hosts
+    workers = rng.choice([2, 2, 3])
+    is_mixed = rng.random() < 0.25
+    released_hosts = rng.randint(1, max(1, hosts - 1))
+    is_cloud = rng.random() < 0.5
+    ballast = rng.choice([0, 0, LARGE_MAP])
+    make_steps = _bursts if seed % 2 else _ordinary_steps
+    return Deployment(
+        name=str(seed),
+        seed=seed,
+        plan="; ".join(make_steps(rng, hosts, steps)),
+        hosts=hosts,
+        workers=workers,
+        released_hosts=released_hosts if is_mixed else 0,
+        is_mixed=is_mixed,
+        is_cloud=is_cloud,
+        ballast=ballast,
+    )
+
+
+# Histories that random plans seldom have.
+WRITTEN = [
+    Deployment(
+        "reload-beside-silence",
+        seed=0,
+        plan="power_cut 2; wait 2; deploy 0; rest 70; repair 2; rest 70; wait 3; "
+        "freeze 2 25; wait 1; restart 0; restart 1; rest 70; deploy 0; rest 70",
+    ),
+    Deployment(
+        "frozen-seed-port",
+        seed=0,
+        plan="stop 1; freeze_seed_port 0 25; repair 1; rest 70; kill 0; rest 70",
+        hosts=2,
+        workers=3,
+    ),
+    Deployment(
+        "generations-that-never-meet",
+        seed=0,
+        plan="stop 0; cron 0; rest 70; cron 0; rest 70; repair 0; rest 70; restart 0; rest 70; reload 0; rest 70; "
+        "reload 0; rest 70; hard_deploy 0; rest 70",
+        hosts=1,
+        workers=3,
+    ),
+    Deployment(
+        "upgrade-and-rollback",
+        seed=0,
+        plan="switch_version 0; rest 70; power_cut 2; wait 1; switch_version 1; rest 70; repair 2; rest 70; "
+        "switch_version 0; rest 70",
+        released_hosts=3,
+        is_mixed=True,
+    ),
+    Deployment("deleted-journals", seed=0, plan="wait 1", hosts=1, ballast=LARGE_MAP, deletes_journals=True),
+]

@@ -1,0 +1,154 @@
+"""One run. After its plan, everything is repaired and must become calm. Then all processes are killed, and start again."""
+
+import os
+import time
+from collections import Counter
+from collections.abc import Callable
+from pathlib import Path
+
+from .checks import HEALS_WITHIN, REPORTED_WITHIN, Checks
+from .plans import Deployment
+from .rotations import Operator
+from .servers import Cluster, Programs, Worker
+from .steps import Steps
+from .summary import Result
+from .timeline import Timeline, now
+from .traffic import POLL, Traffic
+from .waits import Waits
+
+TICK = 0.1
+# More than this in a calm pool is a leak.
+USE_MAX = {"file descriptors": 80, "threads": 16, "files": 16}
+
+
+class Play:
+    def __init__(self, deployment: Deployment, programs: Programs, log: Path) -> None:
+        self._deployment = deployment
+        self._timeline = Timeline(log)
+        self._cluster = Cluster(deployment, programs, self._timeline)
+        self._traffic = Traffic(self._cluster)
+        self._operator = Operator(self._cluster)
+        self._steps = Steps(self._cluster, self, self._traffic, self._operator)
+        self._checks = Checks(self._cluster)
+        self._waits = Waits(self._cluster)
+        self._counts: Counter[str] = Counter()
+
+    def run(self) -> Result:
+        if self._settle("at the start") and self._add_ballast():
+            self._execute(self._deployment.plan)
+            if self._settle("after the plan"):
+                self._check_calm_pool()
+            self._kill_all_after_writes()
+            self._settle("after the last start")
+        return Result(self._deployment, self._timeline.faults, list(self._waits.starts.values()), dict(self._counts))
+
+    def read_timeline(self) -> None:
+        self._waits.tick(self._operator.is_rotating)
+        for host in self._cluster.hosts:
+            for worker in host.processes:
+                self._checks.observed(worker)
+        for line in self._timeline.new_lines():
+            worker = self._cluster.everyone[line.who]
+            self._counts[line.what] += 1
+            if line.what == "ready":
+                worker.ready = line.at
+            elif line.what == "subscribed":
+                worker.subscribed = line.at
+            self._checks.on_line(worker, line)
+            self._waits.on_line(worker, line)
+            self._operator.on_line(line)
+
+    def wait(self, seconds: float, condition: Callable[[], bool] = lambda: False) -> bool:
+        """Lets the service run until the condition is met, or the time is over."""
+        end = now() + seconds
+        while now() < end and not condition():
+            begun = now()
+            time.sleep(TICK)
+            for host in self._cluster.hosts:
+                host.supervise()
+            self.read_timeline()
+            self._operator.tick()
+            self._traffic.tick(now() - begun)
+        return condition()
+
+    def _execute(self, plan: str) -> None:
+        for step in filter(None, map(str.strip, plan.split(";"))):
+            name, first, *amounts = step.split()
+            if name == "wait":
+                self.wait(float(first))
+            elif name == "rest":
+                self.wait(1)
+                self.wait(float(first), self._have_all_started)
+            else:
+                self._timeline.note("STEP", step)
+                getattr(self._steps, name)(self._cluster.hosts[int(first)], *map(float, amounts))
+                self.read_timeline()
+
+    def _have_all_started(self) -> bool:
+        hosts = [host for host in self._cluster.hosts if self._waits.has_majority(host)]
+        return all(it.ready is not None for host in hosts for it in host.processes)
+
+    def _settle(self, when: str) -> bool:
+        """Repairs everything. All workers must then form one pool without alerts, and have the writes of all disks."""
+        cluster = self._cluster
+        self._execute("; ".join(f"repair {number}" for number in range(len(cluster.hosts))))
+        self.wait(60, lambda: self._operator.is_idle and not any(host.has_frozen_process for host in cluster.hosts))
+        begun, disks = now(), [dict(host.disk) for host in cluster.hosts]
+        size = self._deployment.hosts * self._deployment.workers
+        wanted = {"members": size, "own": size, "lost": 0, "isolated": 0}
+
+        def is_settled(worker: Worker) -> bool:
+            seen = self._checks.observed(worker)
+            return seen.state_at > begun and wanted.items() <= seen.state.items()
+
+        has_settled = self.wait(HEALS_WITHIN + 15, lambda: sum(map(is_settled, cluster.serving)) == size)
+        if not has_settled:
+            states = {it.id: [self._checks.observed(it).state.get(key) for key in wanted] for it in cluster.workers}
+            self._timeline.fault(f"no single pool {when}", f"{list(wanted)}: {states}")
+        settled = now()
+        self.wait(POLL * 3, lambda: all(self._checks.observed(it).state_at > settled + 1 for it in cluster.serving))
+        for worker in cluster.serving:
+            for disk in disks:
+                self._checks.require(f"a write is lost {when}", worker, disk)
+        return has_settled
+
+    def _add_ballast(self) -> bool:
+        count, serving = self._deployment.ballast, self._cluster.serving
+        if count:
+            serving[0].send("ballast", count)
+            if not self.wait(120, lambda: all(self._checks.observed(it).state["ballast"] == count for it in serving)):
+                self._timeline.fault("a write doesn't spread", "the large entries")
+                return False
+            # By the next poll, they are on every disk.
+            self.wait(POLL + count / 100)
+        for host in self._cluster.hosts:
+            host.has_ballast = True
+        return True
+
+    def _check_calm_pool(self) -> None:
+        self._checks.calm = (now() + REPORTED_WITHIN, now() + REPORTED_WITHIN + 10)
+        self.wait(REPORTED_WITHIN + 10)
+        self._checks.check_publications()
+        processes = [f"/proc/{it.process.pid}" for it in self._cluster.serving]
+        used = {
+            "file descriptors": max(len(os.listdir(f"{it}/fd")) for it in processes),
+            "threads": max(len(os.listdir(f"{it}/task")) for it in processes),
+            "files": max(len(os.listdir(host.folder)) for host in self._cluster.hosts),
+        }
+        if any(used[kind] > most for kind, most in USE_MAX.items()):
+            self._timeline.fault("growth", used)
+
+    def _kill_all_after_writes(self) -> None:
+        """Only the journals have these writes."""
+        serving = self._cluster.serving
+        written, end = self._counts["wrote"] + len(serving), now() + 5
+        for worker in serving:
+            self._traffic.put(worker)
+        while self._counts["wrote"] < written and now() < end:
+            time.sleep(0.002)
+            self.read_timeline()
+        self._execute("; ".join(f"crash {number}" for number in range(len(self._cluster.hosts))))
+        if self._deployment.deletes_journals:
+            for host in self._cluster.hosts:
+                for journal in host.folder.glob("*.jnl-*"):
+                    journal.unlink()

@@ -1,0 +1,166 @@
+"""The processes of worker.c, and the servers that keep them running on each host."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+import subprocess
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from lab import KEY, SCRATCH
+
+from .network import Interface, Network
+from .plans import Deployment
+from .timeline import EPOCH, LONG_AGO, Timeline, now
+
+
+@dataclass(frozen=True)
+class Programs:
+    worker: Path
+    # The folder of the last release's library.
+    released: Path
+    log_level: int
+
+
+class Worker:
+    """A worker or a script."""
+
+    def __init__(self, host: Host, is_script: bool = False) -> None:
+        cluster = host.cluster
+        self.host, self.is_script, self.is_released = host, is_script, host.is_released
+        kind = ("script" if is_script else "worker") + ("-released" if self.is_released else "")
+        self.id = f"{host.name}.{kind}{len(cluster.everyone)}"
+        self.begun = now()
+        self.ready: float | None = None
+        self.subscribed: float | None = None
+        self.is_frozen = False
+        self.thaws = LONG_AGO
+        self.is_ending = False
+        self.process = subprocess.Popen(
+            [*host.interface.enter(), cluster.programs.worker, self.id, *["script"] * is_script],
+            env=host.variables(),
+            stdin=subprocess.PIPE,
+            stdout=cluster.timeline.file,
+            bufsize=0,
+        )
+        cluster.everyone[self.id] = self
+        host.processes.append(self)
+
+    def send(self, command: str, argument: object = "-") -> None:
+        assert self.process.stdin
+        # The server notices a process that has ended by itself.
+        with suppress(BrokenPipeError):
+            self.process.stdin.write(f"{command} {argument}\n".encode())
+
+    def end(self) -> None:
+        """It leaves after its last command."""
+        assert self.process.stdin
+        self.is_ending = True
+        self.process.stdin.close()
+
+    def freeze(self, seconds: float) -> None:
+        self.process.send_signal(signal.SIGSTOP)
+        self.is_frozen, self.thaws = True, now() + seconds
+
+
+def kill(workers: Iterable[Worker]) -> None:
+    workers = list(workers)
+    for worker in workers:
+        worker.process.kill()
+    for worker in workers:
+        worker.process.wait()
+        worker.end()
+        worker.host.processes.remove(worker)
+
+
+class Host:
+    """Like the master process of a web server, it keeps `wanted` workers running."""
+
+    def __init__(self, cluster: Cluster, interface: Interface, is_released: bool) -> None:
+        self.cluster, self.interface, self.name = cluster, interface, interface.host_name
+        # Its new processes run the last release.
+        self.is_released = is_released
+        self.wanted = 0
+        # All that haven't exited, the oldest first.
+        self.processes: list[Worker] = []
+        # The time of each key's latest write that must be on this host's disk.
+        self.disk: dict[str, float] = {}
+        self.has_ballast = False
+        # No worker has been ready since its boot.
+        self.is_cold = True
+        self.folder = SCRATCH / self.name
+        self.folder.mkdir(0o700)
+        self.key_file = SCRATCH / f"{self.name}.key"
+        self.key_file.touch(0o600)
+        self.key_file.write_text(KEY + "\n")
+
+    def variables(self) -> dict[str, str]:
+        cluster = self.cluster
+        return {
+            "PATH": os.environ["PATH"],
+            "EPOCH": str(EPOCH),
+            "LOG_LEVEL": str(cluster.programs.log_level),
+            "GOSSIP_SEEDS": ",".join(host.name for host in cluster.hosts),
+            "GOSSIP_MIN_HOSTS": str(cluster.min_hosts),
+            "GOSSIP_KEY_FILE": str(self.key_file),
+            "GOSSIP_MAP_FILE": str(self.folder / "shop.map"),
+            **({"LD_LIBRARY_PATH": str(cluster.programs.released)} if self.is_released else {}),
+        }
+
+    @property
+    def workers(self) -> list[Worker]:
+        """Those that are meant to go on, which no script is."""
+        return [it for it in self.processes if not it.is_ending]
+
+    @property
+    def has_frozen_process(self) -> bool:
+        return any(it.is_frozen for it in self.processes)
+
+    @property
+    def has_ready_worker(self) -> bool:
+        return any(it.ready is not None and not it.is_frozen for it in self.workers)
+
+    def reaches(self, other: Host) -> bool:
+        return self.interface.reaches(other.interface)
+
+    def seed_port_holders(self) -> list[Worker]:
+        pids = re.findall(r"pid=(\d+)", self.interface.run("ss", "-Hnlup", "sport = :7946")) if self.workers else []
+        return [it for it in self.workers if str(it.process.pid) in pids]
+
+    def supervise(self) -> None:
+        for worker in list(self.processes):
+            status = worker.process.poll()
+            if status is not None:
+                worker.end()
+                self.processes.remove(worker)
+                # With 1, the worker has reported its error.
+                if status not in (0, 1):
+                    self.cluster.timeline.fault("a worker has crashed", f"{worker.id} has ended with {status}")
+            elif worker.is_frozen and now() > worker.thaws:
+                worker.process.send_signal(signal.SIGCONT)
+                worker.is_frozen = False
+        for _ in range(self.wanted - sum(not it.is_script for it in self.processes)):
+            Worker(self)
+
+
+class Cluster:
+    def __init__(self, deployment: Deployment, programs: Programs, timeline: Timeline) -> None:
+        self.deployment, self.programs, self.timeline = deployment, programs, timeline
+        self.min_hosts = deployment.min_hosts or deployment.majority
+        # All processes of the run, by their ids.
+        self.everyone: dict[str, Worker] = {}
+        interfaces = Network(deployment.hosts, deployment.is_cloud).interfaces
+        first_released = deployment.hosts - deployment.released_hosts
+        self.hosts = [Host(self, it, number >= first_released) for number, it in enumerate(interfaces)]
+
+    @property
+    def workers(self) -> list[Worker]:
+        return [worker for host in self.hosts for worker in host.workers]
+
+    @property
+    def serving(self) -> list[Worker]:
+        return [it for it in self.workers if it.subscribed is not None and not it.is_frozen]

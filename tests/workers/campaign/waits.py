@@ -1,0 +1,83 @@
+"""Measures how long each new worker waits, and checks the time to ready that workers.md promises."""
+
+from dataclasses import dataclass
+
+from .servers import Cluster, Host, Worker
+from .timeline import Line, now
+
+# `ready_timeout` and 2 s
+READY_WITHIN = 12
+
+
+@dataclass
+class Start:
+    """The start of a worker that runs today's library."""
+
+    worker: str
+    begun: float
+    # Since when its host has had a healthy majority.
+    majority_since: float | None
+    # A ready worker has been within reach, and its map has been enough, ever since the start.
+    is_beside_ready_worker: bool
+    # Its longest wait beside a healthy majority.
+    waited: float = 0
+    is_ready: bool = False
+    why: str = ""
+
+
+class Waits:
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self.starts: dict[Worker, Start] = {}
+
+    def has_majority(self, host: Host) -> bool:
+        """Whether the host reaches a majority, including itself, on which workers run."""
+
+        def is_healthy(other: Host) -> bool:
+            running = [it for it in other.workers if not it.is_frozen]
+            # The last release doesn't promise that its new workers get anywhere.
+            return any(it.ready is not None or not it.is_released for it in running)
+
+        others = sum(it is not host and host.reaches(it) and is_healthy(it) for it in self._cluster.hosts)
+        return 1 + others >= self._cluster.deployment.majority
+
+    def _reaches_ready_worker(self, host: Host) -> bool:
+        return any(host.reaches(it) and it.has_ready_worker for it in self._cluster.hosts)
+
+    def _is_promised(self, host: Host) -> bool:
+        may_miss_only_copy = host.has_frozen_process and not self._reaches_ready_worker(host)
+        return self.has_majority(host) and not may_miss_only_copy
+
+    def on_line(self, worker: Worker, line: Line) -> None:
+        start = self.starts.get(worker)
+        if start and line.what == "waits":
+            start.why = line.details
+        elif start and line.what == "ready":
+            self._measure(start, line.at)
+            start.is_ready = True
+
+    def tick(self, is_rotating: bool) -> None:
+        """Call it for each new worker before any later line is read."""
+        for host in self._cluster.hosts:
+            for worker in host.processes:
+                if worker.ready is None and not worker.is_released:
+                    # A worker that a rotation leaves behind waits for the operator.
+                    self._follow(worker, self._is_promised(host) and not is_rotating and not worker.is_frozen)
+
+    def _follow(self, worker: Worker, is_promised: bool) -> None:
+        if worker not in self.starts:
+            self.starts[worker] = Start(worker.id, worker.begun, worker.begun, is_beside_ready_worker=True)
+        start = self.starts[worker]
+        start.is_beside_ready_worker &= is_promised and self._reaches_ready_worker(worker.host)
+        if not is_promised or worker.is_ending and not worker.is_script:
+            start.majority_since = None
+        elif start.majority_since is None:
+            start.majority_since = now()
+        # The worker may have become ready since the timeline was read.
+        self._measure(start, now() - 0.5)
+
+    def _measure(self, start: Start, until: float) -> None:
+        if start.majority_since is not None:
+            start.waited = max(start.waited, until - start.majority_since)
+        if start.waited > READY_WITHIN and self._cluster.min_hosts >= self._cluster.deployment.majority:
+            self._cluster.timeline.fault("unready beside a healthy majority", f"{start.worker}: {start.why}")

@@ -1,0 +1,129 @@
+"""Plays random plans of reloads, kills and network faults against workers in C. It needs root.
+
+    python3 tests/workers/run_campaign.py target/debug                 the fixed seeds and the written plans
+    python3 tests/workers/run_campaign.py target/debug --fresh 40      so many random seeds
+    python3 tests/workers/run_campaign.py target/debug 17 18           these seeds, or written plans by their names
+    python3 tests/workers/run_campaign.py target/debug 17 --plan 'power_cut 2; wait 1; restart 0; wait 20'
+
+The last form replays or shrinks a plan. Each run leaves its plan and all lines of its workers in target/tests/campaign.
+"""
+
+import argparse
+import os
+import pickle
+import random
+import shutil
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+
+sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("bench", "tests/compat")]
+
+from campaign import plans
+from campaign.plans import Deployment
+from campaign.play import Play
+from campaign.servers import Programs
+from campaign.summary import Result, figures
+from compiling import compile_program, link_library
+from faults import hosts
+from history import TARGET
+from lab import use_own_names
+from release_build import released_library
+
+# Between them, they have both kinds of plan, packet loss, a large map and hosts with the last release.
+FIXED_SEEDS = [9, 26, 27, 32]
+FIXED_STEPS = 10
+STEPS = 24
+# The checks have deadlines, so other jobs on the machine must not delay the workers.
+NICENESS = -10
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("library", type=Path, help="the folder of libgossip.so")
+    parser.add_argument("names", nargs="*", help="seeds, or names of written plans")
+    parser.add_argument("--fresh", type=int, default=0, help="adds so many random seeds")
+    parser.add_argument("--at-once", type=int, default=10, help="the number of runs side by side; they mostly wait")
+    parser.add_argument("--out", type=Path, default=TARGET / "tests/campaign")
+    parser.add_argument("--log-level", type=int, default=3, help="the workers' GOSSIP_LOG_* as a number")
+    parser.add_argument("--steps", type=int, help=f"the length of a random plan; {STEPS} unless the seeds are fixed")
+    overriding = parser.add_argument_group("overriding the seed's choices")
+    overriding.add_argument("--plan")
+    overriding.add_argument("--hosts", type=int, default=0)
+    overriding.add_argument("--workers", type=int)
+    overriding.add_argument("--min-hosts", type=int, help="below a majority, waits are only measured")
+    overriding.add_argument("--ballast", type=int, help="the number of entries of 64 kB")
+    overriding.add_argument("--released-hosts", type=int)
+    overriding.add_argument("--delete-journals", action="store_true", default=None, dest="deletes_journals")
+    return parser.parse_intermixed_args()
+
+
+def choose(options: argparse.Namespace) -> list[Deployment]:
+    written = {deployment.name: deployment for deployment in plans.WRITTEN}
+    first = random.randrange(1000, 1 << 31)
+    names, steps = [*options.names, *map(str, range(first, first + options.fresh))], STEPS
+    if not names:
+        names, steps = [*map(str, FIXED_SEEDS), *written], FIXED_STEPS
+    if unknown := [name for name in names if name not in written and not name.isdigit()]:
+        sys.exit(f"{unknown[0]} is neither a seed nor one of these plans: {', '.join(written)}")
+    chosen = [written.get(name) or plans.from_seed(int(name), options.steps or steps, options.hosts) for name in names]
+    fields = ("plan", "workers", "min_hosts", "ballast", "released_hosts", "deletes_journals")
+    changes = {field: getattr(options, field) for field in fields if getattr(options, field) is not None}
+    return [replace(deployment, **changes) for deployment in chosen]
+
+
+def build(options: argparse.Namespace, folder: Path, needs_release: bool) -> Programs:
+    shutil.rmtree(folder, ignore_errors=True)
+    link_library(options.library.resolve() / "libgossip.so", folder)
+    if needs_release:
+        link_library(released_library(), folder / "released")
+    worker = compile_program(Path(__file__).with_name("campaign") / "worker.c", folder)
+    return Programs(worker, folder / "released", options.log_level)
+
+
+def play_here(request: Path) -> None:
+    """Plays the run that this file describes, in namespaces of its own, and replaces the file with the result."""
+    hosts.enter()
+    use_own_names()
+    os.nice(NICENESS)
+    deployment, programs = pickle.loads(request.read_bytes())
+    request.write_bytes(pickle.dumps(Play(deployment, programs, request.with_suffix(".log")).run()))
+
+
+def play_apart(deployment: Deployment, programs: Programs, folder: Path) -> Result:
+    request = folder / f"{deployment.name}.pickle"
+    request.with_suffix(".plan").write_text(f"{deployment}\n")
+    request.write_bytes(pickle.dumps((deployment, programs)))
+    status = subprocess.run([sys.executable, __file__, "--play", request]).returncode
+    result: Result
+    if status == 0:
+        result = pickle.loads(request.read_bytes())
+    else:
+        result = Result(deployment, {"the campaign itself has failed": f"with the status {status}"}, [], {})
+    print(result.describe() + ("" if result.is_right else f"\n    see {request.with_suffix('.log')}"), flush=True)
+    return result
+
+
+def main() -> int:
+    if sys.argv[1:2] == ["--play"]:
+        play_here(Path(sys.argv[2]))
+        return 0
+    options = parse()
+    deployments = choose(options)
+    if os.geteuid() != 0 or not all(map(shutil.which, hosts.TOOLS)):
+        print(f"SKIPPED campaign: needs root, {', '.join(hosts.TOOLS.values())}")
+        return 0
+    folder = options.out.resolve()
+    programs = build(options, folder / "programs", any(it.is_mixed or it.released_hosts for it in deployments))
+    with ThreadPoolExecutor(options.at_once) as threads:
+        results = list(threads.map(lambda deployment: play_apart(deployment, programs, folder), deployments))
+    failed = sum(not result.is_right for result in results)
+    print(figures(results))
+    print(f"{len(results) - failed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
