@@ -46,6 +46,8 @@ class Worker:
             stdin=subprocess.PIPE,
             stdout=cluster.timeline.file,
             bufsize=0,
+            # With autogroups, the scheduler divides the CPU time among sessions before it looks at nice values (sched(7)).
+            start_new_session=True,
         )
         cluster.everyone[self.id] = self
         host.processes.append(self)
