@@ -61,6 +61,7 @@ PORTABLE = {
 }
 
 WORKERS = [PYTHON, "tests/workers/run.py", str(TARGET / "debug")]
+CAMPAIGN = [PYTHON, "tests/workers/run_campaign.py", str(TARGET / "debug")]
 
 
 def make(*words: str) -> list[str]:
@@ -161,6 +162,8 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "mixed-workers", [PYTHON, "tests/compat/mixed_workers.py"], stage=1, seconds=10)
     # One of its trials needs the build of the last release.
     yield Job("compat", "workers", WORKERS, stage=1, lane="calm", seconds=30)
+    # Its runs mostly wait.
+    yield Job("compat", "campaign", CAMPAIGN, stage=1, seconds=110)
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
     short = make("bench", "SHORT=1", "CASE=memory idle headers publish rooms subscriptions workers mapredis")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
@@ -224,6 +227,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
         Job("core", "planted", make("planted"), environment=OPTIMISED),
         Job("bench", "overload-table", make("overload-table")),
         Job("compat", "workers-full", [*WORKERS, "--full"]),
+        Job("compat", "fresh-campaign", [*CAMPAIGN, "--fresh", "40", "--at-once", "20"]),
         Job("compat", "former", make("test-compat")),
         Job("compat", "upgrade", make("test-upgrade")),
         Job("project", "platforms", [PYTHON, "tests/platforms.py"], may_skip=True),

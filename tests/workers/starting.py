@@ -1,5 +1,6 @@
 """Workers start while others are outdated, down, frozen or foreign."""
 
+import random
 import time
 
 from lab import NAMES, Host, Lab, Process, kill, ready, refused, stop, wait_until
@@ -63,32 +64,32 @@ def the_other_hosts_are_down(lab: Lab) -> None:
     lab.expect_one_pool()
 
 
-def freeze_seed_holder(lab: Lab, host: Host) -> Process:
-    host.workers[0].do("put flag on")
+def a_frozen_seed_port_on_this_host(lab: Lab) -> None:
+    [host] = lab.make(1)
+    ready(lab.start(host), {})[0].do("put flag on")
     lab.expect_one_pool(map=MAP)
     holder = host.seed_holder()
     holder.freeze()
-    return holder
-
-
-def a_frozen_seed_port_on_this_host(lab: Lab) -> None:
-    [host] = lab.make(1)
-    ready(lab.start(host), {})
-    holder = freeze_seed_holder(lab, host)
     ready([host.worker()], MAP)[0].do("put flag off")
     holder.resume()
     lab.expect_one_pool(map={"flag": "off"})
 
 
-def a_frozen_seed_port_on_the_only_other_host(lab: Lab) -> None:
-    first, second = lab.make(2)
-    shorten_ready_timeout(lab)
-    ready(lab.start(first), {})
-    lab.settings = []
-    holder = freeze_seed_holder(lab, first)
-    ready(lab.start(second), MAP)
-    holder.resume()
-    lab.expect_one_pool()
+def a_source_behind_a_slow_link(lab: Lab) -> None:
+    """The new worker has the map of a ready neighbour at once. The other host needs 3 s for its first large response."""
+    near, far = lab.make(2, GOSSIP_MAP_FILE="shop.map")
+    # Each host becomes ready by itself, and the ready worker doesn't look for the other host.
+    [neighbour] = ready([near.worker(GOSSIP_SEEDS=near.address)], {})
+    [source] = ready([far.worker(GOSSIP_SEEDS=far.address)], {})
+    neighbour.do("put flag on")
+    entries = {f"large{number}": random.Random(number).randbytes(2000).hex() for number in range(300)}
+    for key, value in entries.items():
+        source.do(f"put {key} {value}")
+    far.run("tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "2mbit", "burst", "16k", "latency", "100ms")
+    begun = time.monotonic()
+    found = near.worker().report()["map"]
+    lab.figures.append(f"ready after {time.monotonic() - begun:.1f} s")
+    assert len(found) == len(entries | MAP), f"the new worker has started with {len(found)} entries"
 
 
 def two_applications(lab: Lab) -> None:
@@ -142,7 +143,7 @@ TRIALS = [
     an_outdated_host_starts_first,
     the_other_hosts_are_down,
     a_frozen_seed_port_on_this_host,
-    a_frozen_seed_port_on_the_only_other_host,
+    a_source_behind_a_slow_link,
     two_applications,
     a_headless_service,
 ]
