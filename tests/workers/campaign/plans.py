@@ -123,7 +123,8 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
         released_hosts=released_hosts if is_mixed else 0,
         is_mixed=is_mixed,
         is_cloud=is_cloud,
-        ballast=ballast,
+        # The tests' build of the last release is unoptimised, and would need seconds to encrypt a large map.
+        ballast=0 if is_mixed else ballast,
     )
 
 
