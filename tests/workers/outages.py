@@ -27,27 +27,6 @@ def the_last_host_reloads(lab: Lab) -> None:
     refused(other.worker(timeout=2), "TIMEOUT", "min_hosts")
 
 
-def the_survivor_of_two_hosts_restarts_at_once(lab: Lab) -> None:
-    survivor, dead = lab.make(2, GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
-    ready(lab.start(survivor, dead), {})
-    dead.workers[0].do("put flag on")
-    lab.expect_one_pool(map=MAP)
-    dead.fall_silent()
-    kill(dead.workers)
-    stop(survivor.workers)
-    ready(lab.start(survivor), MAP)
-
-
-def a_host_that_stops_first_waits(lab: Lab) -> None:
-    first, second = lab.make(2, GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
-    ready(lab.start(first, second), {})
-    lab.expect_one_pool()
-    stop(first.workers)
-    second.workers[0].do("put flag on")
-    second.fall_silent()
-    refused(first.worker(timeout=4), "TIMEOUT", "min_hosts")
-
-
 def the_mark_of_the_last_host_ends(lab: Lab) -> None:
     def reboot(file: Path, _: bytes) -> None:
         note = file.with_name("shop.map.last")
@@ -126,8 +105,6 @@ def a_seed_host_crashes(lab: Lab) -> None:
 TRIALS: list[Callable[[Lab], None]] = [
     a_seed_host_crashes,
     the_last_host_reloads,
-    the_survivor_of_two_hosts_restarts_at_once,
-    a_host_that_stops_first_waits,
     the_mark_of_the_last_host_ends,
     a_host_boots_before_its_network,
     a_host_boots_with_only_its_second_network,

@@ -60,6 +60,27 @@ def a_saver_is_frozen_during_a_save(lab: Lab) -> None:
     host.script({"flag": "third"})
 
 
+def scripts_and_generations_that_never_meet(lab: Lab) -> None:
+    [host] = lab.make(1)
+    host.variables = {"GOSSIP_MAP_FILE": "shop.map"}
+    host.script({}, "put flag on", "put old x")
+    old = ready(lab.start(host), {"flag": "on", "old": "x"})
+    old[0].do("put flag off")
+    old[-1].do("delete old")
+    stop(old)
+    old = ready(lab.start(host), {"flag": "off"})
+    # gunicorn ends its old workers while the new ones start.
+    for generation in range(10 if lab.is_full else 2):
+        old[-1].do(f"put flag {generation}")
+        lab.expect(map={"flag": str(generation)})
+        new = lab.start(host)
+        stop(old)
+        old = ready(new, {"flag": str(generation)})
+    lab.expect_one_pool()
+    stop(old)
+    lab.assert_quiet()
+
+
 def eight_workers_write_as_much_as_one(lab: Lab) -> None:
     """Two hosts of one pool save the same changes."""
     one, eight = lab.make(2, GOSSIP_MAP_FILE="shop.map")
@@ -79,5 +100,6 @@ TRIALS = [
     a_saver_is_frozen_during_a_save,
     a_saver_is_killed_during_a_save,
     all_are_killed_during_a_save,
+    scripts_and_generations_that_never_meet,
     eight_workers_write_as_much_as_one,
 ]

@@ -144,12 +144,11 @@ WRITTEN = [
         workers=3,
     ),
     Deployment(
-        "generations-that-never-meet",
+        "survivor-of-two",
         seed=0,
-        plan="stop 0; cron 0; rest 70; cron 0; rest 70; repair 0; rest 70; restart 0; rest 70; reload 0; rest 70; "
-        "reload 0; rest 70; hard_deploy 0; rest 70",
-        hosts=1,
-        workers=3,
+        plan="power_cut 1; wait 2; restart 0; expect_ready 0; repair 1; rest 70; wait 2; "
+        "stop 0; wait 2; power_cut 1; repair 0; expect_waiting 0",
+        hosts=2,
     ),
     Deployment(
         "upgrade-and-rollback",

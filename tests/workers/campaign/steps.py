@@ -9,6 +9,7 @@ from typing import Protocol
 from .rotations import Operator
 from .servers import Cluster, Host, Worker, kill
 from .traffic import Traffic
+from .waits import READY_WITHIN
 
 
 class Clock(Protocol):
@@ -78,6 +79,8 @@ class Steps:
             worker.freeze(seconds)
 
     def freeze_seed_port(self, host: Host, seconds: float = 8) -> None:
+        if host.workers and not self._clock.wait(10, lambda: bool(host.seed_port_holders())):
+            self._cluster.timeline.fault("no worker has the seed port", host.name)
         for worker in host.seed_port_holders():
             worker.freeze(seconds)
 
@@ -156,6 +159,16 @@ class Steps:
                 self._cluster.timeline.note("STEP", f"{step.__name__} {hosts.index(host)}")
                 step(host)
                 self._clock.wait(self._rng.choice([0, 0, 1, 4]))
+
+    def expect_ready(self, host: Host) -> None:
+        """For written plans: the host must serve, even without a majority."""
+        if not self._clock.wait(READY_WITHIN, lambda: host.has_ready_worker):
+            self._cluster.timeline.fault("the last host doesn't serve", host.name)
+
+    def expect_waiting(self, host: Host) -> None:
+        """For written plans: the host may be outdated, and must not serve."""
+        if self._clock.wait(READY_WITHIN, lambda: host.has_ready_worker):
+            self._cluster.timeline.fault("a host that may be outdated serves alone", host.name)
 
     def repair(self, host: Host) -> None:
         """Ends the host's faults, and every `cut_link`."""

@@ -32,6 +32,8 @@ class Timeline:
         self.file = path.open("a", buffering=1)
         self._reader = path.open(errors="replace")
         self._unfinished = ""
+        # The lines from before this time have been read.
+        self.read_until = LONG_AGO
         # The first fault of each kind.
         self.faults: dict[str, str] = {}
 
@@ -45,6 +47,7 @@ class Timeline:
 
     def new_lines(self) -> Iterator[Line]:
         """The lines of workers since the last call."""
+        self.read_until = now()
         *lines, self._unfinished = (self._unfinished + self._reader.read()).split("\n")
         for line in lines:
             at, who, what, *details = line.split(" ", 3)

@@ -73,8 +73,8 @@ class Waits:
             start.majority_since = None
         elif start.majority_since is None:
             start.majority_since = now()
-        # The worker may have become ready since the timeline was read.
-        self._measure(start, now() - 0.5)
+        # The worker may have become ready since then.
+        self._measure(start, self._cluster.timeline.read_until)
 
     def _measure(self, start: Start, until: float) -> None:
         if start.majority_since is not None:

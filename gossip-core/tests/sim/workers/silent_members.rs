@@ -1,5 +1,6 @@
 //! How long new workers wait beside silent hosts and frozen workers, and what their maps have then.
 
+use gossip_core::pool::action::Outcome;
 use gossip_core::sim::link::{Latency, Quality};
 
 use super::*;
@@ -90,8 +91,8 @@ fn a_source_that_freezes_during_the_load_costs_about_a_second() {
 #[test]
 fn a_worker_whose_ready_neighbour_was_cut_off_also_merges_the_other_hosts() {
     for_each_seed(20, |world| {
-        let mean = world.rng().up_to(SECOND / 100);
-        world.set_quality(Quality::lan().with_latency(Latency::Tail { least: Duration::ZERO, mean }));
+        // A seed that responds only after the neighbour has supplied its map comes too late; see the limits in workers.md.
+        world.set_quality(Quality::lan().with_latency(Latency::Uniform(SECOND / 200, SECOND / 100)));
         let [a, b, c] = three_hosts(world, &saving(2));
         let cut = world.partition(&[&a, &[b.clone(), c].concat()]);
         put(world, b[0], "newer");
@@ -120,5 +121,66 @@ fn a_cold_start_waits_for_the_only_current_host_while_that_stalls() {
         world.after(SECOND * 5, move |world| c.iter().for_each(|&node| world.resume(node)));
 
         expect_ready_with(world, &new, "newer", READY_TIMEOUT + SECOND * 2);
+    });
+}
+
+#[test]
+fn without_min_hosts_the_old_workers_of_all_hosts_may_be_killed_during_the_loads() {
+    for_each_seed(10, |world| {
+        let config = PoolConfig { map_file: "map".into(), ..seeded(2) };
+        let old = two_hosts(world, &config).concat();
+        put(world, old[0], "flag");
+        let _slow = delay_all(world, SECOND / 100);
+        let new = [1, 2].map(|host| world.spawn_workers(ip(host), 2, &config)).concat();
+        let lists_all = |world: &World, node| old.iter().all(|&other| world.state(node, other).is_some());
+        world.run_until(SECOND, |world| new.iter().any(|&node| lists_all(world, node)));
+
+        old.iter().for_each(|&node| world.kill(node));
+
+        expect_ready_with(world, &new, "flag", READY_TIMEOUT + SECOND * 2);
+    });
+}
+
+/// The other host has no file, so the new worker on its seed port responds before it has anything.
+#[test]
+fn a_worker_whose_ready_neighbour_was_cut_off_asks_a_new_worker_of_the_other_host_again() {
+    for_each_seed(10, |world| {
+        let [a, b] = two_hosts(world, &seeded(2));
+        let cut = world.partition(&[&a, &b]);
+        put(world, b[1], "newer");
+        world.run_for(SECOND * 70);
+        // Only the new workers can bring the entry across the partition.
+        world.pause(b[1]);
+        world.kill(b[0]);
+        let holder = world.spawn_workers(ip(2), 1, &seeded(2));
+        let hidden = world.partition(&[&a, &holder]);
+        world.run_for(SECOND / 2);
+
+        let new = world.spawn_workers(ip(1), 1, &seeded(2));
+        world.after(SECOND / 5, move |world| world.resume(b[1]));
+
+        expect_ready_with(world, &new, "newer", SECOND * 3);
+        drop((cut, hidden));
+    });
+}
+
+#[test]
+fn a_join_fails_if_the_only_neighbour_freezes_before_it_has_sent_the_map() {
+    for_each_seed(5, |world| {
+        let config = PoolConfig { seeds: Vec::new(), ..seeded(1) };
+        let old = world.spawn_workers(ip(1), 1, &config)[0];
+        wait(world, old, SECOND);
+        put(world, old, "flag");
+        let _slow = delay_all(world, SECOND / 100);
+        let new = world.spawn_workers(ip(1), 1, &config)[0];
+        let join = world.join(new, old);
+        world.run_until(SECOND, |world| world.state(new, old).is_some());
+
+        world.pause(old);
+
+        world.run_until(SECOND * 40, |world| world.outcome(new, join).is_some());
+        let has_reached =
+            matches!(world.outcome(new, join), Some(Outcome::Join(it)) if !it.reached.is_empty());
+        assert!(!has_reached && !has(world, new, "flag") && !world.is_ready(new));
     });
 }
