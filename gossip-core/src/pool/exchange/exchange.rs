@@ -58,7 +58,7 @@ pub struct Exchange {
     gave_up: bool,
     /// The latest request was a message of the shared map.
     is_map: bool,
-    /// The earliest time of the next [`ExchangeNews::MapArriving`].
+    /// When the next part of a response of the shared map is worth reporting.
     progress_due: Time,
     /// When an outbound exchange began to connect.
     begun: Time,
@@ -565,7 +565,7 @@ impl Exchange {
             matches!(self.stage, ExchangeStage::Awaiting(Expected::Ack { of: AckFor::Map, .. }));
         if is_response && now >= self.progress_due {
             self.progress_due = now + PROGRESS_INTERVAL;
-            self.news.push_back(ExchangeNews::MapArriving);
+            self.news.push_back(ExchangeNews::NextBegun);
         }
     }
 

@@ -133,7 +133,8 @@ pub enum PaddingNews {
 pub enum ExchangeNews {
     /// A peer has begun a push/pull. The machine drops it if there are too many.
     PushPullBegun,
-    /// The connection was idle, and a part of the peer's next request has come.
+    /// The connection was idle, and a part of the peer's next request has come. An outbound exchange reports the parts of a
+    /// response of the shared map in this way, so that a slow peer doesn't count as silent.
     NextBegun,
     /// The peer's state. An inbound exchange now waits for [`Exchange::handle_answer`](super::Exchange::handle_answer).
     RemoteState(RemoteState),
@@ -163,9 +164,6 @@ pub enum ExchangeNews {
     MapAsked(Bytes),
     /// The response to a message of the shared map. The connection is idle, and may be used again.
     MapAnswered(Bytes),
-    /// A part of that response has arrived, so the peer is slow rather than silent.
-    #[doc(hidden)]
-    MapArriving,
     /// The request of a comparison of broadcasts. The exchange waits for
     /// [`Exchange::handle_answer`](super::Exchange::handle_answer).
     RowsAsked(Bytes),
