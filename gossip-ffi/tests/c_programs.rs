@@ -211,6 +211,11 @@ fn stats_and_metrics() {
 }
 
 #[test]
+fn metrics_of_a_host() {
+    passes("host_metrics");
+}
+
+#[test]
 fn doctor() {
     passes("doctor");
 }

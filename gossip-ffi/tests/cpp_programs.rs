@@ -157,6 +157,12 @@ fn connect() {
 
 #[test]
 #[ignore = "slow"]
+fn host_metrics() {
+    passes("host_metrics");
+}
+
+#[test]
+#[ignore = "slow"]
 fn headers() {
     passes("headers");
 }

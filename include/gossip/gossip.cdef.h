@@ -1179,6 +1179,11 @@ gossip_status_t gossip_pool_metrics_text(const gossip_pool_t *pool,
                                          char *buf,
                                          size_t cap,
                                          size_t *len);
+gossip_status_t gossip_pool_host_metrics(const gossip_pool_t *pool,
+                                         int32_t timeout_ms,
+                                         char *buf,
+                                         size_t cap,
+                                         size_t *len);
 size_t gossip_stats_len(const gossip_stats_t *stats);
 gossip_status_t gossip_stats_at(const gossip_stats_t *stats,
                                 size_t index,

@@ -261,8 +261,8 @@
 //     gossip_diagnosis_is_healthy gossip_diagnosis_finding_count gossip_diagnosis_finding_at
 //     gossip_diagnosis_check_count gossip_diagnosis_check_at gossip_diagnosis_free
 // Counters and metrics
-//     gossip_stats gossip_pool_stats gossip_metrics_text gossip_pool_metrics_text gossip_stats_len
-//     gossip_stats_at gossip_stats_find gossip_stats_free
+//     gossip_stats gossip_pool_stats gossip_metrics_text gossip_pool_metrics_text
+//     gossip_pool_host_metrics gossip_stats_len gossip_stats_at gossip_stats_find gossip_stats_free
 // Logging
 //     gossip_set_log gossip_log_stats gossip_set_log_queue gossip_log_level_name
 //     gossip_record_level gossip_record_target gossip_record_message gossip_record_fields
@@ -1772,7 +1772,8 @@ gossip_status_t gossip_pool_set_ack_payload(const gossip_pool_t *pool,
                                             gossip_error_t **err);
 
 /// Makes all members forget a lost member that won't return: they list it as left and stop trying
-/// to reconnect. A member that still responds stays. `name` may contain any bytes.
+/// to reconnect. A member that still responds stays. `name` may contain any bytes. The IP address
+/// of a host stands for all its members. A worker's further pools follow its first one.
 ///
 /// Memory: copies the name. Threads: any. Blocks: no.
 /// Status: NULL_ARG, NOT_FOUND if this node neither lists a member of that name nor tries to
@@ -4005,6 +4006,21 @@ gossip_status_t gossip_metrics_text(const gossip_t *node,
 /// Status: NULL_ARG, FORKED, BUFFER_TOO_SMALL.
 GOSSIP_API
 gossip_status_t gossip_pool_metrics_text(const gossip_pool_t *pool,
+                                         char *buf,
+                                         size_t cap,
+                                         size_t *len);
+
+/// Writes the metrics of this pool from all workers on this host, each with its port as the label
+/// `worker`. Serve this text if several workers share one HTTP port. It works before the pool is
+/// ready. A worker is left out if it doesn't answer within `timeout_ms`, for which 1000 is enough,
+/// or if it runs version 0.1.7 or older. A call after BUFFER_TOO_SMALL asks the workers again, so
+/// allow 64 KiB for each worker, and 4 KiB for each of its topics.
+///
+/// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
+/// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
+GOSSIP_API
+gossip_status_t gossip_pool_host_metrics(const gossip_pool_t *pool,
+                                         int32_t timeout_ms,
                                          char *buf,
                                          size_t cap,
                                          size_t *len);

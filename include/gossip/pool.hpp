@@ -471,6 +471,7 @@ public:
     }
 
     /// Makes all members forget a lost member that won't return. A member that still responds stays.
+    /// The IP address of a host stands for all its members.
     ///
     /// Errors: not_found.
     void forget(bytes name, on_error fail GOSSIP_HPP_OR_THROW) const
@@ -1334,6 +1335,22 @@ public:
     std::string metrics_text(on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return detail::read_text(fail, gossip_pool_metrics_text, c_handle());
+    }
+
+    /// The metrics of this pool from all workers on this host, each with its port as the label `worker`. It
+    /// works before the pool is ready. A worker that doesn't answer in time, or runs version 0.1.7 or older,
+    /// is left out.
+    ///
+    /// Blocks: up to `timeout`, and once more for a text above 16 MiB. Errors: invalid_state before the start.
+    std::string host_metrics(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::read_host_metrics(fail, c_handle(), timeout);
+    }
+
+    /// The same with a timeout of one second.
+    std::string host_metrics(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::read_host_metrics(fail, c_handle(), milliseconds(1000));
     }
 
     /// Stops this pool without leaving, waits for its callbacks, and releases its delegate.

@@ -426,6 +426,18 @@ template <class Call, class... Arguments> std::string read_text(on_error &fail, 
     return text;
 }
 
+/// Unlike `read_text`, it begins with a large buffer, because a second try would wait for a frozen worker again.
+/// Untouched pages cost no memory.
+inline std::string read_host_metrics(on_error &fail, const gossip_pool_t *pool, milliseconds timeout)
+{
+    for (std::size_t cap = std::size_t{16} << 20, len = 0;; cap = 2 * len) {
+        const std::unique_ptr<char[]> text(new char[cap]);
+        const gossip_status_t status = gossip_pool_host_metrics(pool, c_timeout(timeout), text.get(), cap, &len);
+        if (status != GOSSIP_ERR_BUFFER_TOO_SMALL)
+            return fail.ok(status) ? std::string(text.get(), len) : std::string();
+    }
+}
+
 /// Reads a list with `call(arguments..., array, cap, count)`, and retries if it has grown.
 template <class Element, class Call, class... Arguments>
 std::vector<Element> read_list(on_error &fail, Call call, Arguments... arguments)

@@ -282,7 +282,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_set_ack_payload(
 }
 
 /// Makes all members forget a lost member that won't return: they list it as left and stop trying
-/// to reconnect. A member that still responds stays. `name` may contain any bytes.
+/// to reconnect. A member that still responds stays. `name` may contain any bytes. The IP address
+/// of a host stands for all its members. A worker's further pools follow its first one.
 ///
 /// Memory: copies the name. Threads: any. Blocks: no.
 /// Status: NULL_ARG, NOT_FOUND if this node neither lists a member of that name nor tries to

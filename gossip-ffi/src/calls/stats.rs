@@ -8,6 +8,7 @@ use gossip_core::{Gossip, QueueStats};
 use crate::boundary::entry::{cancellable, uncancellable};
 use crate::boundary::pointers::{fill_text, write_handle};
 use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::calls::node::{gossip_t, node_of};
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::stats::gossip_stats_t;
@@ -79,6 +80,29 @@ pub unsafe extern "C-unwind" fn gossip_pool_metrics_text(
 ) -> gossip_status_t {
     uncancellable(None, || {
         let metrics = pool_of(pool)?.metrics();
+        // SAFETY: the header's rule for buffers.
+        unsafe { fill_text(metrics.as_bytes(), buf, cap, len) }
+    })
+}
+
+/// Writes the metrics of this pool from all workers on this host, each with its port as the label
+/// `worker`. Serve this text if several workers share one HTTP port. It works before the pool is
+/// ready. A worker is left out if it doesn't answer within `timeout_ms`, for which 1000 is enough,
+/// or if it runs version 0.1.7 or older. A call after BUFFER_TOO_SMALL asks the workers again, so
+/// allow 64 KiB for each worker, and 4 KiB for each of its topics.
+///
+/// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
+/// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_host_metrics(
+    pool: Option<&gossip_pool_t>,
+    timeout_ms: i32,
+    buf: *mut c_char,
+    cap: usize,
+    len: Option<&mut MaybeUninit<usize>>,
+) -> gossip_status_t {
+    cancellable(None, || {
+        let metrics = pool_of(pool)?.host_metrics(Timeout(timeout_ms).duration())?;
         // SAFETY: the header's rule for buffers.
         unsafe { fill_text(metrics.as_bytes(), buf, cap, len) }
     })

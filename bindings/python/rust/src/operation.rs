@@ -145,6 +145,11 @@ impl Operation {
     }
 
     #[staticmethod]
+    fn host_metrics() -> Self {
+        CoreOperation::HostMetrics.into()
+    }
+
+    #[staticmethod]
     fn migrate(change: MigrationRequest<'_>) -> PyResult<Self> {
         change.into_core().map(|(to, options)| CoreOperation::Migrate(to, options, None).into())
     }
@@ -214,6 +219,7 @@ pub(crate) fn to_python(py: Python<'_>, result: Result<Output, Error>) -> PyResu
         }
         Output::Connection(stream) => Connection::from(stream).into_bound_py_any(py),
         Output::Readiness(readiness) => readiness.name().into_bound_py_any(py),
+        Output::Metrics(text) => text.into_bound_py_any(py),
         Output::Explanation(why) => Ok(diagnosis::explanation(py, &why)?.into_any()),
         Output::Response(Response::Joined(joined)) => Ok(convert::joined(py, &joined)?.into_any()),
         Output::Response(Response::Migrated(report)) => Ok(migration::report(py, &report)?.into_any()),

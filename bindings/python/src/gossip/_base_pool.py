@@ -187,8 +187,9 @@ class BasePool:
     def forget(self, member: Member | str, /) -> None:
         """Makes all members stop trying to reconnect to a lost member, and list it as left.
 
-        A member that still responds stays. Raises `UnknownMemberError` if this node neither lists the member nor tries
-        to reconnect to it.
+        A member that still responds stays. The IP address of a host stands for all its members, and a worker's further
+        pools follow its first one. Raises `UnknownMemberError` if this node neither lists the member nor tries to
+        reconnect to it.
         """
         self._core.forget(name_of(member.name if isinstance(member, Member) else member))
 

@@ -88,6 +88,7 @@ class ConnectedPool(Pool):
     # Type checkers see the inherited signatures, which are the same.
     if not TYPE_CHECKING:
         doctor = _direct(Pool.doctor)
+        host_metrics = _direct(Pool.host_metrics)
         join = _direct(Pool.join)
         ping = _direct(Pool.ping)
         serve = _direct(Pool.serve, Connection.held)

@@ -336,6 +336,15 @@ class Pool(BasePool, EventSource, Publisher):
         """
         return _diagnosis.Diagnosis._from_core(self._core.run(Operation.doctor(seed_of(target)), seconds(timeout)))
 
+    def host_metrics(self, *, timeout: Seconds = 1.0) -> str:
+        """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
+
+        Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
+        A worker is left out if it doesn't answer within `timeout`, or if it runs version 0.1.7 or older.
+        """
+        text: str = self._core.run(Operation.host_metrics(), seconds(timeout))
+        return text
+
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
         """Announces new metadata, at most 512 bytes, and returns when it has been gossiped."""
         self._core.run(Operation.update_node(meta), optional_seconds(timeout))

@@ -289,6 +289,7 @@ LEDGER = {
     "stats_free": HANDLES,
     "metrics_text": "Gossip.metrics",
     "pool_metrics_text": "Pool.metrics",
+    "pool_host_metrics": "Pool.host_metrics",
     "set_log": "_logging.follow",
     "set_log_queue": "the standard library has logging.handlers.QueueHandler",
     "log_stats": "Gossip.log_stats",

@@ -221,6 +221,12 @@ findings! {
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", Line(&self.target))?;
+        if let Some(holder) = &self.member
+            && self.target.name.is_none()
+            && holder.addr() != self.target.addr
+        {
+            write!(f, ", the seed port of {}", Line(holder.name()))?;
+        }
         match &self.member {
             Some(member) => writeln!(f, ", {} as far as this node knows", member.state)?,
             None => writeln!(f, ", not a member as far as this node knows")?,

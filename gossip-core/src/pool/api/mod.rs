@@ -18,6 +18,7 @@ pub(crate) mod reader_credit;
 pub mod readiness;
 #[cfg_attr(doc, doc(hidden))]
 pub mod rendezvous;
+pub(crate) mod report_format;
 pub mod request;
 pub(crate) mod selection;
 pub mod settings;

@@ -14,6 +14,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::UserMessage;
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::rendezvous::fnv1a;
+use crate::pool::api::report_format::ReportKind;
 use crate::pool::api::topic_format::REPORT_TOPIC;
 use crate::pool::exchange::Refusal;
 use crate::swim::node::Member;
@@ -233,6 +234,13 @@ impl RequestToAll {
         check_topic(topic)?;
         fits("request", data.len(), MAX_REQUEST_LEN)?;
         Ok(Self { members, topic: topic.into(), data, headers: Headers::default() })
+    }
+
+    /// Asks the libraries of these members for a report.
+    #[cfg_attr(not(feature = "net"), allow(dead_code))]
+    pub(crate) fn for_reports(members: Vec<Callee>, kind: ReportKind) -> Self {
+        let data = Bytes::from_static(kind.word());
+        Self { members: Some(members), topic: REPORT_TOPIC.into(), data, headers: Headers::default() }
     }
 
     /// The same request with these headers.

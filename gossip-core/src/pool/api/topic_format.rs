@@ -13,6 +13,8 @@ pub(crate) const REPORT_TOPIC: &str = "";
 const SERVED_TOPIC: u8 = 1;
 const CALLED_MEMBER: u8 = 2;
 const MAP_SIZE: u8 = 3;
+pub(super) const METRICS: u8 = 4;
+pub(super) const LOST_MEMBER: u8 = 5;
 
 /// Rows beyond this number are ignored. A node sends far fewer.
 const ROWS_MAX: usize = 256;
@@ -101,12 +103,12 @@ fn read_end(row: &mut &[u8], counts: &mut CallCounts) {
     counts.cancelled = number(row).unwrap_or(0);
 }
 
-fn put_field(out: &mut Vec<u8>, field: &[u8]) {
+pub(super) fn put_field(out: &mut Vec<u8>, field: &[u8]) {
     out.put_u32(field.len() as u32);
     out.put_slice(field);
 }
 
-fn field<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+pub(super) fn field<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = bytes.try_get_u32().ok()?;
     bytes.split_off(..len as usize)
 }

@@ -54,17 +54,19 @@ impl Driver {
                 let _ = reply.send(());
             }
             Command::Unsubscribe(key, reply) => _ = reply.send(self.unsubscribe_tag(key)),
-            Command::Stats(reply) => {
-                self.core.machine.note_time(now);
-                let driver_stats = self.driver_stats();
-                // A thread of the program may be reading them.
-                if let Some(mut last) = self.shared.last_stats.try_lock() {
-                    *last = driver_stats.clone();
-                }
-                let _ = reply
-                    .send(DriverStats { callbacks: Some(self.shared.callbacks.depth()), ..driver_stats });
-            }
+            Command::Stats(reply) => _ = reply.send(self.current_stats(now)),
         }
+    }
+
+    /// The counters for a reader of the metrics.
+    pub(super) fn current_stats(&mut self, now: Time) -> DriverStats {
+        self.core.machine.note_time(now);
+        let driver_stats = self.driver_stats();
+        // A thread of the program may be reading them.
+        if let Some(mut last) = self.shared.last_stats.try_lock() {
+            *last = driver_stats.clone();
+        }
+        DriverStats { callbacks: Some(self.shared.callbacks.depth()), ..driver_stats }
     }
 
     pub(super) fn relabel(&mut self, labels: Labels) -> Result<(), Error> {
@@ -115,6 +117,12 @@ impl Driver {
         let mut machine = self.core.machine.stats();
         if let Some(journal) = self.journal() {
             (machine.map_journal_bytes, machine.map_journal_misses) = journal.counts();
+        }
+        if machine.hosts_missing > 0 && self.shared.first_pool.get().is_some() {
+            // A host that runs may lack a further pool on purpose.
+            let hosts = self.core.machine.missing_hosts().into_iter();
+            machine.hosts_missing =
+                hosts.filter(|host| self.shared.members_of_first_pool(*host).is_empty()).count() as u64;
         }
         DriverStats {
             machine,

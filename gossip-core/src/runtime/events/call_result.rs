@@ -76,6 +76,8 @@ pub enum Output {
     Readiness(Readiness),
     /// Why a member is alive, suspect or dead.
     Explanation(Box<Explanation>),
+    /// The metrics of a host.
+    Metrics(String),
     /// The end of a request to one member.
     Reply(RequestEnd<Error>),
     /// The end of a request for which the pool chooses the member.
@@ -168,7 +170,7 @@ impl OpenCall {
             Ok(Output::Response(response)) => ended.result = Ok(response),
             Ok(Output::Connection(connection)) => ended.connection = Some(connection),
             Ok(Output::Readiness(readiness)) => ended.readiness = Some(readiness),
-            Ok(Output::Explanation(_)) => {}
+            Ok(Output::Explanation(_) | Output::Metrics(_)) => {}
             Ok(Output::Replies(ends)) => ended.replies = ends.into(),
             Ok(Output::Reply(end) | Output::ChosenReply(end)) => {
                 ended.subject = end.subject;

@@ -287,7 +287,7 @@ impl Callbacks {
     }
 
     /// Runs application code on a callback thread. A shutdown waits until the job has dropped its references.
-    fn start(self: &Arc<Self>, run: impl FnOnce(&Self) + Send + 'static) {
+    pub(crate) fn start(self: &Arc<Self>, run: impl FnOnce(&Self) + Send + 'static) {
         let callbacks = Arc::clone(self);
         let running = self.resources.wait_group.enter();
         self.resources.workers.run(move || {

@@ -19,5 +19,6 @@ pub mod pool;
 pub(crate) mod publications;
 mod queued_calls;
 pub(crate) mod recipient;
+mod reports;
 pub(crate) mod requests;
 mod services;

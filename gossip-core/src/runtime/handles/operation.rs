@@ -44,6 +44,7 @@ pub enum Operation {
     Migrate(Migration, MigrationOptions, Option<Progress>),
     Publish(OutgoingPublication),
     Subscribe(NewSubscription),
+    HostMetrics,
 }
 
 impl From<Request> for Operation {
@@ -171,6 +172,7 @@ async fn perform(pool: AsyncPool, operation: Operation, timeout: Duration) -> Re
         Operation::Doctor(text) => {
             Box::pin(pool.doctor(&text, timeout)).await.map(Box::new).map(Response::Examined)
         }
+        Operation::HostMetrics => return Box::pin(pool.host_metrics(timeout)).await.map(Output::Metrics),
         Operation::Publish(publication) => pool.publish_outgoing(publication, timeout).await.map(done),
         Operation::Subscribe(new) => pool.begin_subscription(new).await.map(Subscription::detach).map(done),
         Operation::Migrate(to, options, progress) => {

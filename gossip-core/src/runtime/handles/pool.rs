@@ -156,6 +156,8 @@ brief!(
     }
 
     /// Makes all members stop reconnecting to a lost member and list it as left. A member that still responds stays.
+    /// The IP address of a host stands for all its members. A worker's further pools follow its first one.
+    ///
     /// Fails with `UnknownMember` if this node neither lists the member nor tries to reconnect to it.
     pub async fn forget(&self, name: impl AsRef<[u8]>) -> Result<(), Error> {
         let name = NodeName::from(name.as_ref());

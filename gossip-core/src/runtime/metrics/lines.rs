@@ -24,11 +24,15 @@ pub(crate) struct Lines {
 }
 
 /// The labels that all lines of a pool have, rendered. The metric's `own` labels replace configured ones of the same
-/// name, which only `topic` can have.
-pub(super) fn common(pool: &PoolConfig, own: &[&str]) -> String {
+/// name, which only `topic` can have. So does the port of a `worker`.
+pub(super) fn common(pool: &PoolConfig, own: &[&str], worker: Option<u16>) -> String {
     let mut labels = String::new();
     label(&mut labels, "pool", &pool.id.to_string());
-    for (name, value) in pool.metric_labels.iter().filter(|(name, _)| !own.contains(&name.as_str())) {
+    if let Some(port) = worker {
+        label(&mut labels, "worker", &port.to_string());
+    }
+    let is_replaced = |name: &str| own.contains(&name) || worker.is_some() && name == "worker";
+    for (name, value) in pool.metric_labels.iter().filter(|(name, _)| !is_replaced(name)) {
         label(&mut labels, name, value);
     }
     labels

@@ -4,6 +4,7 @@
 //! memberlist's own metrics have the names that its Prometheus sink gives them, so that existing dashboards work. All
 //! others follow the conventions of Prometheus.
 
+pub(crate) mod host;
 mod lines;
 mod metric;
 pub mod table;
@@ -31,15 +32,20 @@ pub(crate) async fn text(port: Option<&Port>, pools: &[Arc<PoolInner>]) -> Strin
         let driver_stats = answer.unwrap_or_else(|_| pool.last_stats.lock().clone());
         pools.push((pool.config.config(), pool.stats(driver_stats)));
     }
-    render(port.as_ref(), &pools)
+    render(port.as_ref(), &pools, None)
 }
 
 /// The metrics of a simulated pool.
 pub fn pool_text(config: &PoolConfig, stats: PoolStats) -> String {
-    render(None, &[(config, stats)])
+    render(None, &[(config, stats)], None)
 }
 
-fn render(port: Option<&PortReport>, pools: &[(&PoolConfig, PoolStats)]) -> String {
+/// The metrics of a pool, with `port` as the label `worker`.
+pub fn worker_text(config: &PoolConfig, stats: PoolStats, port: u16) -> String {
+    render(None, &[(config, stats)], Some(port))
+}
+
+fn render(port: Option<&PortReport>, pools: &[(&PoolConfig, PoolStats)], worker: Option<u16>) -> String {
     let mut lines = Lines::default();
     for metric in table::all() {
         lines.begin([metric.name, metric.kind.word(), metric.help]);
@@ -49,7 +55,7 @@ fn render(port: Option<&PortReport>, pools: &[(&PoolConfig, PoolStats)]) -> Stri
                 read(port, &mut lines);
             }),
             Read::Pool(read) => pools.iter().for_each(|(config, pool)| {
-                lines.set_common(&lines::common(config, metric.labels));
+                lines.set_common(&lines::common(config, metric.labels, worker));
                 read(pool, &mut lines);
             }),
         }

@@ -141,6 +141,8 @@ const POOL: &[Metric] = &[
     metric!(pool Counter gossip_pool_members_returned_total machine.members_returned, "Lost members that returned."),
     metric!(pool Gauge gossip_pool_members_lost machine.members_lost, "Lost members to which the pool tries to reconnect."),
     metric!(pool Gauge gossip_pool_seeds_unresolved machine.seeds_unresolved, "Configured seeds whose names had no address when last resolved."),
+    metric!(pool Gauge gossip_pool_hosts_missing machine.hosts_missing, "Seed hosts of a worker on which no member runs."),
+    metric!(pool Gauge gossip_pool_ready machine.ready, "1 while this node is ready."),
     metric!(pool Gauge gossip_pool_isolated machine.isolated, "1 while no other member can be reached."),
     metric!(pool Counter gossip_pool_callback_panics_total callback_panics, "Callbacks that panicked."),
     metric!(pool Counter gossip_pool_questions_defaulted_total questions_defaulted, "Questions for which the default answer was used, because the application answered too late or not at all."),

@@ -21,6 +21,7 @@ impl NodeInner {
     pub(super) fn link_to_first_pool(&self, pool: &PoolInner) {
         let Some(first) = self.first_pool_before(pool.id()) else { return };
         let _ = pool.first_pool.set(Arc::downgrade(&first));
+        let _ = first.resources.inputs.send(Input::FurtherPool(pool.resources.inputs.clone()));
         let (own, derived) = (pool.config.config(), first.config.config().further_pool(pool.id().0));
         let has_same_keys =
             own.key_file == derived.key_file && (!own.key_file.is_empty() || own.keyring == derived.keyring);

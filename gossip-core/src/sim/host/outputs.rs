@@ -124,6 +124,11 @@ impl Host {
                 });
             }
             LinkAction::Requested(request) => self.calls.requests.push(request),
+            LinkAction::ReportAsked(asked) => {
+                if let Some(machine) = self.machine_mut() {
+                    machine.send_report(asked, None);
+                }
+            }
             LinkAction::Replied(id, result) => {
                 if self.tasks.remove(&id).is_none() {
                     self.fail_invariant(format!("{id:?} has ended ({result:?}), but was not in progress"));

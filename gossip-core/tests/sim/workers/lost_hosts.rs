@@ -147,3 +147,112 @@ fn the_proof_outlasts_a_reload_and_a_script_on_the_lost_host() {
         assert!(report.is_complete() && report.lost.len() == 2, "{report}");
     });
 }
+
+fn missing(world: &World, node: HostId) -> u64 {
+    world.machine(node).stats().hosts_missing
+}
+
+fn begin_rotation(
+    world: &mut World,
+    node: HostId,
+    timeout: Duration,
+) -> impl Fn(&World) -> Option<bool> + use<> {
+    let (to, options) = (Migration::Key(Key::new(&[2; 16]).unwrap()), MigrationOptions::default());
+    let task = world.task(node, |machine, now| machine.migrate(now, to, options, Some(timeout)));
+    move |world| world.outcome(node, task).map(|end| matches!(end, Outcome::Migrated(it) if it.is_complete()))
+}
+
+#[test]
+fn a_host_is_missing_without_any_history_until_it_returns() {
+    for_each_seed(3, |world| {
+        let [a, b] = two_hosts(world, &seeded(2));
+        stop(world, &b[..1]);
+        assert_eq!(missing(world, a[0]), 0, "one worker is enough");
+        b[1..].iter().for_each(|&node| world.power_off(node));
+        a.iter().for_each(|&node| world.kill(node));
+
+        let new = world.spawn_workers(ip(1), 1, &seeded(2))[0];
+        world.run_for(SECOND);
+        assert_eq!((missing(world, new), world.machine(new).stats().ready), (1, 0));
+        world.run_for(READY_TIMEOUT);
+        assert_eq!((missing(world, new), world.machine(new).stats().ready, lost(world, new)), (1, 1, 0));
+
+        world.spawn_workers(ip(2), 1, &seeded(2));
+        world.run_until(SECOND * 2, |world| missing(world, new) == 0);
+    });
+}
+
+#[test]
+fn a_rotation_waits_for_a_host_that_reloads_at_any_step() {
+    for delay in [0, 2, 6, 200].map(Duration::from_millis) {
+        for_each_seed(3, |world| {
+            let [a, b] = two_hosts(world, &keyed());
+            capture::begin();
+            let result = begin_rotation(world, a[0], SECOND * 60);
+            world.run_for(delay);
+            stop(world, &b);
+            let config = PoolConfig { keyring: world.machine(b[0]).keyring().clone(), ..keyed() };
+            world.run_for(SECOND * 3);
+
+            let new = world.spawn_workers(ip(2), 2, &config);
+
+            world.run_until(SECOND * 4, |world| result(world) == Some(true) && are_ready(world, &new));
+            assert!(new.iter().all(|&node| world.machine(node).keyring() == world.machine(a[0]).keyring()));
+            assert_eq!(warnings("will miss this migration"), [""; 0]);
+        });
+    }
+}
+
+#[test]
+fn a_rotation_is_quick_with_all_hosts_and_keeps_any_timeout_beside_a_silent_one() {
+    for (seeds, timeout, within) in [(2, 60_000, 1000), (3, 60_000, 11_500), (3, 6000, 3000), (3, 800, 800)] {
+        for_each_seed(3, |world| {
+            let config = PoolConfig { seeds: seeded(seeds).seeds, ..keyed() };
+            let silent = world.spawn_workers(ip(3), 1, &config)[0];
+            world.power_off(silent);
+            let hosts = [1, 2].map(|host| world.spawn_workers(ip(host), 2, &config));
+            world.run_for(READY_TIMEOUT + SECOND * 2);
+
+            let result = begin_rotation(world, hosts[0][0], Duration::from_millis(timeout));
+
+            world.run_until(Duration::from_millis(within), |world| result(world) == Some(true));
+        });
+    }
+}
+
+#[test]
+fn a_blocked_rotation_leaves_no_host_behind_and_forgetting_the_address_unblocks_it() {
+    for_each_seed(3, |world| {
+        let [a, _] = crash_second_host(world);
+        assert!(!rotate(world, a[0]).is_complete());
+        assert_eq!(warnings("will miss this migration"), [""; 0]);
+
+        let mut forget = |host: &str| world.command(a[0], |machine, now| machine.forget(now, &host.into()));
+        assert!(forget("10.5.0.9").is_err() && forget("10.5.0.2").is_ok() && forget("10.5.0.1").is_ok());
+
+        world.run_for(SECOND * 10);
+        assert_eq!((lost(world, a[0]), lost(world, a[1]), missing(world, a[1])), (0, 0, 1));
+        assert_eq!(rotate(world, a[1]).members.len(), 2, "a worker that responds stays");
+    });
+}
+
+#[test]
+fn a_silent_host_is_forgotten_once_it_is_replaced_however_early() {
+    for pause in [0, 4, 30].map(Duration::from_secs) {
+        for_each_seed(5, |world| {
+            let config = PoolConfig { seeds: vec!["pods".into()], ..keyed() };
+            let [a, b] = [1, 2].map(|host| world.spawn_workers(ip(host), 4, &config));
+            world.set_dns("pods", &[a[0], b[0]]);
+            world.run_for(SECOND * 15);
+
+            b.iter().for_each(|&node| world.power_off(node));
+            world.run_for(pause);
+            let new = world.spawn_workers(ip(3), 1, &config)[0];
+            world.set_dns("pods", &[a[0], new]);
+            world.run_for(SECOND * 60);
+
+            assert!(a.iter().all(|&node| lost(world, node) + missing(world, node) == 0));
+            assert!(rotate(world, a[0]).is_complete());
+        });
+    }
+}

@@ -384,6 +384,11 @@ impl SimulatedPool {
         let stats = self.pool_stats()?;
         self.machine(|machine| metrics::pool_text(machine.config(), stats))
     }
+
+    fn worker_metrics(&self, port: u16) -> PyResult<String> {
+        let stats = self.pool_stats()?;
+        self.machine(|machine| metrics::worker_text(machine.config(), stats, port))
+    }
 }
 
 impl SimulatedPool {

@@ -367,6 +367,15 @@ class Pool(BasePool, EventSource, Publisher):
         found = await self._calls.run(self._core, Operation.doctor(seed_of(target)), seconds(timeout))
         return Diagnosis._from_core(found)
 
+    async def host_metrics(self, *, timeout: Seconds = 1.0) -> str:
+        """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
+
+        Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
+        A worker is left out if it doesn't answer within `timeout`, or if it runs version 0.1.7 or older.
+        """
+        text: str = await self._calls.run(self._core, Operation.host_metrics(), seconds(timeout))
+        return text
+
     async def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
         """Announces new metadata of up to 512 bytes, and returns when it has been gossiped.
 

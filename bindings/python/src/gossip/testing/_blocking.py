@@ -40,6 +40,7 @@ class BlockingPool(Pool):
     add_seeds = _blocking(Pool.add_seeds)
     dial = _blocking(Pool.dial)
     doctor = _blocking(Pool.doctor)
+    host_metrics = _blocking(Pool.host_metrics)
     join = _blocking(Pool.join)
     leave = _blocking(Pool.leave)
     migrate = _blocking(Pool.migrate)

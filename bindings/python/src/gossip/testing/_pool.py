@@ -347,6 +347,13 @@ class SimulatedPool(aio.Pool):
         """Tests UDP, TCP, label, keys and versions between this node and a peer."""
         return self._task("doctor", self._pool.doctor(self._resolve(target), seconds(timeout)), Diagnosis._from_core)
 
+    def host_metrics(self, *, timeout: Seconds = 1.0) -> Task[str]:
+        """Returns this node's metrics with the label `worker`. Each simulated node has a host of its own."""
+        seconds(timeout)
+        self._check_up()
+        text = self._pool.worker_metrics(self.local_node.address[1])
+        return Task(f"host_metrics of {self.name}", lambda: True, lambda: text)
+
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> Task[None]:
         """Announces new metadata. The task is done when it has been gossiped."""
         return self._task("update_node", self._pool.start(Operation.update_node(meta), optional_seconds(timeout)))

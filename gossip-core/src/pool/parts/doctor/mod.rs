@@ -18,6 +18,8 @@
 //! nothing there. A run costs at most six pings, three indirect pings and three connections. One of them may be a
 //! link, over which a member that runs this library is asked for its topics. The checks of [`segments`] add two
 //! connections, or up to six if their acks are late.
+//!
+//! No worker advertises the seed port. The push/pull shows which one holds it, and that member then gets the other checks.
 
 mod calls;
 mod findings;
@@ -265,7 +267,7 @@ impl Doctor {
         self.advance(context);
     }
 
-    pub(crate) fn on_state(&mut self, context: &Context, state: &RemoteState) {
+    pub(crate) fn on_state(&mut self, context: &mut Context, state: &RemoteState) {
         let swim = &context.swim;
         let own = state.nodes().find(|record| *record.name == *swim.name().as_bytes());
         let listed = match own.and_then(|record| context.described_member(&record)) {
@@ -273,13 +275,21 @@ impl Doctor {
             Some(own) if own.addr() == swim.addr().socket_addr() => Listed::As(own.state),
             Some(own) => Listed::Elsewhere(own.addr()),
         };
-        if let Some(run) = &mut self.run {
-            run.facts.listed = Some(listed);
+        let Some(run) = &mut self.run else { return };
+        let holder = state.sender().filter(|_| run.seeks_holder(context));
+        let holder =
+            holder.and_then(|sender| swim.roster().get(&sender.name)).filter(|it| it.state.is_live());
+        if let Some(holder) = holder.map(Record::member) {
+            self.non_member = None;
+            run.on_holder(context, holder);
         }
+        run.facts.listed = run.member.as_ref().map(|_| listed);
     }
 
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId, error: Option<ExchangeError>) {
         let Some(run) = &mut self.run else { return };
+        // A non-member has no reason to list this node.
+        let may_be_member = run.member.is_some() || run.seeks_holder(context);
         let Some(tried) = run.facts.tries.iter_mut().find(|tried| tried.id == id) else {
             for check in &mut run.segments {
                 check.on_end(context.now(), id);
@@ -288,8 +298,7 @@ impl Doctor {
         };
         let silent = matches!(error, Some(ExchangeError::Closed | ExchangeError::Reset(_)));
         let next = match tried.ask {
-            // A non-member has no reason to list this node.
-            Ask::Ordinary if error.is_none() => run.member.as_ref().map(|_| Ask::Members),
+            Ask::Ordinary if error.is_none() => may_be_member.then_some(Ask::Members),
             Ask::Ordinary if silent && run.target.name.is_some() => Some(Ask::Anyone),
             Ask::Ordinary | Ask::Anyone if silent && !context.layers.own().label.is_empty() => {
                 Some(Ask::Unlabelled)
@@ -312,7 +321,7 @@ impl Doctor {
         if let Some(run) = &mut self.run
             && matches!(run.facts.calls.report, Report::NotAsked)
             && run.facts.tries.iter().any(|tried| tried.ask == Ask::Members)
-            && let Some(record) = context.swim.roster().live_at(run.target.addr)
+            && let Some(record) = context.swim.roster().live_at(run.node.addr.socket_addr())
             && record.runs_this_library()
         {
             let task = request(context, record.node.name.clone(), run.ends.since(context.now()));
@@ -393,6 +402,22 @@ fn is_isolated(context: &Context, peer: SocketAddr) -> bool {
 }
 
 impl DoctorRun {
+    /// Whether the target is a seed port, and no member is known to hold it.
+    fn seeks_holder(&self, context: &Context) -> bool {
+        self.target.name.is_none()
+            && context.is_seed_port(self.target.addr.port())
+            && self.member.as_ref().is_none_or(|member| !member.state.is_live())
+    }
+
+    fn on_holder(&mut self, context: &mut Context, holder: Member) {
+        self.node = Arc::clone(&holder.node);
+        self.member = Some(holder);
+        self.facts.is_known = true;
+        self.facts.waits_for_nacks &= context.now() + context.config.probe_timeout < self.udp_ends;
+        self.facts.helpers.clear();
+        self.ask_helpers(context);
+    }
+
     fn ask_helpers(&mut self, context: &mut Context) {
         let node = &self.node;
         let swim = &mut context.swim;

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::base::ids::{ExchangeId, TaskId};
+use crate::base::time::Time;
+use crate::pool::api::report_format::ReportKind;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::context::Context;
 use crate::pool::exchange::link::LinkInput;
@@ -24,6 +26,16 @@ pub(crate) enum LinkAction {
     Replied(TaskId, RequestEnd),
     /// A request to all has ended, with one result for each member.
     AllReplied(TaskId, Vec<RequestEnd>),
+    /// Pass the pool's metrics to `Machine::send_report`. The machine itself writes the other reports.
+    ReportAsked(AskedReport),
+}
+
+/// A request for a report that links can't write themselves.
+#[derive(Debug)]
+pub(crate) struct AskedReport {
+    pub(crate) kind: ReportKind,
+    pub(super) source: Source,
+    pub(super) deadline: Time,
 }
 
 #[derive(Debug, Default)]
@@ -37,7 +49,7 @@ pub(super) struct Output {
     pub(super) unserved: VecDeque<(TaskId, UnservedCall)>,
     /// The results of calls that have arrived at this node.
     pub(super) results: VecDeque<(Source, LinkResult)>,
-    /// How many of them are reports on topics.
+    /// How many of them are reports, or will be.
     pub(super) reports: usize,
     pub(super) hidden: HiddenCalls,
 }

@@ -3,6 +3,7 @@
 //! A request must prove that the peer has a key of the pool (see `remote_migration`), and must carry this node's latest
 //! token. Steps are taken in order. A request for a step that is already taken isn't an error.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -259,7 +260,11 @@ pub(super) fn drains(context: &Context) -> bool {
     let may_stay =
         |purpose: Purpose| purpose.is_inbound() || matches!(purpose, Purpose::Idle | Purpose::Step);
     let mut older = context.streams.values().filter(|one| one.generation < context.layers.generation());
-    older.any(|stream| !may_stay(stream.purpose))
+    // A host without members takes no steps, and a join of it may be silent for `tcp_timeout`.
+    let has_member = |host: IpAddr| {
+        context.swim.roster().iter().any(|it| it.state.is_live() && it.node.addr.socket_addr().ip() == host)
+    };
+    older.any(|it| !may_stay(it.purpose) && (it.purpose != Purpose::Join || has_member(it.peer.ip())))
 }
 
 fn status(context: &Context) -> StepStatus {
