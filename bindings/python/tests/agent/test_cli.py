@@ -345,7 +345,7 @@ def test_text_of_others_cannot_move_the_cursor() -> None:
     assert clean("\x1b[2J\r\n\x9b\u202e\udcff\0") == r"\x1b[2J\r\n\x9b\u202e\udcff\x00"
 
 
-@pytest.mark.parametrize("words", [["forget", "--app", "shop", "web2"], ["explain", "web2", "--app=shop"]])
+@pytest.mark.parametrize("words", [["ping", "--app", "shop", "web2"], ["explain", "web2", "--app=shop"]])
 def test_a_command_without_app_says_that_it_needs_an_agent(
     words: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -30,6 +30,9 @@ def members(arguments: argparse.Namespace) -> int:
     """`gossip members`"""
     asked = _states(arguments.state) if arguments.state else None
     snapshot = agent_of(arguments).members()
+    if asked:
+        for pool in snapshot["pools"]:
+            pool["gone"] += pool.pop("lost", ())
     # Scripts use the JSON and the exit status to find live members, so only the table adds the dead by default.
     rows = select(snapshot, arguments, asked or LIVE)
     if arguments.json:
@@ -40,9 +43,23 @@ def members(arguments: argparse.Namespace) -> int:
         with suppress(BrokenPipeError):
             show(select(snapshot, arguments, asked or (*LIVE, "dead")))
         for pool in pools_of(snapshot, arguments.pool):
-            if pool.get("isolated"):
-                complain(f"warning: this node is isolated in pool {pool['id']}; check its network and its seeds")
+            _warn_of_absences(pool)
     return DONE if rows else FAILED
+
+
+def _warn_of_absences(pool: dict[str, Any]) -> None:
+    if pool.get("isolated"):
+        complain(f"warning: this node is isolated in pool {pool['id']}; check its network and its seeds")
+    for host in pool.get("hosts_missing", ()):
+        complain(f"warning: no worker runs on the seed host {host}; start its workers, or remove it from the seeds")
+    by_host: dict[str, list[str]] = {}
+    for member in pool.get("lost", ()):
+        by_host.setdefault(member["endpoint"].rpartition(":")[0].strip("[]"), []).append(member["name"])
+    for host, names in by_host.items():
+        complain(
+            f"warning: pool {pool['id']} has lost members on {host}: {', '.join(names)}; "
+            "if they will not return, pass their names or that address to gossip forget"
+        )
 
 
 def _states(text: str) -> list[str]:
@@ -182,7 +199,11 @@ def keys(arguments: argparse.Namespace) -> int:
     elif arguments.action in ("use", "remove"):
         fields["fingerprint"] = arguments.fingerprint
     answer = agent.command("keys", pool=arguments.pool, **fields)
+    is_for_workers = getattr(arguments, "app", None) is not None
     if answer.get("to_do"):
+        # Without an agent, no process keeps an unsaved key.
+        if is_for_workers:
+            raise Failure(answer["to_do"])
         complain(f"warning: {answer['to_do']}")
     if arguments.json:
         print(json.dumps(answer, separators=(",", ":")))
@@ -193,21 +214,25 @@ def keys(arguments: argparse.Namespace) -> int:
         print_table(
             ("fingerprint", "bits", "use"), cells, ["good" if key["primary"] else "plain" for key in answer["keys"]]
         )
+        if is_for_workers and arguments.action == "install":
+            print("running workers do not have the new key yet; reload those of this host")
     return DONE
 
 
 def rotate(arguments: argparse.Namespace) -> int:
     """`gossip keys rotate`"""
-    agent = agent_of(arguments)
-    agent.check_known()
     timeout = ROTATION_TIMEOUT if arguments.timeout is None else arguments.timeout
     if not 0 < timeout <= ROTATION_LONGEST:
         raise Failure(f"--timeout is {timeout:g}, must be more than 0 and at most {ROTATION_LONGEST:g} seconds", USAGE)
-    key = None if arguments.file is None else _key(arguments.file, agent)
     if arguments.shut_out and not arguments.never_send:
         raise Failure("--shut-out requires --never-send", USAGE)
+    is_whole, is_for_workers = arguments.until == "require", arguments.app is not None
+    if is_for_workers and not is_whole and arguments.file is None:
+        raise Failure("with --app, --until requires a file with the new key, which the later steps need too", USAGE)
+    agent = agent_of(arguments)
+    agent.check_known()
+    key = None if arguments.file is None else _key(arguments.file, agent)
     action = "rotate_held" if arguments.never_send else "rotate"
-    is_whole = arguments.until == "require"
     fields = {
         "action": action if is_whole else f"{action}_until",
         "key": key,
@@ -221,12 +246,15 @@ def rotate(arguments: argparse.Namespace) -> int:
         answer = agent.command("keys", pool=arguments.pool, extra_time=timeout, **fields)
     new = answer.get("new") or answer["keys"][0]["fingerprint"]
     kept = answer["to_do"] or f"it is saved in {answer['file']}"
-    rest = (
-        "the other agents have saved it in their key files, or have logged a warning;\n"
-        "give it to programs without an agent before their next start"
-        if is_whole
-        else "the members still accept the old key; to continue, run the command with a later --until, or without it"
-    )
+    if not is_whole:
+        rest = "the members still accept the old key; to continue, run the command with a later --until, or without it"
+    elif is_for_workers:
+        rest = "the workers that took part have saved it in their key files; give it to any without a file"
+    else:
+        rest = (
+            "the other agents have saved it in their key files, or have logged a warning;\n"
+            "give it to programs without an agent before their next start"
+        )
     return done(arguments, answer, f"{lines_of(answer['text'])}\nthe new key is {new}; {clean(kept)}\n{rest}")
 
 

@@ -33,6 +33,8 @@ GROUPS = {
     "administer": ("join", "leave", "meta", "forget", "keys", "completion", "man"),
 }
 
+JOINS_APP = "use no agent, but join the workers of this application, with their variables"
+
 # The exit statuses of each kind of command.
 LOCAL = {DONE: "success", FAILED: "the command failed", USAGE: "invalid option", INTERRUPTED: STATUSES[INTERRUPTED]}
 CLIENT = LOCAL | {status: STATUSES[status] for status in (USAGE, UNREACHABLE, REFUSED)}
@@ -238,6 +240,8 @@ def _add_members(commands: Any) -> None:
         "members",
         handlers.members,
         "list the members of a running agent's pools",
+        "Warnings below the table name missing hosts, and members that were lost before this node started.\n"
+        "With --state dead or all, those members are rows too.",
         statuses=CLIENT | {FAILED: "no member matches, or the command failed"},
     )
     _add_target(members)
@@ -255,7 +259,13 @@ def _add_members(commands: Any) -> None:
     _add_json(watch, "print events as JSON, one per line")
     _add_message_text(watch, "always")
     watch.add_argument("--all", action="store_true", help="with --json: also print snapshots, pings and statistics")
-    metrics = _command(commands, "metrics", handlers.metrics, "print metrics in the Prometheus text format")
+    metrics = _command(
+        commands,
+        "metrics",
+        handlers.metrics,
+        "print metrics in the Prometheus text format",
+        "With --app, it prints those of all workers on this host.",
+    )
     _add_target(metrics, pool=False)
 
 
@@ -308,7 +318,7 @@ def _add_messages(commands: Any) -> None:
     explain = _command(commands, "explain", handlers.explain, "explain why a member is alive, suspect or dead")
     explain.add_argument("to", metavar="NAME", help="the member; dead members are remembered for a while")
     forget = _command(commands, "forget", handlers.forget, "make all members stop reconnecting to a dead member")
-    forget.add_argument("to", metavar="NAME", help="the member; it stays if it still responds")
+    forget.add_argument("to", metavar="NAME", help="the member, or the IP address of a host; those that respond stay")
     join = _command(commands, "join", handlers.join, "make the agent join a cluster")
     join.add_argument("seeds", metavar="ADDR", nargs="+", help="members of the pool to join")
     meta = _command(commands, "meta", handlers.meta, "announce new metadata")
@@ -434,9 +444,9 @@ def _add_doctor(commands: Any) -> None:
 def _add_keys(commands: Any) -> None:
     keys = commands.add_parser(
         "keys",
-        help="list and change keys of a running agent",
+        help="list and change the keys of an agent or of workers",
         description="rotate changes the key of the whole cluster; install, use and remove change one agent.\n"
-        "Agents save each change in their key files. See keys.md in the manual.",
+        "Agents and workers save each change in their key files. See keys.md in the manual.",
         epilog="options and exit statuses: see gossip keys ACTION --help",
         formatter_class=_Formatter,
     )
@@ -449,7 +459,7 @@ def _add_keys(commands: Any) -> None:
         handlers.rotate,
         "give the whole cluster a new key",
         "The new key is sent, encrypted with the old one. If that may have leaked, or a key file is\n"
-        "read-only, see keys.md in the manual first.",
+        "read-only, see keys.md in the manual first. It names the members and hosts that it leaves behind.",
         CLIENT | {FAILED: "a member blocks the rotation, or the command failed"},
     )
     rotate.add_argument(
@@ -490,6 +500,9 @@ def _add_keys(commands: Any) -> None:
             )
         _add_target(action)
         _add_json(action)
+    _allow_app(rotate, "rotate")
+    for action in (listed, install):
+        _allow_app(action, "keys", "use no agent, but this application's GOSSIP_KEY_FILE, which its next workers read")
 
 
 def _add_demo(commands: Any) -> None:
@@ -532,12 +545,13 @@ def _add_help(commands: Any) -> None:
 
 
 def _add_app(commands: Any) -> None:
-    for name in ("members", "map", "publish", "subscribe", "call", "doctor"):
-        command = commands.choices[name]
-        command.set_defaults(command=name)
-        command.add_argument(
-            "--app", metavar="NAME", help="use no agent, but join the workers of this application, with their variables"
-        )
+    for name in ("members", "topics", "metrics", "map", "publish", "subscribe", "call", "doctor", "forget"):
+        _allow_app(commands.choices[name], name)
+
+
+def _allow_app(command: Any, name: str, help: str = JOINS_APP) -> None:
+    command.set_defaults(command=name)
+    command.add_argument("--app", metavar="NAME", help=help)
 
 
 def _add_target(command: Any, pool: bool = True) -> None:

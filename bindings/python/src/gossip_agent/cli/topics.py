@@ -7,7 +7,7 @@ from typing import Any
 from ..output.table import print_table
 from ..output.terminal import spinner
 from ..status import DONE
-from .client import find
+from .client import agent_of
 from .commands import pools_of
 
 __all__ = ["run"]
@@ -18,7 +18,7 @@ COUNTS = ("replied", "failed", "late", "not_taken", "unfinished")
 
 def run(arguments: argparse.Namespace) -> int:
     """Prints a row for each topic of each member, troubled ones first."""
-    agent = find(arguments.agent, arguments.token_file)
+    agent = agent_of(arguments)
     with spinner("asking the members"):
         ids = [pool["id"] for pool in pools_of(agent.members(), arguments.pool)]
         rows = [{"pool": id, **row} for id in ids for row in agent.topics(id)["topics"]]

@@ -1,12 +1,13 @@
 """How events, members, times and addresses appear in the agent's JSON."""
 
 import base64
+import ipaddress
 from datetime import UTC, datetime
 from typing import Any
 
 from gossip import Member
 
-__all__ = ["Event", "describe", "endpoint", "now"]
+__all__ = ["Event", "describe", "endpoint", "is_meant", "now"]
 
 Event = dict[str, Any]
 """An event: `time`, `event`, usually `pool`, and the fields of its kind."""
@@ -28,6 +29,15 @@ def describe(member: Member) -> Event:
         "incarnation": member.incarnation,
         "protocol": list(member.protocol),
     }
+
+
+def is_meant(target: str, name: str, endpoint: str) -> bool:
+    """Whether the target of `forget` is a member's name, or the address of its host."""
+    try:
+        host = endpoint.rpartition(":")[0]
+        return target == name or ipaddress.ip_address(target.strip("[]")) == ipaddress.ip_address(host.strip("[]"))
+    except ValueError:
+        return False
 
 
 def endpoint(address: tuple[str, int]) -> str:

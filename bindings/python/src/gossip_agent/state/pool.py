@@ -1,13 +1,16 @@
 """What the agent records about the members of one pool, beyond what the pool itself knows."""
 
 import asyncio
+import math
+import time
 from collections import deque
 from contextlib import suppress
+from itertools import islice
 from statistics import median
 
 from gossip import Explanation, Member, MemberState, PathState, Pool, UnknownMemberError
 
-from ..binding import members_by_name, why_not_ready
+from ..binding import absent, ask_for_lost_members, members_by_name, why_not_ready
 from .formats import Event, describe, now
 from .topics import Survey
 
@@ -21,6 +24,11 @@ HISTORY = 60
 INDIRECT = (PathState.ONE_WAY, PathState.RELAYED, PathState.STREAM_ONLY)
 PINGS = 3
 """Pings that must fail after a probe before UDP counts as blocked. A single datagram can be lost on any network."""
+
+LOST_WAIT = 1.0
+"""Seconds in which members must name their lost members."""
+LOST_PERIOD = 30.0
+"""Seconds after which they are asked again if they have any, because they give them up without a message."""
 
 
 class PoolView:
@@ -42,6 +50,7 @@ class PoolView:
         self.declared_dead = 0
         self.survey = Survey(pool)
         self.is_ready = False
+        self._lost_due = 0.0
 
     @property
     def members_missing(self) -> int:
@@ -111,6 +120,12 @@ class PoolView:
                 return True
         return False
 
+    async def learn_earlier_deaths(self) -> None:
+        """Asks the members for those that were lost before this node started. It sees later deaths itself."""
+        if len(self.pool) > 1 and time.monotonic() >= self._lost_due:
+            has_any = await asyncio.to_thread(ask_for_lost_members, self.pool, LOST_WAIT)
+            self._lost_due = time.monotonic() + LOST_PERIOD if has_any else math.inf
+
     def explain_all(self, names: list[str]) -> list[Explanation]:
         """Explanations for those members that the pool still knows. Waits for the pool: call it on a thread."""
         found = []
@@ -144,14 +159,18 @@ class PoolView:
         )
 
     def sample_traffic(self) -> None:
-        time, stats = now(), self.pool.stats()
-        self.history.append((time, stats.packets_received, stats.packets_sent))
+        at, stats = now(), self.pool.stats()
+        self.history.append((at, stats.packets_received, stats.packets_sent))
         counters = stats.counters
-        self.publication_history.append((time, counters["publications_received"], counters["publications_sent"]))
+        self.publication_history.append((at, counters["publications_received"], counters["publications_sent"]))
 
     def numbers(self) -> Event:
         stats = self.pool.stats()
+        hosts, lost = absent(self.pool)
+        unseen = (member for member in lost if member.name not in self.gone and member.name not in self.since)
         return {
+            "hosts_missing": hosts,
+            "lost": [{**describe(member), "since": None} for member in islice(unseen, GONE)],
             "encrypted": self.verifies_outgoing and len(self.pool.keyring) > 0,
             "health_score": stats.health_score,
             "isolated": bool(stats.counters["isolated"]) or self.probes_fail or self._suspects_everyone(),

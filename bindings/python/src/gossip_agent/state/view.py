@@ -21,7 +21,7 @@ from gossip import (
 
 from ..binding import members_by_name, why_not_ready
 from .bus import RECENT, EventBus
-from .formats import Event, endpoint, now
+from .formats import Event, endpoint, is_meant, now
 from .pool import PoolView
 
 __all__ = ["View"]
@@ -131,6 +131,7 @@ class View(EventBus):
             names = [*pending_dead[:REVIEWS], *pending[:REVIEWS]]
             del pending_dead[:REVIEWS], pending[:REVIEWS]
             with suppress(GossipError):
+                await view.learn_earlier_deaths()
                 for why in await asyncio.to_thread(view.explain_all, names):
                     name = why.member.name
                     # An isolated node holds back its suspicions, so its members may all look alive.
@@ -145,17 +146,18 @@ class View(EventBus):
                         break
 
     async def forget(self, id: int, name: str) -> None:
-        """Makes the pool forget a member, and lists a dead one as left immediately."""
+        """Makes the pool forget a member or those of a host, and lists dead ones as left immediately."""
         view = self._pools[id]
-        gone = view.gone.get(name)
+        meant = [gone for gone in view.gone.values() if is_meant(name, gone["name"], gone["endpoint"])]
         try:
             await asyncio.to_thread(view.pool.forget, name)
         except UnknownMemberError:
             # The agent lists former members for longer than the pool tries to reconnect to them.
-            if gone is None:
+            if not meant:
                 raise
-        if gone and gone["state"] == "dead":
-            self._publish_forgotten(id, gone)
+        for gone in meant:
+            if gone["state"] == "dead":
+                self._publish_forgotten(id, gone)
 
     def _publish_forgotten(self, id: int, dead: Event) -> None:
         """Lists a dead member as left, unless it has changed meanwhile."""

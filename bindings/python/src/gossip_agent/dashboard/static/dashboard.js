@@ -13,6 +13,7 @@ import { Topics } from "./topics.js";
 
 const LARGE = 200;
 const GONE = 256;
+const NAMED = 16;
 const OF_MEMBERS = ["join", "refuted", "leave", "fail", "suspect", "update", "restart"];
 // Milliseconds of silence until the page is stale, and until it reconnects. The agent sends an event every second.
 const QUIET = 5000;
@@ -95,6 +96,7 @@ function takeNumbers(event) {
     const shown = state.pools.get(Number(id));
     if (!shown) continue;
     Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, not_ready: news.not_ready, encrypted: news.encrypted, declared_dead: news.declared_dead });
+    Object.assign(shown, { hosts_missing: news.hosts_missing ?? [], lost: news.lost ?? [] });
     // The curves start from this when the user switches to the pool.
     shown.history = [...shown.history.slice(1 - SECONDS), [event.time, news.stats.packets_received, news.stats.packets_sent]];
     shown.publication_history = [...(shown.publication_history ?? []).slice(1 - SECONDS), [event.time, news.stats.publications_received ?? 0, news.stats.publications_sent ?? 0]];
@@ -146,6 +148,7 @@ function draw() {
   $("isolated").hidden = !shown.isolated || state.isStale;
   $("not-ready").hidden = !shown.not_ready || state.isStale;
   if (shown.not_ready) say($("not-ready"), `This node is not ready: ${visible(shown.not_ready)}.`);
+  drawAbsent(shown);
   $("to-map").hidden = !shown.map_size;
   $("to-map").href = `map.html?pool=${shown.id}`;
   const about = [`at ${state.node.addresses.join(", ")}`];
@@ -170,6 +173,16 @@ function draw() {
     const other = state.pools.get(Number(tab.dataset.pool));
     say(tab.querySelector(".mark"), other.not_ready || [...other.members.values(), ...other.gone.values()].some((member) => isTroubled(member, now())) ? "!" : "");
   }
+}
+
+/** Names the missing hosts, and the lost members that the table lacks because they died before the agent started. */
+function drawAbsent({ hosts_missing: hosts, lost }) {
+  const list = (texts) => texts.slice(0, NAMED).join(", ") + (texts.length > NAMED ? ` and ${texts.length - NAMED} more` : "");
+  $("hosts-missing").hidden = !hosts.length || state.isStale;
+  say($("hosts-missing"), `No worker runs on these seed hosts: ${list(hosts)}. Start their workers, or remove them from the seeds.`);
+  $("lost").hidden = !lost.length || state.isStale;
+  const names = list(lost.map((member) => `${visible(member.name)} at ${member.endpoint}`));
+  say($("lost"), `These members were lost before this node started: ${names}. If they will not return, run gossip forget.`);
 }
 
 function drawTiles(shown, all) {
