@@ -40,7 +40,7 @@ def test_the_alerts_fire_for_a_troubled_topic_only(node: gossip.Gossip, tmp_path
     inputs = [{"series": name, "values": f"0+{per_minute(name)}x20"} for name in names]
     test = {"interval": "1m", "input_series": inputs, "promql_expr_test": [expected]}
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": ["rules.yml"], "tests": [test]}))
-    (tmp_path / "rules.yml").write_text((ROOT / "docs/deployment.md").read_text().split("```yaml")[1].split("```")[0])
+    (tmp_path / "rules.yml").write_text((ROOT / "examples/alerts.yml").read_text())
 
     subprocess.run(["promtool", "check", "rules", "rules.yml"], cwd=tmp_path, check=True)
     subprocess.run(["promtool", "test", "rules", "test.yml"], cwd=tmp_path, check=True)

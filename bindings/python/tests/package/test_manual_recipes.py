@@ -201,7 +201,7 @@ def test_a_script_fails_unless_its_flag_is_kept(host: Host) -> None:
 
 def test_a_backup_replaces_newer_values(host: Host) -> None:
     export_map_file(host)
-    dump, load = map(shlex.split, recipe("--dump").splitlines())
+    dump, load = map(shlex.split, re.findall("(?m)^gossip map .*", (ROOT / "docs" / "operations.md").read_text()))
     with pool:
         pool.map["payments"] = b"off"
         assert host.start("-m", *dump).end() == 0

@@ -1,0 +1,99 @@
+"""The rules of examples/alerts.yml, with the series of a real worker."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import gossip
+import pytest
+from support import DEADLINE, ROOT
+
+pytestmark = pytest.mark.slow
+
+RULES = ROOT / "examples/alerts.yml"
+MINUTES = 20
+RISING = f"0+60x{MINUTES}"
+HEALTHY = {"gossip_pool_ready": f"1x{MINUTES}", "replied": RISING, '"saved"': RISING, "up{": f"1x{MINUTES}"}
+"""The values of the series that contain these texts. All others are 0."""
+FAULTS = {
+    "GossipHostMissing": [{"hosts_missing": f"1x{MINUTES}"}, {"seeds_unresolved": f"1x{MINUTES}"}],
+    "GossipNotReady": [{'gossip_pool_ready{pool="1",worker="2"': f"0x{MINUTES}"}],
+    "GossipScrapeFails": [{"up{": f"1 0x{MINUTES}", "gossip_pool_ready": "1 stale"}],
+    "GossipIsolated": [{"isolated": f"1x{MINUTES}"}],
+    "GossipMembersLost": [{"members_lost": f"1x{MINUTES}"}],
+    "GossipMapNotSaved": [{"unsaved_age": RISING}, {'map_saves_total.*"failed"': RISING}],
+    "GossipCallsFail": [{'topic_calls_total.*worker="2".*in_doubt': RISING}],
+    "GossipTopicOverloaded": [{"topic_served_total.*late": RISING}],
+    "GossipUnhealthy": [{"health_score": f"1x{MINUTES}"}],
+    "GossipSuspected": [{"refutations": RISING}],
+    "GossipUdpBlocked": [{"saved_by_stream": RISING}],
+    "GossipNameConflict": [{"conflicts": RISING}],
+    "GossipRefusing": [{"no_key": RISING}],
+    "GossipDropping": [{'"inbox_full"': RISING}, {"no_buffer": RISING}],
+    "GossipStalled": [{"stalls": RISING}],
+}
+HARMLESS = [
+    {},
+    # An idle service, whose calls have failed long ago.
+    {"replied": f"9x{MINUTES}", "in_doubt": f"50x{MINUTES}"},
+    # Another host reloads, and then this one, with a few failed calls.
+    {"hosts_missing": "0x5 1 0x14", "gossip_pool_ready": "1x8 _ 0 1x10", "up{": "1x8 0 1x11"},
+    {"replied": "0+60x8 0+60x11", "in_doubt": "0x7 30 0x11", "stalls|refutations|end_of_stream": "0x8 5x11"},
+    # Only one call is made, and fails.
+    {"replied": f"0x{MINUTES}", "in_doubt": "0x5 1x14"},
+]
+
+
+@pytest.fixture(autouse=True)
+def promtool() -> None:
+    if not shutil.which("promtool"):
+        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)("promtool is not installed")
+
+
+def series_of_two_workers() -> list[str]:
+    with gossip.connect("alerts", bind_port=0, seeds=[]) as pool, pool.serve("price", lambda _: b""):
+        pool.call("price", b"", timeout=DEADLINE)
+        text = pool.host_metrics()
+    used = "|".join(set(re.findall(r"\b(?:gossip_pool|memberlist)_\w+", RULES.read_text())))
+    names = re.findall(rf"(?m)^((?:{used}){{.*)}} ", text)
+    lines = [re.sub(r'worker="\d+"', f'worker="{worker}"', name) + "," for name in names for worker in (1, 2)]
+    return [f'{line}job="shop",instance="web1"}}' for line in (*lines, "up{")]
+
+
+def test_each_fault_raises_its_own_alert_once_and_healthy_work_none(tmp_path: Path) -> None:
+    names = series_of_two_workers()
+
+    def case(changes: dict[str, str], alert: str | None) -> dict[str, object]:
+        rules = [*changes.items(), *((re.escape(text), values) for text, values in HEALTHY.items())]
+
+        def values(name: str) -> str:
+            return next((values for pattern, values in rules if re.search(pattern, name)), f"0x{MINUTES}")
+
+        expected = {
+            "expr": f'count by (alertname) (max_over_time(ALERTS{{alertstate="firing"}}[{MINUTES}m]))',
+            "eval_time": f"{MINUTES - 1}m",
+            "exp_samples": [{"labels": f'{{alertname="{alert}"}}', "value": 1}] if alert else [],
+        }
+        inputs = [{"series": name, "values": values(name)} for name in names]
+        return {"name": str(changes), "interval": "1m", "input_series": inputs, "promql_expr_test": [expected]}
+
+    tests = [case(changes, alert) for alert, faults in FAULTS.items() for changes in faults]
+    tests += [case(changes, None) for changes in HARMLESS]
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": tests}))
+
+    subprocess.run(["promtool", "test", "rules", "test.yml"], cwd=tmp_path, check=True)
+    assert re.findall(r"alert: (\w+)", RULES.read_text()) == list(FAULTS)
+
+
+def test_the_manual_has_a_valid_configuration_and_names_only_these_alerts(tmp_path: Path) -> None:
+    [configuration] = re.findall(r"(?s)```yaml\n(.*?)```", (ROOT / "docs/operations.md").read_text())
+    (tmp_path / "prometheus.yml").write_text(configuration)
+    shutil.copy(RULES, tmp_path)
+
+    subprocess.run(["promtool", "check", "config", "prometheus.yml"], cwd=tmp_path, check=True)
+    named = {name for page in ROOT.glob("docs/*.md") for name in re.findall(r"`(Gossip[A-Z]\w+)`", page.read_text())}
+    assert "GossipHostMissing" in named
+    assert not {name for name in named - FAULTS.keys() if not re.match("Gossip(Error|Verify|To|Nodes|Interval)", name)}

@@ -1,0 +1,134 @@
+# Alerts for Prometheus. They suit host_metrics of workers, metrics of single nodes, and agents, if these are scraped at
+# least once a minute. operations.md in the manual has the procedures that they mention.
+#
+# All workers of a host see the same trouble, so each rule drops the label worker, and fires once for the host.
+groups:
+  - name: gossip-hosts
+    rules:
+      # A reload or a reboot takes less than these two minutes.
+      - alert: GossipHostMissing
+        expr: max without (worker) (gossip_pool_hosts_missing + gossip_pool_seeds_unresolved) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} finds no worker on a seed host, or cannot resolve its name'
+          description: gossip members names the host. Start its workers, or retire it.
+      # If you build your own node, and it is the first with seeds, it needs ready_timeout or a call of wait_ready.
+      - alert: GossipNotReady
+        expr: min without (worker) (gossip_pool_ready) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A worker on {{ $labels.instance }} is not ready'
+          description: Its log and gossip members give the cause, such as too few hosts or another key.
+      # This is the only alert when all hosts are down.
+      - alert: GossipScrapeFails
+        expr: up == 0 and on (job, instance) last_over_time(gossip_pool_ready[1d])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} no longer serves its metrics'
+          description: Start its workers. If you have retired the host, remove it from the targets.
+      - alert: GossipIsolated
+        expr: max without (worker) (gossip_pool_isolated) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A node on {{ $labels.instance }} reaches no other member'
+          description: Check its network. Restart a worker that was paused during a key rotation.
+      - alert: GossipMembersLost
+        expr: max without (worker) (gossip_pool_members_lost) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has lost members, which block a key rotation'
+          description: gossip members names them. If they will not return, run gossip forget.
+      # A large map may be a minute old. If map_save_interval is above its default, add it to these 120 s. A restart
+      # resets the age, so failed saves count too.
+      - alert: GossipMapNotSaved
+        expr: |
+          max without (worker) (gossip_pool_map_unsaved_age_seconds) > 120
+            or sum without (worker, outcome) (rate(gossip_pool_map_saves_total{outcome="failed"}[3m])) > 0
+        for: 4m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} does not save the map'
+          description: The disk of map_file is full, read-only or hangs.
+
+  # A member whose handler is slow, fails or hangs still answers probes. If your handlers reject or decline requests in
+  # normal operation, or your callers cancel them, leave out that outcome.
+  - name: gossip-requests
+    rules:
+      - alert: GossipCallsFail
+        expr: |
+          sum without (worker, outcome) (rate(gossip_pool_topic_calls_total{outcome!="replied"}[3m]))
+            / sum without (worker, outcome) (rate(gossip_pool_topic_calls_total[3m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the calls of {{ $labels.instance }} to {{ $labels.topic }} get no reply'
+          description: gossip topics shows which servers are the cause.
+      - alert: GossipTopicOverloaded
+        expr: |
+          sum without (worker, outcome) (rate(gossip_pool_topic_served_total{outcome=~"late|not_taken"}[3m]))
+            / sum without (worker, outcome) (rate(gossip_pool_topic_served_total[3m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} answers {{ $labels.topic }} too late, or does not take its requests'
+          description: gossip topics shows its queues. Add servers, or make the handler quicker.
+
+  # Each of these happens now and then in a healthy pool, so it must last for ten minutes.
+  - name: gossip-network
+    rules:
+      # Go's memberlist has this metric too, but not the second.
+      - alert: GossipUnhealthy
+        expr: max without (worker) (memberlist_health_score) > 0 and ignoring (worker) gossip_pool_ready
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The probes of {{ $labels.instance }} fail'
+          description: This host is slow, or its network is bad. Run gossip doctor there.
+      - alert: GossipSuspected
+        expr: sum without (worker) (rate(gossip_pool_refutations_total[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Other members keep suspecting {{ $labels.instance }}, although it is alive'
+          description: Check its CPU limits and its network.
+      - alert: GossipUdpBlocked
+        expr: sum without (worker) (rate(gossip_pool_probes_saved_by_stream_total[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A member answers {{ $labels.instance }} only over TCP'
+          description: Open the ports for UDP too. The log names the member.
+      - alert: GossipNameConflict
+        expr: sum without (worker) (rate(gossip_pool_conflicts_total[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} sees two nodes with the same name'
+          description: Give each node its own name. The log has their addresses.
+      - alert: GossipRefusing
+        expr: sum without (worker) (rate(gossip_pool_refused_total[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} refuses packets: {{ $labels.reason }}'
+          description: A node has another key, label or protocol. The log has its address.
+      - alert: GossipDropping
+        expr: sum without (worker) (rate(gossip_pool_dropped_total{reason=~".*_full|no_buffer"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has reached a limit: {{ $labels.reason }}'
+          description: limits.md in the manual explains it.
+      # A busy host delays a timer now and then. This is one stall in every two seconds.
+      - alert: GossipStalled
+        expr: max without (worker) (rate(gossip_pool_stalls_total[3m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A process on {{ $labels.instance }} gets too little CPU time'
+          description: Check its CPU limits, and whether the host swaps.
