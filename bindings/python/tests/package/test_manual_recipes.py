@@ -70,7 +70,7 @@ def wait_until_ready(port: int) -> None:
 
 
 def test_no_block_is_untested_or_longer_than_25_lines() -> None:
-    assert len(BLOCKS) == 11
+    assert len(BLOCKS) == 10
     assert max(block.count("\n") for block in BLOCKS) <= 25
 
 

@@ -190,8 +190,12 @@ fn a_rotation_waits_for_a_host_that_reloads_at_any_step() {
             capture::begin();
             let result = begin_rotation(world, a[0], SECOND * 60);
             world.run_for(delay);
-            stop(world, &b);
+            stop(world, &b[1..]);
+            let leave = world.leave(b[0]);
+            world.run_until(SECOND, |world| world.outcome(b[0], leave).is_some());
+            // The new workers read the file that the last old one has saved.
             let config = PoolConfig { keyring: world.machine(b[0]).keyring().clone(), ..keyed() };
+            world.shut_down(b[0]);
             world.run_for(SECOND * 3);
 
             let new = world.spawn_workers(ip(2), 2, &config);
