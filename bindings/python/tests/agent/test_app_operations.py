@@ -90,7 +90,7 @@ def test_a_host_that_died_outside_the_seeds_is_named_and_forgotten(host: Host) -
         assert dead.name not in table.stdout and f"on {dead.address[0]}: {dead.name};" in table.stderr
         assert rows(app("members", "--json")) == alive
         assert rows(app("members", "--json", "--state", "all")) == alive | {dead.name: "dead"}
-        assert "127.0.0.9" in app("forget", "127.0.0.9", status=FAILED).stderr
+        assert "no lost member has the address 127.0.0.9" in app("forget", "127.0.0.9", status=FAILED).stderr
 
         assert app("forget", dead.address[0]).stderr == ""
         assert shop.stats().counters["members_lost"] == 0 and app("members").stderr == ""

@@ -7,7 +7,7 @@ from typing import Any
 
 from gossip import Member
 
-__all__ = ["Event", "describe", "endpoint", "is_meant", "now"]
+__all__ = ["Event", "describe", "endpoint", "host_in", "is_meant", "now"]
 
 Event = dict[str, Any]
 """An event: `time`, `event`, usually `pool`, and the fields of its kind."""
@@ -33,11 +33,15 @@ def describe(member: Member) -> Event:
 
 def is_meant(target: str, name: str, endpoint: str) -> bool:
     """Whether the target of `forget` is a member's name, or the address of its host."""
+    return target == name or (host := host_in(target)) is not None and host == host_in(endpoint.rpartition(":")[0])
+
+
+def host_in(text: str) -> str | None:
+    """An IP address in its usual form, or `None` for other text. It may be in brackets."""
     try:
-        host = endpoint.rpartition(":")[0]
-        return target == name or ipaddress.ip_address(target.strip("[]")) == ipaddress.ip_address(host.strip("[]"))
+        return str(ipaddress.ip_address(text.removeprefix("[").removesuffix("]")))
     except ValueError:
-        return False
+        return None
 
 
 def endpoint(address: tuple[str, int]) -> str:

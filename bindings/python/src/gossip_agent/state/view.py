@@ -21,7 +21,7 @@ from gossip import (
 
 from ..binding import members_by_name, why_not_ready
 from .bus import RECENT, EventBus
-from .formats import Event, endpoint, is_meant, now
+from .formats import Event, endpoint, host_in, is_meant, now
 from .pool import PoolView
 
 __all__ = ["View"]
@@ -153,6 +153,11 @@ class View(EventBus):
             await asyncio.to_thread(view.pool.forget, name)
         except UnknownMemberError:
             # The agent lists former members for longer than the pool tries to reconnect to them.
+            if not meant and host_in(name):
+                raise UnknownMemberError(
+                    f"no lost member has the address {name}; if that host has only just failed, try again in 20 s; "
+                    "if it has stopped in good order, only remove it from the seeds"
+                ) from None
             if not meant:
                 raise
         for gone in meant:
