@@ -23,6 +23,7 @@ sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("b
 import mistakes
 import operating
 import outages
+import procedures
 import replacing
 import saving
 import starting
@@ -31,7 +32,8 @@ from history import ROOT
 from lab import NAMES, SCRATCH, Lab, kill
 from release_build import released_package
 
-TRIALS = [trial for part in (mistakes, outages, saving, starting, replacing, operating) for trial in part.TRIALS]
+PARTS = (mistakes, outages, procedures, saving, starting, replacing, operating)
+TRIALS = [trial for part in PARTS for trial in part.TRIALS]
 # The small trials mostly wait.
 AT_ONCE = 3
 
@@ -81,7 +83,7 @@ def main() -> int:
     if os.geteuid() != 0 or not all(map(shutil.which, hosts.TOOLS)):
         print(f"SKIPPED workers: needs root, {', '.join(hosts.TOOLS.values())}")
         return 0
-    if operating.nodes_and_commands_of_the_last_release in trials:
+    if any("last_release" in trial.__name__ for trial in trials):
         # Its build may need the network.
         released_package()
     hosts.enter()
