@@ -70,7 +70,7 @@ def wait_until_ready(port: int) -> None:
 
 
 def test_no_block_is_untested_or_longer_than_25_lines() -> None:
-    assert len(BLOCKS) == 11
+    assert len(BLOCKS) == 10
     assert max(block.count("\n") for block in BLOCKS) <= 25
 
 
@@ -201,7 +201,7 @@ def test_a_script_fails_unless_its_flag_is_kept(host: Host) -> None:
 
 def test_a_backup_replaces_newer_values(host: Host) -> None:
     export_map_file(host)
-    dump, load = map(shlex.split, recipe("--dump").splitlines())
+    dump, load = map(shlex.split, re.findall("(?m)^gossip map .*", (ROOT / "docs" / "operations.md").read_text()))
     with pool:
         pool.map["payments"] = b"off"
         assert host.start("-m", *dump).end() == 0
