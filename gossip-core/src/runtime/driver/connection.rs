@@ -101,6 +101,8 @@ struct OpenSocket {
     /// The source of events that is polled first. The sources take turns, so that none starves.
     next_source: usize,
     at_eof: bool,
+    /// The peer of a link has closed the connection, and its last frames may still be unread.
+    is_unwritable: bool,
     resets_on_close: bool,
     /// The peer would interpret a FIN as the end of this process.
     is_watch: bool,
@@ -213,6 +215,7 @@ impl ConnectionTask {
             unwritten: WriteBuffer::default(),
             next_source: 0,
             at_eof: false,
+            is_unwritable: false,
             resets_on_close: false,
             is_watch: false,
             worked: Duration::ZERO,
@@ -258,12 +261,14 @@ impl ConnectionTask {
 
     fn poll_event(&mut self, cx: &mut Context<'_>, socket: &mut OpenSocket) -> Poll<SocketEvent> {
         const SOURCES: usize = 4;
-        let OpenSocket { stream, chunk, unwritten, at_eof, next_source, .. } = socket;
+        let OpenSocket { stream, chunk, unwritten, at_eof, is_unwritable, next_source, .. } = socket;
         for _ in 0..SOURCES {
             let event = match std::mem::replace(next_source, (*next_source + 1) % SOURCES) {
                 0 => (self.instructions.poll_recv(cx))
                     .map(|input| input.map_or(SocketEvent::Released, SocketEvent::Instruction)),
-                1 if !unwritten.is_empty() => poll_write(cx, stream, unwritten).map(SocketEvent::Written),
+                1 if !unwritten.is_empty() && !*is_unwritable => {
+                    poll_write(cx, stream, unwritten).map(SocketEvent::Written)
+                }
                 2 if !*at_eof => match self.exchange.link_buffer() {
                     Some(mut buffer) => pin!(stream.read_buf(&mut buffer)).poll(cx).map(SocketEvent::Read),
                     None => pin!(stream.read(chunk)).poll(cx).map(SocketEvent::Read),
@@ -317,6 +322,10 @@ impl ConnectionTask {
                 self.share_thread(socket, now).await;
             }
             SocketEvent::Read(Ok(count)) => self.on_read(socket, now, count).await?,
+            // Nothing would repeat the last results or confirmations. Reading ends after them.
+            SocketEvent::Written(Err(error)) if self.exchange.is_link() && is_closed_by_peer(&error) => {
+                socket.is_unwritable = true;
+            }
             SocketEvent::Written(Err(error)) | SocketEvent::Read(Err(error)) => {
                 self.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
             }
@@ -454,6 +463,10 @@ fn is_stale(stream: &TcpStream, encoding: Duration) -> bool {
     let has_reacted = !peeked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
     // A port with a native listener passes the connection to that listener, which this side can't observe.
     has_reacted || encoding >= Config::default().sniff_timeout
+}
+
+fn is_closed_by_peer(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
 }
 
 fn broken(error: &io::Error) -> Broken {

@@ -1,0 +1,52 @@
+"""A link reads its peer's last frames, although writing to that peer has failed."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import gossip
+import pytest
+from conftest import MakeNode
+from machine import code_path
+from support import DEADLINE, PACKAGE
+
+__all__ = ["code_path"]
+
+# Without the caller's confirmation, the leave would wait until the request's timeout.
+SERVER = """
+import gossip, os, sys
+with gossip.Gossip(gossip.Config(name='server', bind_addr='127.0.0.1', bind_port=0)) as node:
+    pool = node.register_pool(gossip.PoolConfig.lan(1))
+    pool.serve('price', lambda _: b'3')
+    print(node.address[1], flush=True)
+    input()
+    os.environ['PEER_HAS_CLOSED'] = '1'
+    pool.leave(timeout=3600)
+"""
+
+
+def test_a_leave_gets_the_confirmation_of_a_caller_that_has_closed_its_link(
+    make_node: MakeNode, code_path: Path
+) -> None:
+    if sys.platform != "linux" or not shutil.which("cc"):
+        pytest.skip("needs Linux and a C compiler")
+    source = Path(__file__).with_name("closed_peer.c")
+    subprocess.run(["cc", "-shared", "-fPIC", source, "-o", code_path / "peer.so", "-ldl"], check=True)
+    variables = {"LD_LIBRARY_PATH": str(code_path), "LD_PRELOAD": "peer.so", "PEER_HAS_CLOSED": "0"}
+    variables = {**os.environ, **variables, "PYTHONPATH": str(PACKAGE / "src")}
+    pool = make_node("caller").register_pool(gossip.PoolConfig.lan(1))
+
+    with subprocess.Popen(
+        [sys.executable, "-c", SERVER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=variables
+    ) as server:
+        try:
+            assert server.stdout
+            pool.join([("127.0.0.1", int(server.stdout.readline()))], timeout=DEADLINE)
+            assert pool.call("price", b"", timeout=3600).data == b"3"
+            server.communicate(b"\n", timeout=DEADLINE)
+        finally:
+            server.kill()
+
+    assert server.returncode == 0
