@@ -1,7 +1,9 @@
 //! Alive messages that wait for the consent of the application.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
+
+use tracing::warn;
 
 use crate::base::ids::{AskId, TaskId};
 use crate::base::limit::warn_limited;
@@ -13,12 +15,15 @@ use crate::pool::context::{Context, Timer};
 use crate::swim::OpenChecks;
 use crate::swim::node::{Member, State};
 use crate::swim::updates::alive::alive_from;
-use crate::wire::message::{Alive, NodeRecord, blob_bytes};
+use crate::wire::message::{Alive, NodeRecord, blob_bytes, feature};
 
 const WAITING_MAX: usize = 4096;
 
 /// The limit for open questions. The application answers one after the other, so it would be late for thousands.
 const ASKED_MAX: usize = 8;
+
+/// How many nodes that have exchanged states with this one are remembered until the application decides on them.
+const VISITORS_MAX: usize = 64;
 
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
@@ -27,6 +32,9 @@ pub(crate) struct Admission {
     /// Nodes whose question is still queued.
     later: BTreeMap<NodeName, Box<Alive<'static>>>,
     arrivals: Vec<Arrival>,
+    /// The latest nodes with a map that have got this node's state without being members. They go on to compare maps with it.
+    visitors: VecDeque<NodeName>,
+    has_warned_of_map: bool,
 }
 
 /// A seed whose state has been merged. The nodes that it listed must answer before they are members, and the caller of
@@ -51,6 +59,34 @@ impl Admission {
     pub(crate) fn on_merged(&mut self, context: &Context, task: TaskId, addr: SocketAddr) {
         let until = context.now() + context.config.query_timeout;
         self.arrivals.push(Arrival { task, addr, checks: context.swim.open_checks(context.now()), until });
+    }
+
+    /// This node has exchanged states with `sender`, and `notify_merge` hasn't refused that.
+    pub(crate) fn on_state_of(&mut self, context: &Context, sender: &NodeRecord<'_>) {
+        let shares_map = context.config.map_size > 0 && sender.features & feature::MAP != 0;
+        if shares_map
+            && context.asks.admit_alive
+            && !self.has_warned_of_map
+            && !is_member(context, &sender.name)
+        {
+            self.visitors.retain(|name| *name.as_bytes() != *sender.name);
+            self.visitors.truncate(VISITORS_MAX - 1);
+            self.visitors.push_front(context.swim.roster().name(&sender.name));
+        }
+    }
+
+    /// The application has answered the question `id` with a refusal. Call it before [`on_reply`](Self::on_reply).
+    pub(crate) fn on_refusal(&mut self, context: &Context, id: AskId) {
+        let refused = self.waiting.get(&id).filter(|alive| !is_member(context, &alive.node));
+        let visitor =
+            refused.and_then(|alive| self.visitors.iter().find(|name| *name.as_bytes() == *alive.node));
+        let Some(node) = visitor else { return };
+        warn!(
+            %node,
+            hint = "refuse it in notify_merge too, or give the pool its own key; notify_alive only decides who is listed",
+            "a node that notify_alive has refused can still read and write the map"
+        );
+        (self.visitors, self.has_warned_of_map) = (VecDeque::new(), true);
     }
 
     pub(crate) fn has_arrivals(&self) -> bool {
@@ -189,6 +225,10 @@ impl Admission {
             self.consider(context, *alive);
         }
     }
+}
+
+fn is_member(context: &Context, name: &[u8]) -> bool {
+    context.swim.roster().get(name).is_some_and(|record| record.state.is_live())
 }
 
 /// Adds the parts that other nodes have dropped, if `copy` is the same announcement with them.
