@@ -6,14 +6,14 @@
 //!
 //! Use [`open`] for connections that may later be passed to the program with [`release`], [`Own`] for file descriptors
 //! that stay in the library, and [`open_runtime`] for those of an async runtime. All three use numbers above 2, so that
-//! a program with closed standard streams never prints into a socket.
+//! a program with closed standard streams never prints into a socket. Files also need a [`StreamGuard`].
 //!
 //! `vfork`, `posix_spawn` and `clone` run no such handlers and need none: their children execute
 //! another program, and all descriptors are close-on-exec.
 //!
 //! [`PerProcess`] holds global state that a child must not inherit.
 //!
-//! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`], [`fill_random`], [`CallbackThread`] and the
+//! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`], [`fill_random`], [`mark_action`], [`CallbackThread`] and the
 //! [stack](stack_size) of threads are here because they need unsafe code, too, which the core forbids.
 
 mod byte_locks;
@@ -31,7 +31,9 @@ mod per_process;
 mod platform;
 mod random;
 mod runtime;
+mod signals;
 mod stack;
+mod streams;
 mod table;
 mod task;
 
@@ -55,7 +57,9 @@ pub use per_process::PerProcess;
 pub use platform::use_linux;
 pub use random::fill_random;
 pub use runtime::{RuntimeFds, open_runtime};
+pub use signals::{has_marked_action, let_sigurg_interrupt, mark_action};
 pub use stack::{stack_size, thread, with_stack};
+pub use streams::{StreamGuard, is_standard_stream};
 pub use task::TaskId;
 
 /// Raised by each fork, in the child.
@@ -98,7 +102,7 @@ pub fn release(fd: impl AsFd) {
 
 /// The same descriptor, or its duplicate if it is one of the standard streams.
 fn above_streams(fd: OwnedFd) -> io::Result<OwnedFd> {
-    if fd.as_raw_fd() > libc::STDERR_FILENO {
+    if !is_standard_stream(fd.as_raw_fd()) {
         return Ok(fd);
     }
     // SAFETY: the command duplicates an open descriptor and touches no memory.

@@ -67,6 +67,13 @@ impl Drop for Pause {
     }
 }
 
+/// Runs `work` while no other thread is in a pause.
+pub(crate) fn between_pauses(work: impl FnOnce()) {
+    fork_begins();
+    work();
+    fork_ended();
+}
+
 /// Before a fork, in the thread that forks.
 pub(crate) fn fork_begins() {
     GATE.begin_fork();

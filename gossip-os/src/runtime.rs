@@ -2,13 +2,11 @@
 
 use std::fs;
 use std::io;
-use std::mem;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
 
-use crate::identity::file_of;
-use crate::{Pause, table};
+use crate::{Pause, StreamGuard, table};
 
 /// New descriptors have the lowest free numbers, so a runtime's usually lie within this distance of a
 /// file descriptor that was opened just before.
@@ -35,16 +33,10 @@ pub fn open_runtime<R, W>(
     make: impl FnOnce() -> io::Result<R>,
     watch: impl FnOnce(&R, OwnedFd) -> io::Result<W>,
 ) -> io::Result<(R, RuntimeFds)> {
+    let _streams = StreamGuard::begin();
     let _pause = Pause::begin();
-    // Sockets are used because each has its own inode, by which it can be recognised.
-    let mut fillers = Fillers(Vec::new());
-    let marker = loop {
-        let Ok(socket) = UnixDatagram::unbound() else { return Ok((make()?, RuntimeFds::default())) };
-        if socket.as_raw_fd() > libc::STDERR_FILENO {
-            break socket;
-        }
-        fillers.0.push((file_of(socket.as_raw_fd()), socket));
-    };
+    // A socket has its own inode, by which it can be recognised.
+    let Ok(marker) = UnixDatagram::unbound() else { return Ok((make()?, RuntimeFds::default())) };
     let runtime = make()?;
     marker.set_nonblocking(true)?;
     let marker = OwnedFd::from(marker);
@@ -54,20 +46,6 @@ pub fn open_runtime<R, W>(
     drop(watched);
     found.iter().for_each(|fd| table::add(*fd));
     Ok((runtime, RuntimeFds(found)))
-}
-
-/// Sockets that briefly occupy the numbers of closed standard streams.
-struct Fillers(Vec<(u64, UnixDatagram)>);
-
-impl Drop for Fillers {
-    fn drop(&mut self) {
-        for (file, socket) in self.0.drain(..) {
-            // Another thread of the program may have put a stream there meanwhile (`dup2`).
-            if file_of(socket.as_raw_fd()) != file {
-                mem::forget(socket);
-            }
-        }
-    }
 }
 
 fn inode_of(socket: &OwnedFd) -> io::Result<u64> {

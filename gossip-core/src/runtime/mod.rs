@@ -32,6 +32,7 @@ pub mod log;
 pub mod map_file;
 pub mod metrics;
 mod node;
+mod opening;
 pub mod stats;
 pub(crate) mod threads;
 pub mod view;

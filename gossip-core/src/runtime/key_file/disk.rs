@@ -2,14 +2,16 @@
 
 use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::getxattr;
+use gossip_os::Own;
+use rustix::fs::{Access, AtFlags, CWD, OFlags, accessat, getxattr};
 use zeroize::Zeroizing;
 
 use crate::runtime::access_list::AccessList;
 use crate::runtime::entropy;
+use crate::runtime::opening::open;
 
 const SIZE_MAX: usize = 65_536;
 
@@ -29,7 +31,7 @@ pub(super) fn read(path: &Path) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
     }
     // The buffer never grows, which would leave copies of the keys in memory.
     let mut data = Zeroizing::new(Vec::with_capacity(SIZE_MAX + 1));
-    File::open(path)?.take(SIZE_MAX as u64 + 1).read_to_end(&mut data)?;
+    (&*open(CWD, path, OFlags::RDONLY)?).take(SIZE_MAX as u64 + 1).read_to_end(&mut data)?;
     check_size(&data)?;
     Ok(Some(data))
 }
@@ -43,7 +45,8 @@ fn check_size(data: &[u8]) -> io::Result<()> {
 
 /// The mode of a file that this process can write. The mode of a mounted secret is fixed, so it deserves no warning.
 pub(super) fn mode_if_writable(path: &Path) -> Option<u32> {
-    Some(File::options().write(true).open(path).ok()?.metadata().ok()?.mode())
+    accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS).ok()?;
+    Some(fs::metadata(path).ok()?.mode())
 }
 
 /// The path without symbolic links, if the file exists.
@@ -86,17 +89,25 @@ fn install(
     move_in: impl FnOnce(&Path) -> io::Result<()>,
 ) -> io::Result<()> {
     let temporary = path.with_file_name(format!(".gossip-keys-{:016x}", entropy::seed()?));
-    let file = File::options().write(true).create_new(true).mode(PRIVATE).open(&temporary)?;
-    fill(file, data, old.map(|old| (path, old))).and_then(|()| move_in(&temporary)).inspect_err(|_| {
-        let _ = fs::remove_file(&temporary);
-    })?;
+    let file = open(CWD, &temporary, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+    let remove = |_: &io::Error| _ = fs::remove_file(&temporary);
+    fill(file, data, old.map(|old| (path, old))).inspect_err(remove)?;
+    match move_in(&temporary) {
+        // On SMB, a rename can remove the old file and then fail.
+        Err(error) if old.is_some() && !path.exists() && temporary.exists() => {
+            return Err(io::Error::other(format!(
+                "a failed rename has removed it ({error}), so rename {temporary:?}, which has its keys"
+            )));
+        }
+        moved => moved.inspect_err(remove)?,
+    }
     // Without this, a power failure can bring back the old file (fsync(2)). Not every file system supports it.
-    let _ = File::open(path.with_file_name(".")).and_then(|folder| folder.sync_all());
+    let _ = open(CWD, &path.with_file_name("."), OFlags::DIRECTORY).and_then(|folder| folder.sync_all());
     Ok(())
 }
 
 /// Writes a new file. Other users may share the `old` one, so they keep their access.
-fn fill(mut file: File, data: &[u8], old: Option<(&Path, &Metadata)>) -> io::Result<()> {
+fn fill(file: Own<File>, data: &[u8], old: Option<(&Path, &Metadata)>) -> io::Result<()> {
     match old {
         None => file.set_permissions(Permissions::from_mode(PRIVATE))?,
         Some((path, old)) => copy_access(path, old, &file).map_err(|error| match error.kind() {
@@ -106,7 +117,7 @@ fn fill(mut file: File, data: &[u8], old: Option<(&Path, &Metadata)>) -> io::Res
             _ => io::Error::new(ErrorKind::PermissionDenied, error),
         })?,
     }
-    file.write_all(data)?;
+    (&*file).write_all(data)?;
     file.sync_all()
 }
 
@@ -121,10 +132,10 @@ fn copy_access(from: &Path, old: &Metadata, to: &File) -> io::Result<()> {
 
 /// One write covers all of the old content, so the file is valid even if the process ends before it is shortened.
 fn overwrite(path: &Path, data: &[u8], old: &Metadata) -> io::Result<()> {
-    let mut file = File::options().write(true).open(path)?;
+    let file = open(CWD, path, OFlags::WRONLY)?;
     let mut padded = Zeroizing::new(vec![b'\n'; (old.len() as usize).clamp(data.len(), SIZE_MAX)]);
     padded[..data.len()].copy_from_slice(data);
-    file.write_all(&padded)?;
+    file.write_all_at(&padded, 0)?;
     file.set_len(data.len() as u64)?;
     file.sync_all()
 }

@@ -40,7 +40,6 @@ pub(super) fn note_pulse(map: &LockedFile, pulse: u64) {
 }
 
 fn write(map: &LockedFile, bytes: &[u8], offset: u64) {
-    let lock =
-        disk::open(&map.folder, &disk::with_suffix(&map.name, LOCK), OFlags::WRONLY | OFlags::NOFOLLOW);
-    let _ = lock.and_then(|lock| lock.write_all_at(bytes, offset));
+    let lock = disk::open(&map.folder, &disk::with_suffix(&map.name, LOCK), OFlags::RDWR | OFlags::NOFOLLOW);
+    let _ = lock.and_then(|lock| disk::write_if_changed(&lock, bytes, offset));
 }

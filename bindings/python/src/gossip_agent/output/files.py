@@ -18,6 +18,7 @@ def replace_file(
 ) -> None:
     """Replaces a file atomically, with the mode and owner of `status`. Without it, only this user can read it."""
     descriptor, name = tempfile.mkstemp(prefix=f".{target.name[:50]}.", dir=target.parent)
+    had_file = False
     try:
         with os.fdopen(descriptor, "wb") as file:
             if status is not None:
@@ -29,8 +30,15 @@ def replace_file(
             os.fsync(descriptor)
         if before_rename is not None:
             before_rename()
+        had_file = os.path.lexists(target)
         os.replace(name, target)
-    except BaseException:
+    except BaseException as error:
+        # On SMB, a rename can remove the old file and then fail.
+        if had_file and isinstance(error, OSError) and not os.path.lexists(target):
+            text = (
+                f"{error.strerror}; the failed rename has removed it, and its new content is in a hidden file beside it"
+            )
+            raise OSError(text) from None
         os.unlink(name)
         raise
     # Without this, a power failure can bring back the old file (fsync(2)). Not every file system supports it.

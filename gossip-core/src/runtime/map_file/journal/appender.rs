@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
 use gossip_os::Own;
-use rustix::fs::{AtFlags, CWD, OFlags, unlinkat};
+use rustix::fs::{Access, AtFlags, CWD, OFlags, accessat, unlinkat};
 
 use super::{INFIX, length_of, open_for_writing, total_len};
 use crate::base::ids::PoolId;
@@ -150,7 +150,10 @@ impl Appender {
             Err(error) if error.kind() == ErrorKind::StaleNetworkFileHandle => return Ok(false),
             read => read?,
         };
-        Ok(seal == [0] && length_of(&self.folder, &journal.name)?.is_some())
+        // On NFS, `stat` waits until the server has the record (`nfs_getattr`). `access` doesn't, but it uses the real user
+        // id, so only its success is certain.
+        let exists = || accessat(&self.folder, &journal.name, Access::EXISTS, AtFlags::empty()).is_ok();
+        Ok(seal == [0] && (exists() || length_of(&self.folder, &journal.name)?.is_some()))
     }
 
     /// Only a snapshot removes journals, so they must leave room for one that has the entries of all of them.

@@ -13,10 +13,7 @@ use tracing::{info, warn};
 use super::{INFIX, length_of, list, open_for_writing, read_header};
 use crate::pool::machine::map_file::{JournalHeader, MapSnapshot, RECORDS_AT};
 use crate::runtime::clock::Clock;
-use crate::runtime::map_file::disk::{self, LockedFile, SaveMark};
-
-/// A damaged journal gets this infix, and is never read or removed again.
-const DAMAGED: &str = ".bad-";
+use crate::runtime::map_file::disk::{self, DAMAGED, LockedFile, SaveMark};
 
 /// Versions without journals leave them behind. A record that is so much older than a snapshot of such a version may
 /// have an entry whose deletion has been forgotten.

@@ -1,0 +1,37 @@
+//! Lets a map start although it has more values than fit.
+//!
+//! Journals lack the deletions of other members, so their values can add up to any size. A start that finds a journal
+//! accepts them all, because it can't know which are outdated. Until those deletions arrive, the snapshots are *overfull*
+//! too. An empty journal then stays beside the file, and distinguishes it from one whose `map_size` has been lowered.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use super::{Appender, INFIX};
+use crate::pool::api::config::PoolConfig;
+use crate::pool::machine::map_file::MapSnapshot;
+use crate::runtime::clock::Clock;
+use crate::runtime::map_file::disk::{self, LockedFile};
+
+/// Whether the file `map` has any journal.
+pub(crate) fn exists(folder: &File, map: &Path) -> bool {
+    disk::numbered_files(folder, map, INFIX).is_ok_and(|journals| !journals.is_empty())
+}
+
+/// Call it before `snapshot` replaces the file.
+pub(crate) fn vouch_for(
+    snapshot: &MapSnapshot,
+    map: &LockedFile,
+    config: &PoolConfig,
+    clock: Clock,
+) -> io::Result<()> {
+    if snapshot.is_overfull() && !exists(&map.folder, &map.name) {
+        add_empty(map, config, clock)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn add_empty(map: &LockedFile, config: &PoolConfig, clock: Clock) -> io::Result<()> {
+    Appender::new(map, config, clock)?.append_and_sync(&[]).map(drop)
+}

@@ -1,0 +1,63 @@
+//! Keeps the map when a rename removes the old file and then fails, as Linux's SMB client can (`cifs_rename2`).
+//!
+//! The temporary file is then the only copy, and the next save or start would remove it. So it becomes `NAME.rescued`,
+//! and nothing is restored or saved until that has the name of the map's file again.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{AtFlags, renameat, unlinkat};
+use tracing::warn;
+
+use super::disk::{self, DAMAGED, LockedFile};
+
+const SUFFIX: &str = ".rescued";
+
+type Fill<'a> = &'a dyn Fn(&mut dyn Write) -> io::Result<()>;
+
+/// Call it when the rename of `temporary` has removed the old file. Returns the name that the only copy has now.
+pub(super) fn keep(map: &LockedFile, temporary: &Path, fill: Fill<'_>) -> PathBuf {
+    let rescued = disk::with_suffix(&map.name, SUFFIX);
+    // This rename fails too if another program has the temporary file open.
+    if renameat(&map.folder, temporary, &map.folder, &rescued).is_err() && copy(map, &rescued, fill).is_err()
+    {
+        return temporary.to_owned();
+    }
+    let _ = disk::sync_folder(&map.folder);
+    rescued
+}
+
+fn copy(map: &LockedFile, name: &Path, fill: Fill<'_>) -> io::Result<()> {
+    let file = map.create(name)?;
+    fill(&mut &*file).and_then(|()| file.sync_all()).inspect_err(|_| {
+        let _ = unlinkat(&map.folder, name, AtFlags::empty());
+    })
+}
+
+/// Repeats the rename, if one has failed in any process. Call it before the file is restored or replaced.
+pub(super) fn complete(map: &mut LockedFile) -> io::Result<()> {
+    let copy = map.only_copy.clone().unwrap_or_else(|| disk::with_suffix(&map.name, SUFFIX));
+    if map.has(&copy) {
+        let target =
+            if map.has(&map.name) { disk::random_name(&map.name, DAMAGED)? } else { map.name.clone() };
+        match renameat(&map.folder, &copy, &map.folder, &target) {
+            Err(error) if target == map.name && map.has(&copy) => return Err(explain(&copy, &error.into())),
+            Ok(()) if target != map.name => warn!(
+                kept = %map.path.with_file_name(target).display(),
+                hint = "if the map lacks entries, restore that file; otherwise delete it",
+                "a copy of the map from a failed save has been set aside, because there is another map file"
+            ),
+            // Another worker may have renamed it.
+            _ => {}
+        }
+    }
+    map.only_copy = None;
+    Ok(())
+}
+
+pub(super) fn explain(copy: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(
+        error.kind(),
+        format!("the only copy of the map is {copy:?}, which cannot be renamed: {error}"),
+    )
+}
