@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from types import TracebackType
 from typing import Generic, Self, TypeVar
 
-from . import _core, _termination
+from . import _core, _lifecycle, _termination
 from ._address import Seconds, optional_seconds
 from ._dispatcher import current_hook_runner
 from ._events import EntryChanged, MemberLeft, PoolEnded, RawEvent, ServersChanged
@@ -96,9 +96,8 @@ class Subscription(Generic[T_co]):
     def __iter__(self) -> Iterator[T_co]:
         """Yields events until the subscription has ended and is empty."""
         while (event := self._next(None)) is not None:
-            if _termination.has_begun and must_withhold(event):
-                break
-            yield event
+            if not (_termination.has_begun and must_withhold(event)):
+                yield event
         _termination.suspend(lambda: self._closed)
 
     def __enter__(self) -> Self:
@@ -135,7 +134,13 @@ class Subscription(Generic[T_co]):
 
 def must_withhold(event: object) -> bool:
     """Whether the leave after SIGTERM may have caused an event. Handlers still get it, as the leave waits for them."""
-    return isinstance(event, EntryChanged | MemberLeft | PoolEnded | ServersChanged) and not current_hook_runner.get()
+    if current_hook_runner.get():
+        return False
+    if isinstance(event, EntryChanged):
+        return event.key is None or event.own and event.value is None and _lifecycle.has_node(event.member)
+    if isinstance(event, MemberLeft):
+        return _lifecycle.has_node(event.member.name)
+    return isinstance(event, PoolEnded | ServersChanged)
 
 
 _ALL = 1 << 30

@@ -5,10 +5,11 @@ from collections.abc import AsyncIterator
 from types import TracebackType
 from typing import Generic, Self, TypeVar, final
 
-from .. import _termination
+from .. import _lifecycle, _termination
 from .._subscription import Subscription as SyncSubscription
 from .._subscription import must_withhold
 from .._types import QueueStats
+from .._wait import handles_signals
 from ..errors import ClosedError
 from ._calls import Calls
 from ._watch import Watch
@@ -91,9 +92,13 @@ class Subscription(Generic[T_co]):
                 event = await self.get()
             except ClosedError:
                 break
-            if _termination.has_begun and must_withhold(event):
+            except SystemExit:
+                # The exit ends waiting threads in this way. Here it would stop the whole loop, which `atexit` may need.
+                if handles_signals() or not _lifecycle.is_exiting():
+                    raise
                 break
-            yield event
+            if not (_termination.has_begun and must_withhold(event)):
+                yield event
         await _termination.suspend_async(lambda: self._sync.closed)
 
     def __enter__(self) -> Self:
