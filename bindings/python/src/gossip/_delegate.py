@@ -99,7 +99,8 @@ class Delegate:
     def notify_alive(self, member: Member) -> None:
         """Decides whether a new or changed node may be a member. Raise `Rejected` to refuse it.
 
-        Any other exception, or a timeout, also refuses it.
+        Any other exception, or a timeout, also refuses it. A refused node can still read and write the map, unless
+        `notify_merge` refuses its join.
         """
 
     def notify_merge(self, members: Sequence[Member]) -> None:
