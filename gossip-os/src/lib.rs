@@ -13,11 +13,13 @@
 //!
 //! [`PerProcess`] holds global state that a child must not inherit.
 //!
-//! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`], [`fill_random`], [`CallbackThread`] and the
-//! [stack](stack_size) of threads are here because they need unsafe code, too, which the core forbids.
+//! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`], [`send_buffer_used`], [`open_descriptors`],
+//! [`fill_random`], [`CallbackThread`] and the [stack](stack_size) of threads are here because they need unsafe code, too,
+//! which the core forbids.
 
 mod byte_locks;
 mod callback_thread;
+mod census;
 mod children;
 pub mod datagrams;
 mod gate;
@@ -44,10 +46,11 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 pub use byte_locks::{share_byte, shared_byte_in};
 pub use callback_thread::{CallbackThread, return_only_in_parent};
+pub use census::open_descriptors;
 pub use children::await_children;
 pub use identity::SocketId;
 pub use node_js::has_stderr_of_node_js;
-pub use option::{defer_accept, prefer_stable_source, round_trip, was_deferred};
+pub use option::{defer_accept, prefer_stable_source, round_trip, send_buffer_used, was_deferred};
 pub use own::Own;
 pub use parent::await_parent;
 pub use pause::Pause;

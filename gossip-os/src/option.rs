@@ -60,6 +60,23 @@ fn tcp_info(stream: impl AsFd) -> Option<libc::tcp_info> {
     }
 }
 
+/// How much of the send buffer of a UDP socket is in use, in the unit of `SO_SNDBUF` (`SIOCOUTQ` in udp(7)). Only Linux
+/// keeps datagrams there.
+pub fn send_buffer_used(socket: impl AsFd) -> Option<usize> {
+    #[cfg(target_os = "linux")]
+    {
+        let mut used: c_int = 0;
+        // SAFETY: the system writes one integer. `SIOCOUTQ` is another name for this request.
+        let status = unsafe { libc::ioctl(socket.as_fd().as_raw_fd(), libc::TIOCOUTQ, &raw mut used) };
+        usize::try_from(used).ok().filter(|_| status == 0)
+    }
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _ = socket;
+        None
+    }
+}
+
 /// Makes an IPv6 socket prefer a stable source address to a temporary one (RFC 8981).
 pub fn prefer_stable_source(socket: impl AsFd) {
     #[cfg(target_os = "linux")]

@@ -3597,7 +3597,7 @@ gossip_status_t gossip_listen_prefix(const gossip_t *node,
                                      gossip_listener_t **listener,
                                      gossip_error_t **err);
 
-/// Sets how many connections may be pending, from 1 to 65536, overriding the setting
+/// Sets exactly how many connections may be pending, from 1 to 65536, overriding the setting
 /// `listener_backlog`. Further connections are closed and counted. A lower limit doesn't close
 /// pending connections. Each pending connection uses a file descriptor.
 ///
@@ -3772,11 +3772,12 @@ gossip_status_t gossip_packets_recv(const gossip_packets_t *packets,
                                     gossip_addr_t *from,
                                     int32_t timeout_ms);
 
-/// Sends a datagram from the shared port. It must not begin with 0xFE, which marks gossip.
+/// Sends a datagram from the shared port. A reply leaves from the address and port that its client
+/// used. Only DNS and QUIC may begin with 0xFE, which marks gossip.
 ///
 /// Memory: borrows the bytes and `to`. Threads: any. Blocks: no.
-/// Status: NULL_ARG, INVALID_ARG, CLOSED, FORKED; RESERVED for a first byte 0xFE, TOO_LARGE above
-/// 65507 bytes; AGAIN if the socket has no room, IO.
+/// Status: NULL_ARG, INVALID_ARG, CLOSED, FORKED; RESERVED for any other first byte 0xFE,
+/// TOO_LARGE above 65507 bytes; AGAIN if the socket has no room, IO.
 GOSSIP_API
 gossip_status_t gossip_packets_send(const gossip_packets_t *packets,
                                     const gossip_addr_t *to,

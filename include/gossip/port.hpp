@@ -76,7 +76,7 @@ public:
         return {all.begin(), all.end()};
     }
 
-    /// Sets how many connections may be pending, from 1 to 65536. Further connections are closed and
+    /// Sets exactly how many connections may be pending, from 1 to 65536. Further ones are closed and
     /// counted.
     ///
     /// Errors: config for an invalid number.
@@ -173,7 +173,7 @@ public:
         return len;
     }
 
-    /// Sends a datagram from the shared port. It must not begin with 0xFE.
+    /// Sends a datagram from the shared port. Only DNS and QUIC may begin with 0xFE.
     ///
     /// Errors: reserved, too_large, invalid_arg, closed, again if the socket has no room, io.
     void send(const address &to, bytes data, on_error fail GOSSIP_HPP_OR_THROW) const

@@ -1,5 +1,4 @@
-//! Recognises other protocols by their fixed fields. A DNS query has none: it begins with a random id, which may
-//! look like a memberlist message. So programs with such datagrams cannot have a bare pool.
+//! Recognises other protocols by their fixed fields.
 
 use crate::base::ids::ListenerId;
 
@@ -16,6 +15,27 @@ pub fn is_quic(datagram: &[u8]) -> bool {
         _ => false,
     };
     first & FORM != 0 && version_fits && id_len <= 20
+}
+
+/// A DNS message (RFC 1035, 4.1.1): a query, a status request, NOTIFY or UPDATE, or the response to one. It has one
+/// question, which a response may omit, and fewer than 256 records in each section.
+///
+/// Its first two bytes are a random id. If they are a pool's prefix, the rest still isn't gossip. The only gossip with
+/// such a rest is a compound message, which is excluded here, or one of 2^42 random nonces. A bare pool has no prefix,
+/// so its messages can look like this.
+pub fn is_dns(datagram: &[u8]) -> bool {
+    const RESPONSE: u8 = 0x80;
+    // As flags, it is a query that is both authoritative and truncated.
+    const COMPOUND: u8 = 7;
+
+    let &[_, _, flags, _, 0, questions, 0, _, 0, _, 0, _, ref rest @ ..] = datagram else { return false };
+    let is_whole = match questions {
+        0 => flags & RESPONSE != 0,
+        // The first label of a name has at most 63 bytes.
+        1 => matches!(rest, [0..=63, ..]),
+        _ => false,
+    };
+    is_whole && matches!((flags & !RESPONSE) >> 3, 0 | 2 | 4 | 5) && flags != COMPOUND
 }
 
 /// RFC 8489, section 5.
@@ -45,6 +65,28 @@ pub fn known_protocol(id: ListenerId) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn dns_is_known_by_opcode_and_counts() {
+        let cases: [(&[u8], bool); 12] = [
+            (b"id\x01\x20\0\x01\0\0\0\0\0\x01\x03web", true), // dig's query
+            (b"id\0\0\0\x01\0\0\0\0\0\0\0\0\x02", true),      // the root, without recursion
+            (b"id\x87\x80\0\x01\0\xC8\0\x02\0\x03\x3Fa", true), // a truncated response
+            (b"id\x24\0\0\x01\0\x01\0\0\0\0\x03web", true),   // NOTIFY
+            (b"id\xA8\0\0\x01\0\0\0\x01\0\0\x03web", true),   // the response to an UPDATE
+            (b"id\x81\x01\0\0\0\0\0\0\0\0", true),            // a format error
+            (b"id\0\0\0\0\0\0\0\0\0\0\0", false),             // a query without a question
+            (b"id\x01\0\0\x01\0\0\0\0\0\0", false),           // the question is missing
+            (b"id\x01\0\0\x01\0\0\0\0\0\0\x40a", false),      // no such label
+            (b"id\x07\x04\0\x01\0\x02\0\x02\0\x02\x08a", false), // a compound of four user messages
+            (b"id\x08\0\0\x01\0\0\0\0\0\0\x03web", false),    // a user message
+            (b"id\xC8\0\0\x01\0\0\0\0\0\0\x03web", false),    // a message of the map
+        ];
+
+        for (datagram, is) in cases {
+            assert_eq!(is_dns(datagram), is, "{datagram:02x?}");
+        }
+    }
 
     #[test]
     fn quic_is_known_by_form_bit_fixed_bit_and_version() {

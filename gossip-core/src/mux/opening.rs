@@ -3,6 +3,7 @@
 
 use super::foreign;
 use super::prefix::LABEL;
+use crate::base::ids::PoolId;
 
 /// Bytes of version, nonce and tag (Go: `encryptOverhead`).
 const MIN_ENCRYPTED: usize = 29;
@@ -35,6 +36,21 @@ pub fn is_datagram(datagram: &[u8]) -> bool {
         // compound, user, has-CRC
         7 | 8 | 12 => true,
         LABEL => second > 0,
+        _ => false,
+    }
+}
+
+/// Whether a connection begins like a pool's prefix, but can't be gossip. With no further byte, it still may be.
+pub(crate) fn is_false_prefix_stream(seen: &[u8]) -> bool {
+    matches!(seen, [PoolId::MAGIC, _, rest @ ..] if !rest.is_empty() && !is_stream(rest))
+}
+
+/// The same for a datagram.
+pub(crate) fn is_false_prefix_datagram(datagram: &[u8]) -> bool {
+    match datagram {
+        // A user message, which may be empty, and a message of the map.
+        [PoolId::MAGIC, _, 8 | 200, ..] => false,
+        [PoolId::MAGIC, _, rest @ ..] => !is_datagram(rest),
         _ => false,
     }
 }

@@ -223,6 +223,10 @@ impl Routes {
         self.packet_receiver = false;
     }
 
+    pub(crate) fn has_native_listener(&self) -> bool {
+        self.native_listener
+    }
+
     /// The owner of a connection that begins with `seen`: rows T1 to T10 in `WIRE.md`.
     pub fn judge_stream(&self, seen: &[u8], rest: MoreBytes) -> Routing {
         if rest == MoreBytes::Possible && self.needs_more(seen) {
@@ -245,11 +249,12 @@ impl Routes {
         }
     }
 
-    /// The owner of a datagram: rows U1 to U7 in `WIRE.md`. Never undecided.
+    /// The owner of a datagram: rows U0 to U7 in `WIRE.md`. Never undecided.
     pub fn judge_datagram(&self, datagram: &[u8]) -> Routing {
         if let &[PoolId::MAGIC, id, ..] = datagram {
             let id = PoolId(id);
             return match self.pools.get(&id) {
+                _ if foreign::is_dns(datagram) => self.native_datagram(),
                 Some(Framing::Prefix) => Routing::Owned { owner: Owner::Pool(id), skip: 2 },
                 _ if foreign::is_quic(datagram) => self.native_datagram(),
                 _ => Routing::Stray(Stray::UnknownPool(id)),

@@ -124,7 +124,7 @@ pub enum NetError {
         /// The maximum length.
         limit: usize,
     },
-    /// The datagram begins with `0xFE`, which is reserved for pools. It was not sent.
+    /// The datagram begins with `0xFE`, which is reserved for pools, and is neither DNS nor QUIC. It was not sent.
     #[error("datagram begins with 0xfe, which is reserved for pools")]
     ReservedByte,
     /// All `worker_ports` are in use, or another application uses them.

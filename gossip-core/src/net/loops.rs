@@ -17,24 +17,25 @@ use crate::net::tcp::sniff::Sniffer;
 use crate::net::udp::{PacketLoop, scratch};
 
 /// What the loops of a port share.
+#[derive(Clone)]
 pub(super) struct Loops {
     pub(super) sniffer: Arc<Sniffer>,
     pub(super) sniffing: Arc<ConnectionLimit>,
     pub(super) scope: Scope,
-    /// Dropping the sender stops accepting.
+    /// Dropping the sender stops accepting. At the seed port it also stops receiving, because the next holder needs both.
     pub(super) accepts: watch::Receiver<()>,
     pub(super) is_inherited: bool,
     pub(super) is_seed_port: bool,
 }
 
 impl Loops {
-    /// Starts a loop for each socket of `bound`. It must be called inside the runtime.
+    /// Adds a loop for each socket of `bound` to `loops`. It must be called inside the runtime.
     pub(super) fn spawn(
         &self,
         bound: Bound,
         destinations: &[Option<IpAddr>],
-    ) -> Result<JoinSet<()>, NetError> {
-        let mut loops = JoinSet::new();
+        loops: &mut JoinSet<()>,
+    ) -> Result<(), NetError> {
         for tcp in bound.tcp {
             let adopted = self.is_inherited.then(|| SocketId::of(&tcp));
             defer_accept(&tcp, self.sniffer.deferred);
@@ -58,8 +59,21 @@ impl Loops {
                 is_seed_port: self.is_seed_port,
                 limiter: Mutex::default(),
             };
-            loops.spawn(self.scope.clone().run(packet_loop.run(Arc::new(udp), scratch)));
+            let receiving = self.scope.clone().run(packet_loop.run(Arc::new(udp), scratch));
+            if self.is_seed_port {
+                loops.spawn(until_closed(self.accepts.clone(), receiving));
+            } else {
+                loops.spawn(receiving);
+            }
         }
-        Ok(loops)
+        Ok(())
+    }
+}
+
+async fn until_closed(mut accepts: watch::Receiver<()>, task: impl Future<Output = ()>) {
+    tokio::select! {
+        biased;
+        _ = accepts.changed() => {}
+        () = task => {}
     }
 }

@@ -24,7 +24,9 @@ use crate::net::loops::Loops;
 use crate::net::port_routes::{PoolInbox, PortRoutes};
 use crate::net::scope::Scope;
 use crate::net::seed_port::SeedPort;
+use crate::net::seed_role::SeedRole;
 use crate::net::stats::{Counters, PoolCounters, PoolPortStats, PortStats};
+use crate::net::tcp::backlog;
 use crate::net::tcp::connection_limit::ConnectionLimit;
 use crate::net::tcp::listener::{ListenOptions, Listener};
 use crate::net::tcp::sniff::Sniffer;
@@ -68,7 +70,7 @@ impl Default for PortConfig {
             sniff_timeout: Duration::from_secs(3),
             max_sniffing: 1024,
             max_sniffing_per_source: 64,
-            listener_backlog: 128,
+            listener_backlog: backlog::DEFAULT,
             packet_queue: 4096,
             udp_recv_buffer: 2 << 20,
             pool_inbox: 1024,
@@ -222,6 +224,11 @@ impl Port {
         }
     }
 
+    /// What decides which worker gets the seed port.
+    pub(crate) fn seed_role(&self) -> &SeedRole {
+        &self.port_routes.seed_role
+    }
+
     /// Sends datagrams from the seed port.
     pub(crate) fn seed_sender(&self) -> &UdpSender {
         &self.seed_sender
@@ -251,13 +258,14 @@ impl Port {
                 let _runtime = handle.enter();
                 let (accepts, accepting) = watch::channel(());
                 let loops = self.loops(clock, accepting);
-                let running = loops.spawn(bound, &self.destinations).inspect_err(|_| self.release())?;
+                let mut running = JoinSet::new();
+                loops.spawn(bound, &self.destinations, &mut running).inspect_err(|_| self.release())?;
+                let (stop, stopped) = watch::channel(());
                 let seed_port = self.seed_addrs.as_ref().map(|wanted| {
                     let loops = Loops { is_seed_port: true, ..loops };
                     let port = SeedPort::new(loops, wanted.subscribe(), self.seed_sender.clone());
-                    handle.spawn(self.scope.clone().run(port.run()))
+                    handle.spawn(self.scope.clone().run(port.run(stopped.clone())))
                 });
-                let (stop, stopped) = watch::channel(());
                 handle.spawn(run(running, seed_port, stopped, ending));
                 *state = PortState::Running { _stop: stop, accepts: Some(accepts), kept: None };
                 Ok(())
@@ -321,8 +329,8 @@ impl Port {
             ListenerName::Id(id) => foreign::known_protocol(*id),
             ListenerName::Native | ListenerName::Prefix(_) => None,
         };
-        let backlog = options.backlog.unwrap_or(self.config.listener_backlog);
-        let listener = Listener::register(&self.port_routes, name, backlog)?;
+        let configured = Some(self.config.listener_backlog).filter(|limit| *limit != backlog::DEFAULT);
+        let listener = Listener::register(&self.port_routes, name, options.backlog.or(configured))?;
         if let Some(protocol) = native_protocol {
             self.scope.enter(|| {
                 warn!(
@@ -338,7 +346,14 @@ impl Port {
 
     /// Registers the receiver for datagrams that aren't for a pool.
     pub fn packets(&self) -> Result<Packets, NetError> {
-        Packets::register(&self.port_routes, &self.buffers, self.sender(), self.config.packet_queue)
+        let seed_sender = self.seed_addrs.as_ref().map(|_| &self.seed_sender);
+        Packets::register(
+            &self.port_routes,
+            &self.buffers,
+            &self.sender,
+            seed_sender,
+            self.config.packet_queue,
+        )
     }
 
     /// Sends datagrams from the port.
@@ -370,8 +385,7 @@ impl Port {
 
     /// Whether the program has a listener or the packet receiver.
     pub(crate) fn serves_program(&self) -> bool {
-        let table = self.port_routes.table();
-        !table.listeners.is_empty() || table.packets.is_some()
+        self.port_routes.table().serves_program()
     }
 
     /// The counters of each listener, sorted by name.

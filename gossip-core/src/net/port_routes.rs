@@ -19,6 +19,7 @@ use crate::mux::routes::Routes;
 use crate::net::error::NetError;
 pub use crate::net::inbound::Datagram;
 use crate::net::inbound::{Accepted, InboundStream};
+use crate::net::seed_role::SeedRole;
 use crate::net::stats::PoolCounters;
 use crate::net::tcp::parked::ParkedConnections;
 use crate::net::udp::buffers::Account;
@@ -34,6 +35,8 @@ pub(super) struct PortRoutes {
     writing: Mutex<()>,
     /// Keeps the connections that are still pending when the port closes.
     pub(super) parked: ParkedConnections,
+    /// Follows the table. Only a worker reads it.
+    pub(super) seed_role: Arc<SeedRole>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -46,6 +49,13 @@ pub(super) struct Table {
     closed: bool,
     /// No more connections are accepted.
     pub(super) has_stopped_accepting: bool,
+}
+
+impl Table {
+    /// Whether the program has a listener or the packet receiver.
+    pub(super) fn serves_program(&self) -> bool {
+        !self.listeners.is_empty() || self.packets.is_some()
+    }
 }
 
 /// Where the traffic of a pool goes.
@@ -72,6 +82,7 @@ impl PortRoutes {
             table: ArcSwap::default(),
             writing: Mutex::default(),
             parked: ParkedConnections::default(),
+            seed_role: Arc::default(),
         })
     }
 
@@ -110,7 +121,9 @@ impl PortRoutes {
             return Err(NetError::Closed);
         }
         edit(&mut table)?;
+        let serves_program = table.serves_program();
         self.table.store(Arc::new(table));
+        self.seed_role.set_has_queues(serves_program);
         Ok(())
     }
 

@@ -1,7 +1,13 @@
 //! The second port of a worker. Each worker of a host tries to bind it, so it stays open while any of them runs.
+//!
+//! It is also the only fixed port of the program's clients. So a holder that serves no clients gives way to a worker that
+//! does, and the next holder is notified at once. Both need the doors of `seed_handover`. Without them, workers only poll.
 
+use std::future::pending;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -9,49 +15,170 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use crate::base::limit::warn_limited;
 use crate::net::bind::Bound;
 use crate::net::error::NetError;
 use crate::net::loops::Loops;
+use crate::net::seed_handover::{Doors, Place, Ticket};
+use crate::net::seed_role::SeedRole;
 use crate::net::udp::{UdpSender, fixed_destinations};
 
 /// The kernel doesn't report that a port has become free. A node whose seed is closed tries it again after a second.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The first pause after the holder has begun to close its sockets. It doubles up to `RETRY_INTERVAL`.
+const FIRST_RETRY: Duration = Duration::from_millis(1);
+
+/// The same for a worker that serves no clients, so that one that does comes first.
+const FIRST_IDLE_RETRY: Duration = Duration::from_millis(20);
+
+/// After this many notifications in quick succession, none of which led to the port, a worker only polls for `REST`
+/// attempts. The holder may have no room for it, or it may be unable to bind one of its addresses. Asking on would keep
+/// the port closed.
+const IN_VAIN_MAX: u32 = 8;
+const REST: u32 = 40;
+
 pub(super) struct SeedPort {
     loops: Loops,
     /// The addresses to bind. The program may change them, and an empty list releases the port.
     wanted: watch::Receiver<Vec<SocketAddr>>,
+    role: Arc<SeedRole>,
     sender: UdpSender,
-    /// Empty unless this worker has the port.
+    state: State,
+    /// The loops of the sockets, and those that still route the connections of closed sockets.
     running: JoinSet<()>,
     has_warned: bool,
+}
+
+enum State {
+    Holding(Holding),
+    Waiting(Waiting),
+}
+
+struct Holding {
+    /// Dropping it closes the sockets.
+    _accepts: watch::Sender<()>,
+    doors: Option<Doors>,
+    /// The previous holder hasn't closed its doors yet.
+    are_doors_in_use: bool,
+}
+
+#[derive(Default)]
+struct Waiting {
+    ticket: Option<Ticket>,
+    /// The notifications since a ticket last lasted until the next attempt.
+    in_vain: u32,
+    /// The number of attempts until it takes a ticket again.
+    rest: u32,
 }
 
 impl SeedPort {
     /// Makes the first attempt at once, because the node's own seeds may lead here. Call it inside the runtime.
     pub(super) fn new(loops: Loops, wanted: watch::Receiver<Vec<SocketAddr>>, sender: UdpSender) -> Self {
-        let mut port = Self { loops, wanted, sender, running: JoinSet::new(), has_warned: false };
+        let role = Arc::clone(&loops.sniffer.port_routes.seed_role);
+        let state = State::Waiting(Waiting::default());
+        let mut port =
+            Self { loops, wanted, role, sender, state, running: JoinSet::new(), has_warned: false };
         // `run` repeats a failed attempt, and logs its error.
         let _ = port.open();
         port
     }
 
-    /// Holds the port, or waits for it, until the node stops accepting connections. The sockets are closed then.
-    pub(super) async fn run(mut self) {
+    /// Holds the port, or waits for it, until the node stops accepting connections. The sockets are closed then, but
+    /// accepted connections are still routed until the node is `stopped`.
+    pub(super) async fn run(mut self, mut stopped: watch::Receiver<()>) {
+        self.hold_or_wait().await;
+        self.release();
+        tokio::select! {
+            _ = stopped.changed() => {}
+            () = async { while self.running.join_next().await.is_some() {} } => {}
+        }
+        self.running.shutdown().await;
+    }
+
+    async fn hold_or_wait(&mut self) {
         let mut accepts = self.loops.accepts.clone();
+        let mut pause = RETRY_INTERVAL;
+        let mut retry = pin!(sleep(pause));
         loop {
-            let is_waiting = self.running.is_empty() && !self.wanted.borrow().is_empty();
+            if self.gives_way() {
+                info!("this worker leaves the seed port to one that serves clients");
+                self.release();
+                pause = RETRY_INTERVAL;
+                retry.set(sleep(pause));
+            } else if self.meet_others() {
+                pause = RETRY_INTERVAL;
+                retry.set(sleep(pause));
+            }
+            let retries = match &self.state {
+                State::Holding(holding) => holding.are_doors_in_use,
+                State::Waiting(_) => !self.wanted.borrow().is_empty(),
+            };
             tokio::select! {
                 biased;
-                _ = accepts.changed() => break,
-                Ok(()) = self.wanted.changed() => self.release().await,
-                () = sleep(RETRY_INTERVAL), if is_waiting => {}
+                _ = accepts.changed() => return,
+                Ok(()) = self.wanted.changed() => {
+                    self.release();
+                    // The new addresses may include the old ones.
+                    self.running.shutdown().await;
+                    pause = RETRY_INTERVAL;
+                    self.attempt();
+                }
+                () = self.role.changed() => continue,
+                () = &mut retry, if retries => {
+                    pause = RETRY_INTERVAL.min(2 * pause);
+                    self.attempt();
+                }
+                is_notified = self.state.changed() => {
+                    if !is_notified {
+                        continue;
+                    }
+                    pause = if self.role.serves_clients() { FIRST_RETRY } else { FIRST_IDLE_RETRY };
+                }
             }
-            if let Err(error) = self.open() {
-                self.warn_once(&error);
-            }
+            retry.set(sleep(pause));
         }
-        self.release().await;
+    }
+
+    fn gives_way(&self) -> bool {
+        let State::Holding(Holding { doors: Some(doors), .. }) = &self.state else { return false };
+        if self.role.serves_clients() {
+            return false;
+        }
+        if let Some(user) = doors.stranger().filter(|_| !doors.is_asked()) {
+            let sniffer = &self.loops.sniffer;
+            warn_limited!(
+                sniffer.limiter.lock(), sniffer.clock.now(), "a process of another user asks for the seed port, and does not get it",
+                hint: "run this process as the user of the workers that serve clients; until then, they get no clients of that port",
+                user
+            );
+        }
+        doors.is_asked()
+    }
+
+    /// Opens the doors, or connects to the right one of the holder. Returns whether it has taken a new ticket.
+    fn meet_others(&mut self) -> bool {
+        let addr = self.wanted.borrow().first().copied();
+        let Some((addr, application)) = addr.zip(self.role.application()) else { return false };
+        let place = Place { addr, application };
+        match &mut self.state {
+            State::Holding(holding) => {
+                holding.open_doors(place);
+                false
+            }
+            State::Waiting(waiting) => waiting.take_ticket(place, self.role.asks()),
+        }
+    }
+
+    fn attempt(&mut self) {
+        let State::Waiting(waiting) = &mut self.state else { return };
+        waiting.rest = waiting.rest.saturating_sub(1);
+        if waiting.ticket.is_some() {
+            waiting.in_vain = 0;
+        }
+        if let Err(error) = self.open() {
+            self.warn_once(&error);
+        }
     }
 
     fn open(&mut self) -> Result<(), NetError> {
@@ -61,14 +188,19 @@ impl SeedPort {
         bound.prepare(0)?;
         let destinations = fixed_destinations(&bound.udp).map_err(NetError::Register)?;
         self.sender.replace_sockets(&bound.udp).map_err(NetError::Register)?;
-        self.running = self.loops.spawn(bound, &destinations).inspect_err(|_| self.sender.close())?;
+        while self.running.try_join_next().is_some() {}
+        let (_accepts, accepts) = watch::channel(());
+        let loops = Loops { accepts, ..self.loops.clone() };
+        loops.spawn(bound, &destinations, &mut self.running).inspect_err(|_| self.sender.close())?;
+        self.state = State::Holding(Holding { _accepts, doors: None, are_doors_in_use: false });
         self.loops.scope.enter(|| info!(port = first.port(), "this worker has opened the seed port"));
         Ok(())
     }
 
-    async fn release(&mut self) {
+    /// Makes the loops close their sockets, and notifies the waiting workers.
+    fn release(&mut self) {
         self.sender.close();
-        self.running.shutdown().await;
+        self.state = State::Waiting(Waiting::default());
     }
 
     fn warn_once(&mut self, error: &NetError) {
@@ -81,5 +213,55 @@ impl SeedPort {
             hint = "check bind_addr and bind_port; other hosts cannot join through this one until the port is open",
             "this worker cannot open the seed port"
         );
+    }
+}
+
+impl State {
+    /// Waits for a request, or for the end of the ticket. Returns whether the port is probably about to become free.
+    async fn changed(&mut self) -> bool {
+        match self {
+            Self::Holding(Holding { doors: Some(doors), .. }) => {
+                doors.next_request().await;
+                false
+            }
+            Self::Waiting(waiting) => {
+                waiting.notified().await;
+                true
+            }
+            Self::Holding(_) => pending().await,
+        }
+    }
+}
+
+impl Holding {
+    fn open_doors(&mut self, place: Place) {
+        if self.doors.as_ref().is_none_or(|doors| doors.place != place) {
+            let doors = Doors::open(place);
+            self.are_doors_in_use = doors.as_ref().is_err_and(|error| error.kind() == ErrorKind::AddrInUse);
+            self.doors = doors.ok();
+        }
+    }
+}
+
+impl Waiting {
+    /// Returns whether it has a new ticket.
+    fn take_ticket(&mut self, place: Place, asks: bool) -> bool {
+        let is_right = |ticket: &Ticket| (ticket.place, ticket.asks) == (place, asks);
+        if self.rest > 0 || self.ticket.as_ref().is_some_and(is_right) {
+            return false;
+        }
+        // If the holder has just closed its doors, the old ticket still brings the notification.
+        let Ok(ticket) = Ticket::take(place, asks) else { return false };
+        self.ticket = Some(ticket);
+        true
+    }
+
+    async fn notified(&mut self) {
+        let Some(ticket) = &self.ticket else { return pending().await };
+        ticket.ended().await;
+        self.ticket = None;
+        self.in_vain = self.in_vain.saturating_add(1);
+        // The first attempt comes before the next ticket.
+        self.rest = if self.in_vain < IN_VAIN_MAX { 1 } else { REST };
     }
 }

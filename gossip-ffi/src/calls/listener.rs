@@ -128,7 +128,7 @@ pub unsafe extern "C-unwind" fn gossip_listen_prefix(
     })
 }
 
-/// Sets how many connections may be pending, from 1 to 65536, overriding the setting
+/// Sets exactly how many connections may be pending, from 1 to 65536, overriding the setting
 /// `listener_backlog`. Further connections are closed and counted. A lower limit doesn't close
 /// pending connections. Each pending connection uses a file descriptor.
 ///

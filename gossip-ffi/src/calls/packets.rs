@@ -89,11 +89,12 @@ pub unsafe extern "C-unwind" fn gossip_packets_recv(
     })
 }
 
-/// Sends a datagram from the shared port. It must not begin with 0xFE, which marks gossip.
+/// Sends a datagram from the shared port. A reply leaves from the address and port that its client
+/// used. Only DNS and QUIC may begin with 0xFE, which marks gossip.
 ///
 /// Memory: borrows the bytes and `to`. Threads: any. Blocks: no.
-/// Status: NULL_ARG, INVALID_ARG, CLOSED, FORKED; RESERVED for a first byte 0xFE, TOO_LARGE above
-/// 65507 bytes; AGAIN if the socket has no room, IO.
+/// Status: NULL_ARG, INVALID_ARG, CLOSED, FORKED; RESERVED for any other first byte 0xFE,
+/// TOO_LARGE above 65507 bytes; AGAIN if the socket has no room, IO.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_packets_send(
     packets: Option<&gossip_packets_t>,

@@ -66,6 +66,11 @@ impl Packets {
         wait::detached(py, || packets.send_to(&data, to.0))
     }
 
+    /// Sets `SO_BROADCAST` on the node's sockets.
+    fn set_broadcast(&self, is_allowed: bool) -> PyResult<()> {
+        Ok(self.packets.get()?.set_broadcast(is_allowed)?)
+    }
+
     /// The fields of `gossip.QueueStats`.
     fn stats(&self) -> PyResult<QueueRow> {
         Ok(numbers(self.packets.get()?.stats()))

@@ -89,7 +89,7 @@ class Listener(QueueSocket[tuple[int, Any]]):
         self._proxies = Proxies(networks)
 
     def set_backlog(self, backlog: int) -> None:
-        """Changes the backlog, from 1 to 65536. Connections that are already queued are kept."""
+        """Sets an exact backlog, from 1 to 65536. Connections that are already queued are kept."""
         if isinstance(source := self._source, _core.Listener):
             source.set_backlog(backlog)
 

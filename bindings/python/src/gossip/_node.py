@@ -266,18 +266,18 @@ class Gossip(BaseNode, EventSource):
         raise TypeError("a Gossip node owns a port and cannot be pickled; create one in each process")
 
     def _backlog(self, chosen: int | None) -> int | None:
-        """Chooses the backlog of a listener."""
-        least = self._config.listener_backlog
-        if chosen is not None or not isinstance(least, Unset):
-            return chosen
-        import resource
-
-        files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-        return BACKLOG if files < 0 else max(least, min(BACKLOG, files // 2))
+        """The exact backlog of a listener, or `None` for the default. The core would take a configured 128 for that."""
+        configured = self._config.listener_backlog
+        return chosen if chosen is not None or isinstance(configured, Unset) else configured
 
     def _listener(self, source: _core.Listener, **named: Any) -> "gossip.Listener":
+        import resource
+
         from ._listener import Listener
 
+        files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        least = self._config.listener_backlog
+        source.report_default_backlog_as(BACKLOG if files < 0 else max(least, min(BACKLOG, files // 2)))
         listener = self._track(Listener(source, self.address, **named))
         listener._stop_accepting = WeakMethod(self.stop_accepting)
         listener._is_inherited = self._is_inherited
@@ -328,11 +328,7 @@ class Gossip(BaseNode, EventSource):
 
 
 BACKLOG = 2048
-"""The default of uvicorn and gunicorn.
-
-When a kernel backlog is full, clients retry, but the node has to close their connections. The other languages have a
-lower default, because file descriptors may be scarce.
-"""
+"""The most connections that a listener with the default backlog queues."""
 
 
 def _described(value: object) -> str:

@@ -82,8 +82,9 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
     def sendto(self, data: Any, /, *args: Any) -> int:
         """Sends a datagram from the gossip port: `sendto(data, target)`.
 
-        `target` is a `Member`, `"host:port"` or a socket address, but not a member's name. Data that starts with `0xFE`
-        is refused, because the receiver would treat it as gossip.
+        `target` is a `Member`, `"host:port"` or a socket address, but not a member's name. A reply leaves from the
+        address and port that its client used. Data that starts with `0xFE`, which marks gossip, is refused unless it
+        is DNS or QUIC.
         """
         *_, target = args
         if isinstance(source := self._source, ClosedSource):
@@ -95,6 +96,17 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
         except ValueError as error:
             raise InvalidDatagramError(str(error)) from None
         return memoryview(data).nbytes
+
+    def _apply_option(self, option: int) -> bool:
+        if option == socket.SO_BROADCAST and isinstance(source := self._source, _core.Packets):
+            source.set_broadcast(self._is_on(option))
+            return True
+        return super()._apply_option(option)
+
+    def _option_advice(self, option: int) -> str:
+        if option == socket.SO_RCVBUF:
+            return "set udp_recv_buffer and packet_queue instead"
+        return "set it on sockets that you pass to the node"
 
     def __iter__(self) -> Iterator[Packet]:
         """Receives datagrams until the socket is closed."""
@@ -112,9 +124,11 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
 
 
 def _target(target: Any) -> Target:
-    """Converts an IPv6 socket address with four values to a target."""
+    """Converts the forms of a socket address that only `socket` knows to a target."""
     if isinstance(target, tuple) and len(target) > 2:
         return host_port(target)
+    if isinstance(target, tuple) and len(target) == 2 and target[0] == "<broadcast>":
+        return ("255.255.255.255", target[1])
     known: Any = target
     return known  # type: ignore[no-any-return]
 

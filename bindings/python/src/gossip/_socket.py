@@ -6,14 +6,17 @@ waiting. So `select`, asyncio and existing servers can watch it.
 
 import contextlib
 import errno
+import logging
 import os
 import socket
 import sys
 import threading
 from collections.abc import Callable
-from typing import Generic, NoReturn, Protocol, TypeVar
+from typing import Any, Generic, NoReturn, Protocol, TypeVar
 
 from . import _core
+from ._log_records import log
+from ._logging import nodes
 from ._types import HostPort, QueueStats
 from ._wait import handles_signals
 from ._weakset import SafeWeakSet
@@ -94,6 +97,30 @@ class WatchedSocket(socket.socket):
         # Held while the file descriptor is read or closed. Reentrant, because a signal handler may call `close`.
         self._lock = threading.RLock()
         self._lock_pid = os.getpid()
+        self._ignored_options: set[int] = set()
+
+    def setsockopt(self, *arguments: Any) -> None:
+        """Sets an option of the file descriptor, which isn't the port's socket. Logs a warning if it has no effect."""
+        # The file descriptor refuses all levels except `SOL_SOCKET`.
+        super().setsockopt(*arguments)
+        option = arguments[1]
+        if not self._apply_option(option) and option not in self._ignored_options:
+            self._ignored_options.add(option)
+            names = (name for name, number in vars(socket).items() if name.startswith("SO_") and number == option)
+            name = next(names, f"the socket option {option}")
+            text = f"{name} has no effect on {self!r}; {self._option_advice(option)}"
+            log(nodes, logging.WARNING, "a socket option is ignored", text, option=name)
+
+    def _apply_option(self, option: int) -> bool:
+        """Takes over a new value of the file descriptor. Returns whether the port now behaves like a socket with it."""
+        # The first matters only before `bind`, and accepted connections always have the second.
+        return option == socket.SO_REUSEADDR or (option == socket.SO_KEEPALIVE and self._is_on(option))
+
+    def _option_advice(self, option: int) -> str:
+        return "set it on each accepted connection, or on sockets that you pass to the node"
+
+    def _is_on(self, option: int) -> bool:
+        return bool(socket.socket.getsockopt(self, socket.SOL_SOCKET, option))
 
     def close(self) -> None:
         """Closes the socket, and wakes all waiting tasks."""

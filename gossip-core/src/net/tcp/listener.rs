@@ -16,6 +16,7 @@ use crate::mux::listener::ListenerName;
 use crate::net::error::{NetError, WaitError};
 use crate::net::inbound::Accepted;
 use crate::net::port_routes::PortRoutes;
+use crate::net::tcp::backlog;
 use crate::net::wait::monitor::Taker;
 use crate::net::wait::queue::{Queue, QueueStats};
 
@@ -35,7 +36,7 @@ pub(crate) const BACKLOG: RangeInclusive<usize> = 1..=1 << 16;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ListenOptions {
     /// The limit on pending connections, 1 to 65536; more are closed and counted.
-    /// `None` is the node's `listener_backlog`.
+    /// `None` is the node's [`listener_backlog`](crate::Config::listener_backlog).
     pub backlog: Option<usize>,
 }
 
@@ -59,9 +60,13 @@ impl Listener {
     pub(in crate::net) fn register(
         port_routes: &Arc<PortRoutes>,
         name: ListenerName,
-        backlog: usize,
+        exact_backlog: Option<usize>,
     ) -> Result<Self, NetError> {
-        let queue = Arc::new(Queue::new(backlog));
+        let queue = Arc::new(Queue::new(backlog::DEFAULT));
+        match exact_backlog {
+            Some(limit) => queue.set_limit(limit),
+            None => queue.set_elastic_limit(backlog::DEFAULT, backlog::BURST),
+        }
         port_routes.change(|table| {
             table.routes.add_listener(name.clone())?;
             table.listeners.insert(name.clone(), Arc::clone(&queue));
@@ -128,11 +133,19 @@ impl Listener {
         self.0.queue.readiness_socket()
     }
 
-    /// Sets the limit on pending connections, 1 to 65536. Connections that are already pending stay.
+    /// Sets an exact limit on pending connections, 1 to 65536. Connections that are already pending stay.
     pub fn set_backlog(&self, backlog: usize) -> Result<(), ConfigError> {
         ListenOptions { backlog: Some(backlog) }.check()?;
         self.0.queue.set_limit(backlog);
         Ok(())
+    }
+
+    /// For bindings: the limit that the statistics report for a listener with the default backlog.
+    #[doc(hidden)]
+    pub fn report_default_backlog_as(&self, limit: usize) {
+        if self.0.queue.is_elastic() {
+            self.0.queue.set_elastic_limit(limit.min(backlog::BURST), backlog::BURST);
+        }
     }
 
     /// The first address of the port, with the real port number.

@@ -2,6 +2,7 @@
 
 pub(super) mod accept_loop;
 pub mod async_listener;
+pub(crate) mod backlog;
 pub(super) mod connection_limit;
 pub mod dial;
 pub mod listener;

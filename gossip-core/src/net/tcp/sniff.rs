@@ -22,12 +22,14 @@ use crate::base::ids::PoolId;
 use crate::base::limit::{Limiter, warn_limited};
 use crate::base::time::Time;
 use crate::mux::listener::ListenerName;
+use crate::mux::opening::is_false_prefix_stream;
 use crate::mux::prefix::MAX_LABEL;
 use crate::mux::proxy_protocol::after_header;
 use crate::mux::routes::{MoreBytes, Owner, Routing, Stray};
 use crate::net::inbound::{Accepted, InboundStream};
 use crate::net::port_routes::{PoolInbox, PortRoutes};
 use crate::net::stats::Counters;
+use crate::net::tcp::backlog;
 use crate::net::wait::clock::TimeSource;
 use crate::net::wait::queue::{Queue, Refused};
 
@@ -87,7 +89,7 @@ impl Sniffer {
             Ok(Some(seen)) if self.check_proxied(seen, peer) && self.may_wait_for_proxied() => {
                 return Some((connection, self.sniff_timeout));
             }
-            Ok(Some(seen)) => match self.route(seen, MoreBytes::Possible) {
+            Ok(Some(seen)) => match self.route(seen, MoreBytes::Possible, peer) {
                 None => return Some((connection, self.sniff_timeout)),
                 Some(decided) => match connection.stream.take_error() {
                     Ok(None) => self.deliver(connection, decided),
@@ -127,7 +129,7 @@ impl Sniffer {
         let mut is_bare_header = false;
         let route = |seen: &[u8], rest| {
             is_bare_header = self.check_proxied(seen, peer);
-            self.route(seen, rest)
+            self.route(seen, rest, peer)
         };
         let watched = timeout(time_left, watch(stream, route)).await;
         if is_bare_header {
@@ -144,18 +146,31 @@ impl Sniffer {
             Err(_) => {
                 let mut first = [0; PEEK_MAX];
                 let bytes = peek(&stream, &mut first)?.unwrap_or_default();
-                let routing = self.port_routes.table().routes.judge_stream(bytes, MoreBytes::Ended);
-                self.deliver(Accepted { stream, peer, is_silent: bytes.is_empty() }, (routing, bytes.len()))
+                let decided = self.route(bytes, MoreBytes::Ended, peer).ok_or(io::ErrorKind::TimedOut)?;
+                self.deliver(Accepted { stream, peer, is_silent: bytes.is_empty() }, decided)
             }
         }
     }
 
     /// The routing and the length of `seen`; `None` if more bytes are needed.
-    fn route(&self, seen: &[u8], rest: MoreBytes) -> Option<(Routing, usize)> {
-        match self.port_routes.table().routes.judge_stream(seen, rest) {
-            Routing::Undecided => None,
-            routing => Some((routing, seen.len())),
+    fn route(&self, seen: &[u8], rest: MoreBytes, peer: SocketAddr) -> Option<(Routing, usize)> {
+        let routes = &self.port_routes.table().routes;
+        let routing = routes.judge_stream(seen, rest);
+        if routes.has_native_listener() {
+            // Go writes the prefix separately. Only the bytes after it show whether the program has lost a client.
+            let is_lone_prefix = seen.len() == 2 && matches!(routing, Routing::Stray(Stray::UnknownPool(_)));
+            if is_lone_prefix && rest == MoreBytes::Possible {
+                return None;
+            }
+            if is_lone_prefix || is_false_prefix_stream(seen) {
+                warn_limited!(
+                    target: LOG,
+                    self.limiter.lock(), self.clock.now(), "a connection that is not gossip begins with 0xfe, so it does not reach the listener",
+                    hint: "give that protocol a port of its own, or another first byte: 0xfe is reserved for pools", %peer
+                );
+            }
         }
+        (routing != Routing::Undecided).then_some((routing, seen.len()))
     }
 
     /// Warns if `seen` is gossip behind a PROXY header. Returns whether the header is all that has arrived.
@@ -269,6 +284,12 @@ impl Sniffer {
             Owner::Listener(name) => self.hand_to_application(connection, &name, table.listeners.get(&name)),
             Owner::Packets => self.counters.connections_no_listener.raise(),
         }
+        if let Some(peer) = backlog::shed_surplus() {
+            self.warn_of_full_backlog(
+                peer,
+                "accept faster, or raise the limit of open files (ulimit -n, LimitNOFILE)",
+            );
+        }
         Ok(())
     }
 
@@ -314,16 +335,12 @@ impl Sniffer {
         let is_silent = connection.is_silent;
         let mut connection = Some(connection);
         // In a full queue, a client that has sent something replaces a silent one.
-        let makes_room = (!is_silent).then_some((|waiting| waiting.is_silent) as fn(&Accepted) -> bool);
+        let makes_room = (!is_silent).then_some(backlog::is_silent as fn(&Accepted) -> bool);
         match queue.map_or(Err(Refused::Closed), |queue| queue.offer(&mut connection, makes_room)) {
-            Ok(None) => {}
+            Ok(None) => queue.into_iter().for_each(|queue| backlog::note_surplus(queue, &self.counters)),
             Ok(Some(_)) | Err(Refused::Full) => {
                 self.counters.connections_listener_full.raise();
-                warn_limited!(
-                    target: LOG,
-                    self.limiter.lock(), self.clock.now(), "listener backlog full, connections are closed",
-                    hint: "accept faster or raise listener_backlog", %peer
-                );
+                self.warn_of_full_backlog(peer, "accept faster or raise listener_backlog");
             }
             Err(Refused::Closed) => {
                 let left = connection.and_then(|left| self.port_routes.parked.keep(left, Some(name)));
@@ -332,6 +349,14 @@ impl Sniffer {
                 }
             }
         }
+    }
+
+    fn warn_of_full_backlog(&self, peer: SocketAddr, hint: &'static str) {
+        warn_limited!(
+            target: LOG,
+            self.limiter.lock(), self.clock.now(), "listener backlog full, connections are closed",
+            hint: hint, %peer
+        );
     }
 }
 

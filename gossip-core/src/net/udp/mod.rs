@@ -6,6 +6,8 @@ pub(super) mod coalescing;
 pub mod packets;
 pub(super) mod pktinfo;
 pub mod pool_inbox;
+mod reply_sources;
+mod send_buffer;
 
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -24,6 +26,7 @@ use tracing::trace;
 use crate::base::ids::PoolId;
 use crate::base::limit::{Limiter, warn_limited};
 use crate::base::time::Time;
+use crate::mux::opening::is_false_prefix_datagram;
 use crate::mux::routes::{Owner, Routing, Stray};
 use crate::net::backoff::Backoff;
 use crate::net::bind::unmapped;
@@ -33,6 +36,7 @@ use crate::net::inherited::addrs_of;
 use crate::net::port_routes::{PoolInbox, PortRoutes, Table};
 use crate::net::stats::Counters;
 use crate::net::udp::coalescing::Coalescing;
+use crate::net::udp::send_buffer::{Author, SendBuffer};
 use crate::net::wait::clock::TimeSource;
 use crate::net::wait::queue::Refused;
 use crate::net::wait::readable::readable;
@@ -203,7 +207,15 @@ impl PacketLoop {
         let Received { bytes: datagram, from, to: asked } = inbound;
         self.counters.packets_received.raise();
         self.counters.bytes_received.add(datagram.len() as u64);
-        match table.routes.judge_datagram(datagram) {
+        let routing = table.routes.judge_datagram(datagram);
+        let is_for_program = matches!(routing, Routing::Owned { owner: Owner::Packets, .. });
+        if !is_for_program && table.packets.is_some() && is_false_prefix_datagram(datagram) {
+            warn_limited!(
+                self.limiter.lock(), received, "a datagram that is not gossip begins with 0xfe, so it does not reach the packet receiver",
+                hint: "give that protocol a port of its own, or another first byte; with QUIC, avoid the pool ids 0 and 107", %from
+            );
+        }
+        match routing {
             Routing::Owned { owner: Owner::Pool(id), skip } => {
                 let bytes = datagram.get(skip..).unwrap_or_default();
                 batch.pools.extend(self.deliver_to_pool(table, id, Received { bytes, ..inbound }, received));
@@ -216,7 +228,7 @@ impl PacketLoop {
             _ => match &table.packets {
                 Some(inbox) => match inbox.account.copy(datagram, received) {
                     Some(mut bytes) => {
-                        bytes.asked = asked;
+                        (bytes.asked, bytes.is_at_seed_port) = (asked, self.is_seed_port);
                         batch.packets.push(Datagram { from, received, bytes });
                     }
                     None => {
@@ -306,6 +318,7 @@ pub struct UdpSender {
     /// Empty once the port is closed.
     sockets: Arc<ArcSwap<Vec<Outgoing>>>,
     counters: Arc<Counters>,
+    author: Author,
 }
 
 /// An address to send from.
@@ -314,15 +327,25 @@ struct Outgoing {
     local: IpAddr,
     /// IPv4 over a socket for IPv6.
     mapped: bool,
-    socket: Arc<Own<UdpSocket>>,
+    buffer: Arc<SendBuffer>,
 }
 
 impl UdpSender {
     /// Duplicates `sockets`.
     pub(super) fn new(sockets: &[Own<UdpSocket>], counters: Arc<Counters>) -> std::io::Result<Self> {
-        let sender = Self { sockets: Arc::default(), counters };
+        let sender = Self { sockets: Arc::default(), counters, author: Author::Pool };
         sender.replace_sockets(sockets)?;
         Ok(sender)
+    }
+
+    /// The same sockets, for the program's own datagrams.
+    pub(super) fn for_program(&self) -> Self {
+        Self { author: Author::Program, ..self.clone() }
+    }
+
+    /// Sets `SO_BROADCAST` on the sockets.
+    fn set_broadcast(&self, is_allowed: bool) -> std::io::Result<()> {
+        self.sockets.load().iter().try_for_each(|outgoing| outgoing.buffer.socket().set_broadcast(is_allowed))
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -334,11 +357,11 @@ impl UdpSender {
         for socket in sockets {
             let addrs = addrs_of(&SockRef::from(socket))?;
             let is_ipv6 = addrs.iter().any(SocketAddr::is_ipv6);
-            let socket = Arc::new(Own::open(|| socket.try_clone())?);
+            let buffer = Arc::new(SendBuffer::new(Own::open(|| socket.try_clone())?));
             outgoing.extend(addrs.iter().map(|addr| Outgoing {
                 local: addr.ip(),
                 mapped: is_ipv6 && addr.is_ipv4(),
-                socket: Arc::clone(&socket),
+                buffer: Arc::clone(&buffer),
             }));
         }
         self.sockets.store(Arc::new(outgoing));
@@ -370,7 +393,8 @@ impl UdpSender {
             self.counters.send_no_socket.raise();
             return Err(NetError::NoSocket(to));
         };
-        match outgoing.send(datagram, to, wanted.map(|(_, source)| source)) {
+        let source = wanted.map(|(_, source)| source);
+        match outgoing.buffer.send(self.author, || outgoing.send(datagram, to, source)) {
             Ok(_) => {
                 self.counters.packets_sent.raise();
                 self.counters.bytes_sent.add(datagram.len() as u64);
@@ -397,7 +421,7 @@ impl Outgoing {
 
         let to = if self.mapped { remapped(to) } else { to };
         if let Some(source) = source.filter(|_| self.local.is_unspecified()) {
-            match pktinfo::send(&self.socket, datagram, to, source) {
+            match pktinfo::send(self.buffer.socket(), datagram, to, source) {
                 Err(error)
                     if matches!(
                         error.kind(),
@@ -407,7 +431,7 @@ impl Outgoing {
             }
         }
         // The program may have made the socket blocking through a duplicate.
-        Ok(sendto(&*self.socket, datagram, SendFlags::DONTWAIT, &to)?)
+        Ok(sendto(self.buffer.socket(), datagram, SendFlags::DONTWAIT, &to)?)
     }
 }
 

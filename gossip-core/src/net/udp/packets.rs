@@ -1,29 +1,28 @@
 //! The application's datagrams on the shared port.
 
-use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr, SocketAddrV6};
+use std::net::SocketAddr;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use gossip_os::Origin;
 use parking_lot::Mutex;
 
 use crate::base::ids::PoolId;
+use crate::mux::foreign::{is_dns, is_quic};
 use crate::net::error::{NetError, WaitError};
 use crate::net::inbound::Datagram;
 use crate::net::port_routes::{PacketInbox, PortRoutes};
 use crate::net::udp::UdpSender;
 use crate::net::udp::buffers::Buffers;
+use crate::net::udp::reply_sources::{ReplySource, ReplySources};
 use crate::net::wait::monitor::Taker;
 use crate::net::wait::queue::{Queue, QueueStats};
 
 /// The largest UDP payload in IPv4, in bytes.
 pub const MAX_DATAGRAM: usize = 65_507;
-
-/// The source address for replies is remembered for at least this many recent peers.
-const PEERS: usize = 16 * 1024;
 
 /// Receives the datagrams that aren't for a pool, and sends the application's datagrams. Thread-safe and cheap to
 /// clone. Dropping the last clone closes it.
@@ -36,49 +35,21 @@ pub struct Packets(Arc<PacketReceiver>);
 struct PacketReceiver {
     inbox: Arc<PacketInbox>,
     sender: UdpSender,
+    /// Only a worker has one.
+    seed_sender: Option<UdpSender>,
+    /// This receiver has turned `SO_BROADCAST` on, so it turns it off at its end.
+    allows_broadcast: AtomicBool,
     port_routes: Arc<PortRoutes>,
     asked: Mutex<ReplySources>,
     origin: Origin,
-}
-
-/// The local address to which each peer last sent. Empty on a port with one address.
-#[derive(Debug, Default)]
-struct ReplySources {
-    recent: HashMap<SocketAddr, IpAddr>,
-    /// The previous generation, dropped when `recent` is full.
-    before: HashMap<SocketAddr, IpAddr>,
-}
-
-/// Normalises an address: IPv4 is unmapped, and only link-local addresses keep their interface.
-fn peer_key(addr: SocketAddr) -> SocketAddr {
-    match addr {
-        SocketAddr::V6(v6) if v6.ip().is_unicast_link_local() => {
-            SocketAddrV6::new(*v6.ip(), v6.port(), 0, v6.scope_id()).into()
-        }
-        _ => SocketAddr::new(addr.ip().to_canonical(), addr.port()),
-    }
-}
-
-impl ReplySources {
-    fn note(&mut self, peer: SocketAddr, asked: IpAddr) {
-        let peer = peer_key(peer);
-        if self.recent.len() >= PEERS && !self.recent.contains_key(&peer) {
-            self.before = std::mem::take(&mut self.recent);
-        }
-        self.recent.insert(peer, asked);
-    }
-
-    fn by(&self, peer: SocketAddr) -> Option<IpAddr> {
-        let peer = peer_key(peer);
-        self.recent.get(&peer).or_else(|| self.before.get(&peer)).copied()
-    }
 }
 
 impl Packets {
     pub(in crate::net) fn register(
         port_routes: &Arc<PortRoutes>,
         buffers: &Arc<Buffers>,
-        sender: UdpSender,
+        sender: &UdpSender,
+        seed_sender: Option<&UdpSender>,
         limit: usize,
     ) -> Result<Self, NetError> {
         buffers.make_room(limit);
@@ -92,7 +63,9 @@ impl Packets {
         let origin = Origin::here();
         Ok(Self(Arc::new(PacketReceiver {
             inbox,
-            sender,
+            sender: sender.for_program(),
+            seed_sender: seed_sender.map(UdpSender::for_program),
+            allows_broadcast: AtomicBool::new(false),
             port_routes: Arc::clone(port_routes),
             asked,
             origin,
@@ -124,7 +97,8 @@ impl Packets {
     }
 
     fn note(&self, datagram: &Datagram) {
-        if let Some(asked) = datagram.asked() {
+        let asked = ReplySource { ip: datagram.asked(), is_seed_port: datagram.bytes.is_at_seed_port };
+        if asked.ip.is_some() || self.0.seed_sender.is_some() {
             self.0.asked.lock().note(datagram.from, asked);
         }
     }
@@ -141,20 +115,35 @@ impl Packets {
         self.0.inbox.queue.readiness_socket()
     }
 
-    /// Sends from the shared port without blocking. On a host with several addresses, the source is the address at
-    /// which the last datagram from `to` was received.
+    /// Sends from the shared port without blocking. The source is the address and port at which the last datagram
+    /// from `to` was received. Only DNS and QUIC may begin with `0xFE`.
     pub fn send_to(&self, datagram: &[u8], to: SocketAddr) -> Result<(), NetError> {
         if self.0.inbox.queue.is_closed() {
             return Err(NetError::Closed);
         }
-        if datagram.first() == Some(&PoolId::MAGIC) {
+        if datagram.first() == Some(&PoolId::MAGIC) && !is_dns(datagram) && !is_quic(datagram) {
             return Err(NetError::ReservedByte);
         }
         if datagram.len() > MAX_DATAGRAM {
             return Err(NetError::TooLarge { len: datagram.len(), limit: MAX_DATAGRAM });
         }
         let source = self.0.asked.lock().by(to);
-        self.0.sender.try_send_from(source, datagram, to)
+        let seed_sender = self.0.seed_sender.as_ref().filter(|_| source.is_seed_port);
+        match seed_sender.map(|sender| sender.try_send_from(source.ip, datagram, to)) {
+            // The seed port may have passed to another worker.
+            None | Some(Err(NetError::Closed)) => self.0.sender.try_send_from(source.ip, datagram, to),
+            Some(sent) => sent,
+        }
+    }
+
+    /// For bindings: sets `SO_BROADCAST` on the node's sockets, until this receiver is closed.
+    #[doc(hidden)]
+    pub fn set_broadcast(&self, is_allowed: bool) -> io::Result<()> {
+        if self.0.inbox.queue.is_closed() {
+            return Ok(());
+        }
+        self.0.allows_broadcast.store(is_allowed, Relaxed);
+        self.0.sender.set_broadcast(is_allowed)
     }
 
     /// The first address of the port, with the real port number.
@@ -182,6 +171,9 @@ impl Packets {
 
 impl PacketReceiver {
     fn close(&self) {
+        if self.allows_broadcast.swap(false, Relaxed) {
+            let _ = self.sender.set_broadcast(false);
+        }
         self.port_routes.unregister(|table| {
             // Another receiver may already be registered.
             if table.packets.as_ref().is_some_and(|holder| Arc::ptr_eq(holder, &self.inbox)) {

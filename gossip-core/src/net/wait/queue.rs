@@ -17,6 +17,10 @@ use crate::net::wait::stand_in::{NetMonitor, StandIn};
 pub(in crate::net) struct Queue<T: Send + 'static> {
     state: NetMonitor<QueueState<T>>,
     limit: AtomicUsize,
+    /// The capacity of an elastic queue, whose `limit` is only reported. Otherwise 0.
+    elastic_limit: AtomicUsize,
+    /// The length after the latest `offer`.
+    offered_len: AtomicUsize,
     offered: AtomicU64,
     dropped: AtomicU64,
 }
@@ -46,14 +50,40 @@ impl<T: Send + 'static> Queue<T> {
         Self {
             state: NetMonitor::new(QueueState::at((), Level::default()), ()),
             limit: AtomicUsize::new(limit.max(1)),
+            elastic_limit: AtomicUsize::new(0),
+            offered_len: AtomicUsize::new(0),
             offered: AtomicU64::new(0),
             dropped: AtomicU64::new(0),
         }
     }
 
-    /// Sets the limit, to at least one. Queued items stay.
+    /// Sets an exact limit, of at least one. Queued items stay.
     pub(in crate::net) fn set_limit(&self, limit: usize) {
+        self.set_elastic_limit(limit, 0);
+    }
+
+    /// Makes room for `most` items, some of which may be [shed](Self::shed) later. The statistics report `limit`.
+    pub(in crate::net) fn set_elastic_limit(&self, limit: usize, most: usize) {
         self.limit.store(limit.max(1), Relaxed);
+        self.elastic_limit.store(most, Relaxed);
+    }
+
+    pub(in crate::net) fn is_elastic(&self) -> bool {
+        self.elastic_limit.load(Relaxed) > 0
+    }
+
+    fn capacity(&self) -> usize {
+        self.limit.load(Relaxed).max(self.elastic_limit.load(Relaxed))
+    }
+
+    /// The length after the latest [`offer`](Self::offer). It takes no lock.
+    pub(in crate::net) fn offered_len(&self) -> usize {
+        self.offered_len.load(Relaxed)
+    }
+
+    /// The current length, for network threads.
+    pub(in crate::net) fn len_promptly(&self) -> usize {
+        self.state.inspect_promptly(QueueState::len)
     }
 
     /// Adds an item. In a full queue it replaces and returns the oldest item for which `makes_room` holds, whose answer
@@ -68,13 +98,12 @@ impl<T: Send + 'static> Queue<T> {
                 return Err(Refused::Closed);
             }
             let mut ended = None;
-            if state.elsewhere + state.items.len() >= self.limit.load(Relaxed) {
-                let makes_room = makes_room.ok_or(Refused::Full)?;
-                let oldest = state.items.iter().skip(state.irreplaceable).position(makes_room);
-                state.irreplaceable = oldest.map_or(state.items.len(), |oldest| state.irreplaceable + oldest);
-                ended = Some(state.items.remove(state.irreplaceable).ok_or(Refused::Full)?);
+            if state.len() >= self.capacity() {
+                let replaced = makes_room.and_then(|makes_room| state.remove_oldest(makes_room));
+                ended = Some(replaced.ok_or(Refused::Full)?);
             }
             state.items.extend(item.take());
+            self.offered_len.store(state.len(), Relaxed);
             // Under the lock, so that the item is counted before a thread can take it.
             self.offered.fetch_add(1, Relaxed);
             Ok(ended)
@@ -85,13 +114,27 @@ impl<T: Send + 'static> Queue<T> {
         offered
     }
 
+    /// If there are more than `kept` items, removes one and counts it as dropped. That is the oldest item for which
+    /// `makes_room` holds, as in [`offer`](Self::offer), or else the newest.
+    pub(in crate::net) fn shed(&self, kept: usize, makes_room: fn(&T) -> bool) -> Option<T> {
+        let shed = self.state.put_promptly(|state| {
+            if state.len() <= kept {
+                return None;
+            }
+            let shed = state.remove_oldest(makes_room).or_else(|| state.items.pop_back());
+            state.irreplaceable = state.irreplaceable.min(state.items.len());
+            shed
+        });
+        shed.inspect(|_| self.count_drop())
+    }
+
     /// Queues the first items, as many as fit, and leaves the rest in `items`.
     pub(in crate::net) fn offer_all(&self, items: &mut Vec<T>) -> Result<(), Refused> {
         let offered = self.state.put_promptly(|state| {
             if state.closed {
                 return Err(Refused::Closed);
             }
-            let room = self.limit.load(Relaxed).saturating_sub(state.elsewhere + state.items.len());
+            let room = self.capacity().saturating_sub(state.len());
             let taken = room.min(items.len());
             state.items.extend(items.drain(..taken));
             self.offered.fetch_add(taken as u64, Relaxed);
@@ -168,6 +211,16 @@ impl<T: Send + 'static> Queue<T> {
 }
 
 impl<T> QueueState<T> {
+    fn len(&self) -> usize {
+        self.elsewhere + self.items.len()
+    }
+
+    fn remove_oldest(&mut self, makes_room: fn(&T) -> bool) -> Option<T> {
+        let oldest = self.items.iter().skip(self.irreplaceable).position(makes_room);
+        self.irreplaceable = oldest.map_or(self.items.len(), |oldest| self.irreplaceable + oldest);
+        self.items.remove(self.irreplaceable)
+    }
+
     fn take_if<E>(&mut self, suits: impl FnOnce(&T) -> Result<(), E>) -> Result<Result<T, E>, WaitError> {
         let Some(oldest) = self.items.front() else {
             let over = self.closed || self.ended;
@@ -229,7 +282,7 @@ pub struct QueueStats {
     pub dropped: u64,
     /// How many are queued now.
     pub pending: usize,
-    /// The capacity.
+    /// The capacity. A listener with the default backlog may queue more during a burst.
     pub limit: usize,
 }
 
@@ -269,6 +322,20 @@ mod tests {
         queue.close();
         let stats = QueueStats { accepted: 2, dropped: 2, pending: 0, limit: 2 };
         assert_eq!(queue.stats(), stats, "items that were queued at the close count, too");
+    }
+
+    #[test]
+    fn replaceable_items_are_shed_first_and_then_the_newest() {
+        let queue = Queue::new(1);
+        queue.set_elastic_limit(1, 5);
+        assert_eq!([1, 2, 3, 4, 5].map(|n| queue.put(n)), [Ok(()); 5]);
+        assert_eq!(queue.put(6), Err(Refused::Full));
+        let shed = || queue.shed(2, |waiting| waiting % 2 == 0);
+
+        assert_eq!([shed(), shed(), shed(), shed()], [Some(2), Some(4), Some(5), None]);
+        assert_eq!([8, 9].map(|n| queue.put(n)), [Ok(()); 2]);
+        assert_eq!(shed(), Some(8));
+        assert_eq!(queue.stats(), QueueStats { accepted: 7, dropped: 5, pending: 3, limit: 1 });
     }
 
     #[test]

@@ -26,6 +26,7 @@ use tracing::info;
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::net::bind::{set_reset_on_close, set_stream_options};
+use crate::net::tcp::backlog::shed_surplus;
 use crate::net::tcp::dial::connect;
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeInput, ExchangeNews};
@@ -188,6 +189,7 @@ impl ConnectionTask {
         let now = self.resources.clock.now();
         match connected {
             Ok(stream) => {
+                shed_surplus();
                 // A failure only costs time, and the exchange has a deadline.
                 let _ = set_stream_options(&stream);
                 self.exchange.set_source_port(|| stream.local_addr().map_or(0, |addr| addr.port()));

@@ -1,0 +1,63 @@
+//! The facts about a worker that decide whether it asks for the seed port, or gives way.
+
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
+
+use tokio::sync::Notify;
+
+/// Any thread may change it. The task of the seed port reads it.
+#[derive(Debug, Default)]
+pub(crate) struct SeedRole {
+    /// A checksum of the label of the first pool, or 0 without one.
+    application: AtomicU32,
+    has_queues: AtomicBool,
+    is_agent: AtomicBool,
+    has_joined: AtomicBool,
+    changes: Notify,
+}
+
+impl SeedRole {
+    /// Only workers with the same label hand the port over to each other.
+    pub(crate) fn set_application(&self, label: &[u8]) {
+        self.application.store(crc32fast::hash(label).max(1), Relaxed);
+        self.changes.notify_one();
+    }
+
+    /// The listeners are those of an agent, and not of the application.
+    pub(crate) fn mark_as_agent(&self) {
+        self.set(&self.is_agent, true);
+    }
+
+    /// The first pool has another member.
+    pub(crate) fn mark_as_joined(&self) {
+        self.set(&self.has_joined, true);
+    }
+
+    /// Whether the program has a listener or the packet receiver.
+    pub(super) fn set_has_queues(&self, has_queues: bool) {
+        self.set(&self.has_queues, has_queues);
+    }
+
+    pub(super) fn application(&self) -> Option<u32> {
+        Some(self.application.load(Relaxed)).filter(|checksum| *checksum != 0)
+    }
+
+    pub(super) fn serves_clients(&self) -> bool {
+        self.has_queues.load(Relaxed) && !self.is_agent.load(Relaxed)
+    }
+
+    /// A worker asks only after its join. It may need the holder for that, and one with the wrong key never gets so far.
+    pub(super) fn asks(&self) -> bool {
+        self.serves_clients() && self.has_joined.load(Relaxed)
+    }
+
+    /// Waits for a change since the previous call.
+    pub(super) async fn changed(&self) {
+        self.changes.notified().await;
+    }
+
+    fn set(&self, flag: &AtomicBool, value: bool) {
+        if flag.swap(value, Relaxed) != value {
+            self.changes.notify_one();
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The default backlog of a listener, which grows during a burst while file descriptors are plentiful.
+//!
+//! The port empties the kernel's backlog at once, or gossip would wait behind the program's clients. So each waiting
+//! client costs a file descriptor. A listener with the default always has room for [`DEFAULT`] connections. Those beyond
+//! that are its *surplus*. While file descriptors are scarce, each new connection of any pool or listener in the process
+//! closes two of the largest surplus. So a stalled listener gives back what the others need.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+
+use gossip_os::{PerProcess, open_descriptors};
+use parking_lot::Mutex;
+use rustix::process::{Resource, getrlimit};
+
+use crate::net::inbound::Accepted;
+use crate::net::stats::Counters;
+use crate::net::wait::queue::Queue;
+
+/// The default of `listener_backlog`.
+pub(crate) const DEFAULT: usize = 128;
+
+/// The most connections of a listener with the default. uvicorn and gunicorn give their sockets this backlog.
+pub(in crate::net) const BURST: usize = 2048;
+
+/// The listeners of all nodes that may have a surplus. Only network threads take the lock.
+static CROWDED: PerProcess<Mutex<Vec<Crowded>>> = PerProcess::new(Mutex::default);
+
+/// False only if `CROWDED` is empty, so that a connection usually needs no lock.
+static IS_ANY_CROWDED: AtomicBool = AtomicBool::new(false);
+
+struct Crowded {
+    queue: Weak<Queue<Accepted>>,
+    /// Those of its port.
+    counters: Arc<Counters>,
+}
+
+/// A client that has sent nothing is the first to lose its place.
+pub(super) fn is_silent(connection: &Accepted) -> bool {
+    connection.is_silent
+}
+
+/// Call this after `queue` has got a connection.
+pub(super) fn note_surplus(queue: &Arc<Queue<Accepted>>, counters: &Arc<Counters>) {
+    if queue.offered_len() <= DEFAULT || !queue.is_elastic() {
+        return;
+    }
+    let mut crowded = CROWDED.get().lock();
+    if !crowded.iter().any(|known| known.queue.as_ptr() == Arc::as_ptr(queue)) {
+        crowded.push(Crowded { queue: Arc::downgrade(queue), counters: Arc::clone(counters) });
+    }
+    IS_ANY_CROWDED.store(true, Relaxed);
+}
+
+/// Call this on a network thread for each new connection. Returns the peer of a connection that it has closed.
+pub(crate) fn shed_surplus() -> Option<SocketAddr> {
+    if !IS_ANY_CROWDED.load(Relaxed) {
+        return None;
+    }
+    // With only one, a surplus would never shrink, and would grow with each estimate that is too low.
+    shed_one().inspect(|_| _ = shed_one())
+}
+
+#[cold]
+fn shed_one() -> Option<SocketAddr> {
+    let (queue, counters) = largest_surplus().filter(|_| are_descriptors_scarce())?;
+    let closed = queue.shed(DEFAULT, is_silent)?;
+    counters.connections_listener_full.raise();
+    Some(closed.peer)
+}
+
+/// Also forgets the listeners that no longer have a surplus.
+fn largest_surplus() -> Option<(Arc<Queue<Accepted>>, Arc<Counters>)> {
+    let (mut largest, mut most) = (None, DEFAULT);
+    let mut crowded = CROWDED.get().lock();
+    crowded.retain(|Crowded { queue, counters }| {
+        let Some(queue) = queue.upgrade().filter(|queue| queue.is_elastic()) else { return false };
+        let len = queue.len_promptly();
+        if len > most {
+            (largest, most) = (Some((queue, Arc::clone(counters))), len);
+        }
+        len > DEFAULT
+    });
+    IS_ANY_CROWDED.store(!crowded.is_empty(), Relaxed);
+    largest
+}
+
+/// Whether less than a quarter of the process's file descriptors are free.
+fn are_descriptors_scarce() -> bool {
+    getrlimit(Resource::Nofile).current.is_some_and(|limit| open_descriptors(limit) > limit - limit / 4)
+}
