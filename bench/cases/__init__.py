@@ -22,6 +22,7 @@ from .map_write import map_write
 from .memory import memory
 from .messages import messages
 from .metadata import metadata
+from .port import build_port, port
 from .process import process
 from .publish import build_publish, publish
 from .python import python
@@ -49,6 +50,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "mapredis": (map_redis, 150),
     "workers": (workers, 20),
     "dial": (dial, 2),
+    "port": (port, 30),
     "python": (python, 55),
     "pyrequests": (python_requests, 60),
     "requests": (requests, 30),
@@ -76,6 +78,7 @@ HEADLINES = (
     "mapread",
     "mapredis",
     "dial",
+    "port",
     "requests",
     "messages",
     "publish",
@@ -84,6 +87,7 @@ HEADLINES = (
 """The cases that have a row in the manual."""
 
 OWN_BUILDS: dict[str, Callable[[], None]] = {
+    "port": build_port,
     "requests": build_requests,
     "headers": build_plain,
     "subscriptions": build_plain,
