@@ -4,6 +4,7 @@ mod churn;
 mod ends;
 mod label_check;
 mod prefix;
+mod reserved_byte;
 #[cfg(target_os = "linux")]
 mod source;
 mod stalled_dial;

@@ -38,6 +38,7 @@ mod queued_calls;
 mod ready;
 mod requests;
 mod security;
+mod seed_port;
 mod seeds;
 mod services;
 mod shutdown;

@@ -1,0 +1,165 @@
+//! The default backlog of a listener, which depends on the free file descriptors of the whole process.
+
+#![cfg(unix)]
+
+#[path = "../port/support.rs"]
+mod support;
+
+use std::fs::File;
+use std::net::TcpStream;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use gossip_core::mux::listener::ListenerName;
+use gossip_core::net::tcp::listener::{ListenOptions, Listener};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use support::{Host, accept, muxed, take, until};
+
+const FILES: usize = 1024;
+
+/// Sets the limit of file descriptors. The tests take turns, because they share it.
+fn limit_files(limit: usize) -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    setrlimit(Resource::Nofile, Rlimit { current: Some(limit as u64), ..getrlimit(Resource::Nofile) })
+        .unwrap();
+    turn
+}
+
+fn all_free_files() -> Vec<File> {
+    std::iter::from_fn(|| File::open("/dev/null").ok()).collect()
+}
+
+/// Sends `count` clients to `listener`. They close at once, so only the queue uses file descriptors.
+fn burst(host: &Host, listener: &Listener, first: &[u8], count: usize) {
+    let before = host.port.stats().connections_accepted;
+    let lost = listener.stats().dropped + listener.stats().pending as u64;
+    for _ in 0..count {
+        host.connect(first);
+    }
+    until("all are routed", || {
+        let stats = listener.stats();
+        host.port.stats().connections_accepted == before + count as u64
+            && stats.dropped + stats.pending as u64 == lost + count as u64
+    });
+}
+
+/// The port closes a surplus connection just after it has queued the new one.
+fn expect_a_free_quarter() {
+    let is_counted =
+        gossip_os::use_linux() && std::fs::metadata("/proc/self/fd").is_ok_and(|it| it.len() > 0);
+    // Even an exact count may include a client's socket. Elsewhere the port estimates.
+    let slack = if is_counted { 4 } else { FILES / 8 };
+    until("a quarter of the file descriptors is free", || all_free_files().len() >= FILES / 4 - slack);
+}
+
+#[test]
+fn a_listener_with_the_default_queues_2048_and_reports_128() {
+    if getrlimit(Resource::Nofile).maximum.is_some_and(|most| most < 4096) {
+        return gossip_testing::machine_lacks("a hard limit of 4096 file descriptors");
+    }
+    let _turn = limit_files(4096);
+    let host = Host::patient();
+    let native = host.native();
+
+    // In parts, because the kernel's backlog is shorter, and a client that finds it full waits for a second.
+    for _ in 0..21 {
+        burst(&host, &native, b"GET", 100);
+    }
+
+    let stats = native.stats();
+    assert_eq!((stats.pending, stats.dropped, stats.limit), (2048, 52, 128));
+    assert_eq!(&take(&accept(&native)), b"GET");
+}
+
+#[test]
+fn a_chosen_backlog_is_exact() {
+    let _turn = limit_files(FILES);
+    let (usual, configured) = (Host::patient(), Host::start_with(|config| config.listener_backlog = 129));
+    let by_option = usual.port.listen(muxed(0x0101), ListenOptions { backlog: Some(128) }).unwrap();
+    let by_call = usual.listen(0x0102);
+    by_call.set_backlog(128).unwrap();
+    let by_setting = configured.listen(0x0103);
+
+    burst(&usual, &by_option, b"\x01\x01", 140);
+    burst(&usual, &by_call, b"\x01\x02", 140);
+    burst(&configured, &by_setting, b"\x01\x03", 140);
+
+    assert_eq!([by_option, by_call, by_setting].map(|listener| listener.stats().pending), [128, 128, 129]);
+}
+
+#[test]
+fn a_chosen_backlog_is_kept_while_file_descriptors_are_scarce() {
+    let _turn = limit_files(FILES);
+    let host = Host::patient();
+    let chosen = host.port.listen(ListenerName::Native, ListenOptions { backlog: Some(900) }).unwrap();
+
+    for _ in 0..9 {
+        burst(&host, &chosen, b"GET", 100);
+    }
+
+    assert_eq!((chosen.stats().pending, chosen.stats().dropped), (900, 0));
+}
+
+#[test]
+fn stalled_listeners_of_several_nodes_leave_a_quarter_free_and_keep_128_each() {
+    let _turn = limit_files(FILES);
+    let hosts = [Host::patient(), Host::patient()];
+    let mut pool = hosts[0].pool(1);
+    let listeners =
+        [(0, 1), (0, 2), (1, 1), (1, 2)].map(|(host, id)| (&hosts[host], id, hosts[host].listen(id)));
+
+    for (host, id, listener) in &listeners {
+        for _ in 0..8 {
+            burst(host, listener, &id.to_be_bytes(), 100);
+        }
+        expect_a_free_quarter();
+    }
+
+    let pending = listeners.each_ref().map(|(_, _, listener)| listener.stats().pending);
+    assert!(pending.iter().all(|count| *count >= 128), "{pending:?}");
+    assert!(pending.iter().sum::<usize>() > 550, "they use the other three quarters: {pending:?}");
+    until("each port counts what its own listeners have lost", || {
+        let lost = |pair: &[(&Host, u16, Listener)]| pair[0].2.stats().dropped + pair[1].2.stats().dropped;
+        listeners.chunks(2).all(|pair| pair[0].0.port.stats().connections_listener_full == lost(pair))
+    });
+    let _member = hosts[0].connect(b"\xFE\x01\x06\x83");
+    assert_eq!(&take(&hosts[0].stream(&mut pool)), b"\x06\x83");
+}
+
+#[test]
+fn a_stalled_listener_gives_back_what_a_healthy_one_and_a_pool_need() {
+    let _turn = limit_files(FILES);
+    let host = Host::patient();
+    let (stalled, healthy, mut pool) = (host.native(), host.listen(0x0101), host.pool(1));
+    for _ in 0..8 {
+        burst(&host, &stalled, b"GET", 100);
+    }
+
+    let mut kept: Vec<TcpStream> = Vec::new();
+    for _ in 0..250 {
+        host.connect(b"\x01\x01");
+        kept.push(accept(&healthy));
+        host.connect(b"\xFE\x01\x06\x83");
+        kept.push(host.stream(&mut pool));
+    }
+
+    assert_eq!((healthy.stats().dropped, host.port.stats().connections_no_descriptor), (0, 0));
+    assert!(stalled.stats().pending >= 128);
+    expect_a_free_quarter();
+}
+
+#[test]
+fn a_listener_has_room_for_128_while_the_program_uses_most_file_descriptors() {
+    let _turn = limit_files(FILES);
+    let host = Host::patient();
+    let native = host.native();
+    let mut files = all_free_files();
+    files.truncate(files.len() - 200);
+
+    burst(&host, &native, b"GET", 150);
+    until("the surplus is closed", || native.stats().pending == 128);
+
+    drop(files);
+    burst(&host, &native, b"GET", 150);
+    assert_eq!(native.stats().pending, 278, "the queue grows again");
+}

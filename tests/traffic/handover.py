@@ -1,0 +1,124 @@
+"""Which process has the seed port. `gossip-core/tests/runtime/seed_port.rs` has the cases that fit into one process."""
+
+import re
+import signal
+import socket
+import time
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+from rig import HOSTS, PORT, REQUEST, Server, Target, Trial, failures, output, wait_until
+
+REFUSAL = "a process of another user asks for the seed port"
+
+WITHOUT_UNIX_SOCKETS = ("./without_unix_sockets",)
+
+
+def as_user(user: int) -> list[str]:
+    return ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
+
+
+def tickets(door: str) -> int:
+    """The number of workers that are connected to the holder's door `ask` or `wait`."""
+    return len(re.findall(rf" 0001 03 .*@gossip-seed-.*-{door}$", Path("/proc/net/unix").read_text(), re.MULTILINE))
+
+
+def is_open() -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((HOSTS[0], PORT)) == 0
+
+
+def serves(server: Server) -> bool:
+    with suppress(ConnectionError):
+        return server.holds_port() and failures([Target(server, host).connect(REQUEST) for host in HOSTS]) == 0
+    return False
+
+
+def the_next_server_has_the_port_within_50_ms_of_a_kill() -> None:
+    """Polling would be this quick in one of five handovers, and a busy machine may delay any one."""
+    holder, script = Server("worker"), Server("worker", "nothing")
+    times: list[float] = []
+    while len(times) < 5 or max(times[-5:]) > 0.05:
+        assert len(times) < 100, times
+        successor = Server("worker")
+        wait_until("both wait", lambda: (tickets("ask"), tickets("wait")) == (1, 1))
+        holder.process.kill()
+        holder.process.wait()
+        begun = time.monotonic()
+        wait_until("the port is open", is_open)
+        times.append(time.monotonic() - begun)
+        wait_until("the successor serves", partial(serves, successor))
+        holder = successor
+    script.stop()
+
+
+def a_restarted_server_gets_the_port_from_scripts() -> None:
+    scripts = [Server("worker", "nothing") for _ in range(3)]
+    for _ in range(3):
+        wait_until("a script has the port", lambda: any(script.holds_port() for script in scripts))
+        server = Server("worker")
+        wait_until("the server serves", partial(serves, server))
+        server.stop()
+    assert [script.log() for script in scripts] == [""] * 3
+
+
+def only_the_same_user_and_root_make_a_holder_give_way() -> None:
+    holder = Server("worker", "nothing", prefix=as_user(1001))
+    stranger = Server("worker", prefix=as_user(1002))
+
+    wait_until("the holder refuses", lambda: REFUSAL in holder.log())
+    assert holder.holds_port() and "user=1002" in holder.log()
+
+    stranger.stop()
+    for user in (1001, 0):
+        server = Server("worker", prefix=as_user(user))
+        wait_until(f"user {user} serves", partial(serves, server))
+        server.stop()
+        wait_until("the port returns", holder.holds_port)
+
+
+def a_holder_that_serves_has_no_complaint_about_another_user() -> None:
+    holder, other = Server("worker"), Server("worker", prefix=as_user(1002))
+    wait_until("the other one asks", lambda: tickets("ask") == 1)
+    assert serves(holder)
+
+    holder.stop()
+
+    wait_until("the other one serves", lambda: serves(other))
+    assert holder.log() == ""
+
+
+def a_frozen_server_keeps_the_port_closed_only_briefly() -> None:
+    first, frozen = Server("worker"), Server("worker")
+    script = Server("worker", "nothing")
+    wait_until("both wait", lambda: (tickets("ask"), tickets("wait")) == (1, 1))
+    frozen.process.send_signal(signal.SIGSTOP)
+
+    first.process.kill()
+
+    wait_until("the script has the port", script.holds_port)
+    frozen.process.send_signal(signal.SIGCONT)
+    wait_until("the server serves", lambda: serves(frozen))
+
+
+def workers_without_unix_sockets_only_poll() -> None:
+    script = Server("worker", "nothing", prefix=WITHOUT_UNIX_SOCKETS)
+    server = Server("worker", prefix=WITHOUT_UNIX_SOCKETS)
+    wait_until("they have met", lambda: output("ss", "-Hnt", "state", "established"))
+    assert script.holds_port() and "gossip-seed" not in Path("/proc/net/unix").read_text()
+
+    script.stop()
+
+    wait_until("the server serves", lambda: serves(server))
+    assert script.log() == server.log() == ""
+
+
+TRIALS: list[Trial] = [
+    the_next_server_has_the_port_within_50_ms_of_a_kill,
+    a_restarted_server_gets_the_port_from_scripts,
+    only_the_same_user_and_root_make_a_holder_give_way,
+    a_holder_that_serves_has_no_complaint_about_another_user,
+    a_frozen_server_keeps_the_port_closed_only_briefly,
+    workers_without_unix_sockets_only_poll,
+]
