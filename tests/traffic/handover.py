@@ -1,13 +1,17 @@
 """Which process has the seed port. `gossip-core/tests/runtime/seed_port.rs` has the cases that fit into one process."""
 
+import logging
+import os
 import re
 import signal
 import socket
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
+from logging.handlers import BufferingHandler
 from pathlib import Path
 
+import gossip
 from rig import HOSTS, PORT, REQUEST, Server, Target, Trial, failures, output, wait_until
 
 REFUSAL = "a process of another user asks for the seed port"
@@ -78,6 +82,43 @@ def only_the_same_user_and_root_make_a_holder_give_way() -> None:
         wait_until("the port returns", holder.holds_port)
 
 
+def another_user_cannot_take_all_places_at_the_holder() -> None:
+    holder = Server("worker", "nothing")
+    wait_until("it has a door", lambda: "-ask" in Path("/proc/net/unix").read_text())
+    door = re.findall(r"@(gossip-seed-.*-ask)", Path("/proc/net/unix").read_text())[0]
+    with ExitStack() as stack:
+        os.seteuid(1002)
+        for _ in range(200):
+            stack.enter_context(socket.socket(socket.AF_UNIX)).connect("\0" + door)
+        os.seteuid(0)
+        wait_until("it keeps only a few", lambda: tickets("ask") == 16)
+        assert holder.holds_port()
+
+        wait_until("a server of root serves", partial(serves, Server("worker")))
+
+
+def a_server_that_cannot_bind_the_port_stops_asking() -> None:
+    """Another program has the port on the server's second address."""
+    records, logger = BufferingHandler(10_000), logging.getLogger("gossip")
+    logger.addHandler(records)
+    logger.setLevel(logging.INFO)
+    config, pool = gossip.connect_config("shop", bind_addr=HOSTS[0])
+
+    def times_given_way() -> int:
+        return sum("leaves the seed port" in record.getMessage() for record in records.buffer)
+
+    with socket.create_server((HOSTS[1], PORT), family=socket.AF_INET6), gossip.Gossip(config) as script:
+        script.register_pool(pool)
+        Server("worker")
+        wait_until("the script has given way in vain", lambda: times_given_way() >= 8)
+
+        def stays_open() -> bool:
+            before = times_given_way()
+            return all(is_open() and output("ss", "-Hnlt") for _ in range(50)) and times_given_way() == before
+
+        wait_until("the port stays open", stays_open)
+
+
 def a_holder_that_serves_has_no_complaint_about_another_user() -> None:
     holder, other = Server("worker"), Server("worker", prefix=as_user(1002))
     wait_until("the other one asks", lambda: tickets("ask") == 1)
@@ -118,6 +159,8 @@ TRIALS: list[Trial] = [
     the_next_server_has_the_port_within_50_ms_of_a_kill,
     a_restarted_server_gets_the_port_from_scripts,
     only_the_same_user_and_root_make_a_holder_give_way,
+    another_user_cannot_take_all_places_at_the_holder,
+    a_server_that_cannot_bind_the_port_stops_asking,
     a_holder_that_serves_has_no_complaint_about_another_user,
     a_frozen_server_keeps_the_port_closed_only_briefly,
     workers_without_unix_sockets_only_poll,
