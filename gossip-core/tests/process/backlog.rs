@@ -7,6 +7,7 @@ mod support;
 
 use std::fs::File;
 use std::net::TcpStream;
+use std::ops::RangeInclusive;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use gossip_core::mux::listener::ListenerName;
@@ -29,18 +30,19 @@ fn all_free_files() -> Vec<File> {
     std::iter::from_fn(|| File::open("/dev/null").ok()).collect()
 }
 
-/// Sends `count` clients to `listener`. They close at once, so only the queue uses file descriptors.
-fn burst(host: &Host, listener: &Listener, first: &[u8], count: usize) {
-    let before = host.port.stats().connections_accepted;
-    let lost = listener.stats().dropped + listener.stats().pending as u64;
-    for _ in 0..count {
+/// Sends clients to a listener that has accepted none, numbered from its first. They close at once, so only the queue
+/// uses file descriptors.
+fn burst(host: &Host, listener: &Listener, first: &[u8], clients: RangeInclusive<u64>) {
+    for number in clients.clone() {
         host.connect(first);
+        // A client that found the kernel's backlog full would wait for a second.
+        if number % 100 == 0 || number == *clients.end() {
+            until("all are routed", || {
+                let stats = listener.stats();
+                stats.dropped + stats.pending as u64 == number
+            });
+        }
     }
-    until("all are routed", || {
-        let stats = listener.stats();
-        host.port.stats().connections_accepted == before + count as u64
-            && stats.dropped + stats.pending as u64 == lost + count as u64
-    });
 }
 
 /// The port closes a surplus connection just after it has queued the new one.
@@ -61,10 +63,7 @@ fn a_listener_with_the_default_queues_2048_and_reports_128() {
     let host = Host::patient();
     let native = host.native();
 
-    // In parts, because the kernel's backlog is shorter, and a client that finds it full waits for a second.
-    for _ in 0..21 {
-        burst(&host, &native, b"GET", 100);
-    }
+    burst(&host, &native, b"GET", 1..=2100);
 
     let stats = native.stats();
     assert_eq!((stats.pending, stats.dropped, stats.limit), (2048, 52, 128));
@@ -80,9 +79,9 @@ fn a_chosen_backlog_is_exact() {
     by_call.set_backlog(128).unwrap();
     let by_setting = configured.listen(0x0103);
 
-    burst(&usual, &by_option, b"\x01\x01", 140);
-    burst(&usual, &by_call, b"\x01\x02", 140);
-    burst(&configured, &by_setting, b"\x01\x03", 140);
+    burst(&usual, &by_option, b"\x01\x01", 1..=140);
+    burst(&usual, &by_call, b"\x01\x02", 1..=140);
+    burst(&configured, &by_setting, b"\x01\x03", 1..=140);
 
     assert_eq!([by_option, by_call, by_setting].map(|listener| listener.stats().pending), [128, 128, 129]);
 }
@@ -93,9 +92,7 @@ fn a_chosen_backlog_is_kept_while_file_descriptors_are_scarce() {
     let host = Host::patient();
     let chosen = host.port.listen(ListenerName::Native, ListenOptions { backlog: Some(900) }).unwrap();
 
-    for _ in 0..9 {
-        burst(&host, &chosen, b"GET", 100);
-    }
+    burst(&host, &chosen, b"GET", 1..=900);
 
     assert_eq!((chosen.stats().pending, chosen.stats().dropped), (900, 0));
 }
@@ -109,9 +106,7 @@ fn stalled_listeners_of_several_nodes_leave_a_quarter_free_and_keep_128_each() {
         [(0, 1), (0, 2), (1, 1), (1, 2)].map(|(host, id)| (&hosts[host], id, hosts[host].listen(id)));
 
     for (host, id, listener) in &listeners {
-        for _ in 0..8 {
-            burst(host, listener, &id.to_be_bytes(), 100);
-        }
+        burst(host, listener, &id.to_be_bytes(), 1..=800);
         expect_a_free_quarter();
     }
 
@@ -131,9 +126,7 @@ fn a_stalled_listener_gives_back_what_a_healthy_one_and_a_pool_need() {
     let _turn = limit_files(FILES);
     let host = Host::patient();
     let (stalled, healthy, mut pool) = (host.native(), host.listen(0x0101), host.pool(1));
-    for _ in 0..8 {
-        burst(&host, &stalled, b"GET", 100);
-    }
+    burst(&host, &stalled, b"GET", 1..=800);
 
     let mut kept: Vec<TcpStream> = Vec::new();
     for _ in 0..250 {
@@ -156,10 +149,10 @@ fn a_listener_has_room_for_128_while_the_program_uses_most_file_descriptors() {
     let mut files = all_free_files();
     files.truncate(files.len() - 200);
 
-    burst(&host, &native, b"GET", 150);
+    burst(&host, &native, b"GET", 1..=150);
     until("the surplus is closed", || native.stats().pending == 128);
 
     drop(files);
-    burst(&host, &native, b"GET", 150);
+    burst(&host, &native, b"GET", 151..=300);
     assert_eq!(native.stats().pending, 278, "the queue grows again");
 }
