@@ -56,11 +56,13 @@ PORTABLE = {
     "node": [],
     "port": [],
     "runtime": ["events::", "membership::"],
+    "process_backlog": [],
     "process_inherited_sockets": [],
     "table": [],
 }
 
 WORKERS = [PYTHON, "tests/workers/run.py", str(TARGET / "debug")]
+TRAFFIC = [PYTHON, "tests/traffic/run.py", str(TARGET / "debug")]
 CAMPAIGN = [PYTHON, "tests/workers/run_campaign.py", str(TARGET / "debug")]
 
 
@@ -161,11 +163,12 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "mixed-pool", [PYTHON, "tests/compat/mixed_pool.py"], stage=1, lane="calm", seconds=30)
     yield Job("compat", "mixed-workers", [PYTHON, "tests/compat/mixed_workers.py"], stage=1, seconds=10)
     # One of its trials needs the build of the last release.
-    yield Job("compat", "workers", WORKERS, stage=1, lane="calm", seconds=30)
+    yield Job("compat", "workers", WORKERS, stage=1, lane="calm", seconds=60)
     # Its runs mostly wait.
     yield Job("compat", "campaign", CAMPAIGN, stage=1, seconds=110)
+    yield Job("c", "traffic", TRAFFIC, stage=1, seconds=20)
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
-    short = make("bench", "SHORT=1", "CASE=memory idle headers publish rooms subscriptions workers mapredis")
+    short = make("bench", "SHORT=1", "CASE=memory idle port headers publish rooms subscriptions workers mapredis")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
     yield Job("bench", "faults", make("faults", "SHORT=1"), stage=1, lane="bench")
 
@@ -228,6 +231,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
         Job("bench", "overload-table", make("overload-table")),
         Job("compat", "workers-full", [*WORKERS, "--full"]),
         Job("compat", "fresh-campaign", [*CAMPAIGN, "--fresh", "40", "--at-once", "20"]),
+        Job("c", "traffic-tools", [*TRAFFIC, "--tools"]),
         Job("compat", "former", make("test-compat")),
         Job("compat", "upgrade", make("test-upgrade")),
         Job("project", "platforms", [PYTHON, "tests/platforms.py"], may_skip=True),

@@ -133,6 +133,7 @@ types)
         (cd ../../bench && MYPYPATH=../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         (cd ../../tests && MYPYPATH=../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py compat/*.py)
         (cd ../../tests/workers && MYPYPATH=../../bench:../compat "$venv/bin/python" -m mypy --strict .)
+        (cd ../../tests/traffic && MYPYPATH=../../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         (cd ../../packaging && "$venv/bin/python" -m mypy --strict .)
         # The stub of the compiled part is what the binary says, name by name and argument by argument.
         PYTHONPATH=src MYPYPATH=src "$venv/bin/python" -m mypy.stubtest gossip._core

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
 
 use crate::net::error::NetError;
 use gossip_os::datagrams::{LONGEST, join};
-use gossip_os::{Own, await_parent};
+use gossip_os::{Own, StreamGuard, await_parent};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 
 /// Attempts to find a port that is free for both TCP and UDP.
@@ -148,6 +148,8 @@ fn bind_tcp(addr: SocketAddr) -> io::Result<Own<TcpListener>> {
 }
 
 fn bind_udp(addr: SocketAddr) -> io::Result<Own<UdpSocket>> {
+    // Text for a closed standard stream would bind the socket to a random port.
+    let _streams = StreamGuard::begin();
     Own::open(|| {
         let socket = Socket::new(Domain::for_address(addr), Type::DGRAM, Some(Protocol::UDP))?;
         bind(&socket, addr)?;

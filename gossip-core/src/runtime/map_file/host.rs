@@ -27,6 +27,14 @@ impl HostFacts {
             strangers: Strangers::find(file.own_lock(), node, pool),
         }
     }
+
+    /// A large file takes so long to restore that the last worker may write its mark and exit meanwhile. What that one has
+    /// saved arrives with the second read of the file.
+    pub(super) fn look_for_late_mark(&mut self, file: &LockedFile, pool: &PoolConfig, node: &Config) {
+        if node.worker_ports.is_some() && pool.min_hosts > 1 {
+            self.mark = Mark::find(file, pool, true);
+        }
+    }
 }
 
 /// The latest change of the mark that hasn't been made yet. Threads can get the file in any order.

@@ -195,7 +195,7 @@ const PORT: &[Metric] = &[
     metric!(listener Counter gossip_listener_connections_total accepted, "Connections queued for each listener."),
     metric!(listener Counter gossip_listener_dropped_total dropped, "Connections closed because the listener's backlog was full, or it was closed."),
     metric!(listener Gauge gossip_listener_backlog pending, "Connections waiting to be accepted."),
-    metric!(listener Gauge gossip_listener_backlog_limit limit, "Maximum number of such connections."),
+    metric!(listener Gauge gossip_listener_backlog_limit limit, "Limit of that backlog. The default grows in a burst."),
 ];
 
 fn states(pool: &PoolStats) -> impl IntoIterator<Item = (&'static str, u64)> {

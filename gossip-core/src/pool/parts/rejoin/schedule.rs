@@ -170,7 +170,7 @@ impl Rejoin {
             && seed.balancer.is_none()
             && (is_itself || seed.is_member(context))
         {
-            // A worker holds the seed port until it ends. Only one without a range may yield it to another node.
+            // A worker yields the seed port only to a member. One without a range may also yield it to another node.
             Time::FAR
         } else if seed.is_member(context) || is_itself && !urgency.is_alone {
             seed.backoff.every(interval * QUIET_INTERVALS)
