@@ -260,3 +260,52 @@ fn a_silent_host_is_forgotten_once_it_is_replaced_however_early() {
         });
     }
 }
+
+#[test]
+fn a_silent_host_is_forgotten_if_its_name_disappears_before_it_is_replaced() {
+    for pause in [0, 4, 30].map(Duration::from_secs) {
+        for_each_seed(5, |world| {
+            let [a, b] = two_named_hosts(world);
+
+            b.iter().for_each(|&node| world.power_off(node));
+            world.set_dns("web2", &[]);
+            world.run_for(pause);
+            let new = world.spawn_workers(ip(3), 1, &named())[0];
+            world.set_dns("web2", &[new]);
+            world.run_for(SECOND * 90);
+
+            assert!(a.iter().all(|&node| lost(world, node) + missing(world, node) == 0), "{pause:?}");
+            assert!(rotate(world, a[0]).is_complete());
+        });
+    }
+}
+
+#[test]
+fn a_silent_host_still_blocks_a_rotation_while_the_name_server_fails() {
+    for_each_seed(5, |world| {
+        let [a, b] = two_named_hosts(world);
+
+        b.iter().for_each(|&node| world.power_off(node));
+        ["web1", "web2"].iter().for_each(|name| world.set_dns(name, &[]));
+        world.run_for(SECOND * 90);
+        assert_eq!(rotate(world, a[0]).missing.len(), b.len());
+
+        world.set_dns("web1", &a[..1]);
+        world.set_dns("web2", &b[..1]);
+        world.run_for(SECOND * 90);
+        assert_eq!(rotate(world, a[0]).missing.len(), b.len());
+    });
+}
+
+fn named() -> PoolConfig {
+    PoolConfig { seeds: vec!["web1".into(), "web2".into()], ..keyed() }
+}
+
+fn two_named_hosts(world: &mut World) -> [Vec<HostId>; 2] {
+    let [a, b] = [1, 2].map(|host| world.spawn_workers(ip(host), 4, &named()));
+    world.set_dns("web1", &a[..1]);
+    world.set_dns("web2", &b[..1]);
+    world.run_for(SECOND * 15);
+    assert_eq!(missing(world, a[0]), 0);
+    [a, b]
+}
