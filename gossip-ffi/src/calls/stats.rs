@@ -89,7 +89,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_metrics_text(
 /// `worker`. Serve this text if several workers share one HTTP port. It works before the pool is
 /// ready. A worker is left out if it doesn't answer within `timeout_ms`, for which 1000 is enough,
 /// or if it runs version 0.1.7 or older. A call after BUFFER_TOO_SMALL asks the workers again, so
-/// allow 64 KiB for each worker, and 4 KiB for each of its topics.
+/// allow 64 KiB for each worker, and 8 KiB for each of its topics. Long names or labels need
+/// more.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
