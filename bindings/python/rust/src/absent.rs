@@ -18,9 +18,14 @@ pub(crate) fn absent<'py>(
     Ok((hosts.iter().map(ToString::to_string).collect(), members))
 }
 
-/// Makes the pool learn the lost members of others. Returns whether there are any.
+/// Makes the pool learn the lost members of others. Returns each report, with whether the crash is proved.
 #[pyfunction]
-pub(crate) fn ask_for_lost_members(py: Python<'_>, pool: PyRef<'_, Pool>, timeout: f64) -> PyResult<bool> {
+pub(crate) fn ask_for_lost_members<'py>(
+    py: Python<'py>,
+    pool: PyRef<'_, Pool>,
+    timeout: f64,
+) -> PyResult<Vec<(Bound<'py, PyTuple>, bool)>> {
     let (pool, timeout) = (pool.core()?, convert::limit(Some(timeout)));
-    wait::detached(py, || pool.ask_for_lost_members(timeout))
+    let reports = wait::detached(py, || pool.ask_for_lost_members(timeout))?;
+    reports.iter().map(|(member, has_crashed)| Ok((convert::member(py, member)?, *has_crashed))).collect()
 }

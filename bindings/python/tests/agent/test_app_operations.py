@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing
@@ -159,3 +160,28 @@ def test_a_key_that_cannot_be_saved_is_not_installed(host: Host, new_key: str) -
     key = file.read_text().split()[-1]
     assert "GOSSIP_KEY" in app("keys", "install", new_key, status=FAILED, GOSSIP_KEY=key).stderr
     assert fingerprint(KEYS[0]) in app("keys", "list", GOSSIP_KEY=key).stdout
+
+
+@pytest.mark.parametrize("has_crashed", [False, True])
+def test_a_member_that_was_lost_before_the_command_blocks_a_rotation(
+    host: Host, new_key: str, has_crashed: bool
+) -> None:
+    here = os.environ["GOSSIP_BIND"]
+    with gossip.connect("shop", probe_interval=0.2, probe_timeout=0.1) as shop:
+        # Workers would forget the crash of another worker, so its port is outside their range.
+        host.set(GOSSIP_SEEDS=here, GOSSIP_BIND=new_address().partition(":")[0] + ":0")
+        program = host.script("with pool: signal.pause()")
+        host.set(GOSSIP_BIND=here)
+        shop.wait_for(2, timeout=DEADLINE)
+        [dead] = [member.name for member in shop.members() if member != shop.local_node]
+        eventually(lambda: shop.stats().counters["watches"])
+        program.process.send_signal(signal.SIGKILL if has_crashed else signal.SIGSTOP)
+        eventually(lambda: shop.stats().counters["members_lost"] == 1)
+
+        for options in [[]] if has_crashed else [[], ["--without-crashed"]]:
+            error = app("keys", "rotate", new_key, *options, status=FAILED).stderr
+            assert dead in error and "--without-lost" in error and shop.keyring.keys() == KEYS[:1]
+
+        output = app("keys", "rotate", new_key, "--without-crashed" if has_crashed else "--without-lost").stdout
+        assert f"still use the old key: {dead}\n" in output and shop.keyring.keys() == KEYS[1:2]
+        program.kill()

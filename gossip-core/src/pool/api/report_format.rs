@@ -64,13 +64,15 @@ pub(crate) fn decode_metrics(reply: &[u8]) -> Option<String> {
     String::from_utf8(text).ok()
 }
 
-pub(crate) fn encode_lost(members: impl Iterator<Item = Member>) -> Vec<u8> {
+/// Each member comes with whether its crash is proved.
+pub(crate) fn encode_lost(members: impl Iterator<Item = (Member, bool)>) -> Vec<u8> {
     let mut out = Vec::new();
-    for member in members {
+    for (member, has_crashed) in members {
         let mut row = Vec::new();
         put_field(&mut row, member.name().as_bytes());
         put_field(&mut row, member.addr().to_string().as_bytes());
         row.put_u64(member.incarnation.into());
+        row.put_u8(has_crashed.into());
         if out.len() + row.len() > MAX_REQUEST_LEN / 2 {
             break;
         }
@@ -81,12 +83,13 @@ pub(crate) fn encode_lost(members: impl Iterator<Item = Member>) -> Vec<u8> {
 }
 
 /// Skips malformed rows.
-pub(crate) fn decode_lost(reply: &[u8]) -> impl Iterator<Item = Member> {
+pub(crate) fn decode_lost(reply: &[u8]) -> impl Iterator<Item = (Member, bool)> {
     rows(reply, LOST_MEMBER).filter_map(|mut row| {
         let name = field(&mut row)?.into();
         let addr = str::from_utf8(field(&mut row)?).ok()?.parse().ok()?;
         let incarnation = row.try_get_u64().ok()?.try_into().ok()?;
-        Some(Member { node: Node::at(addr, name).into(), state: State::Dead, incarnation })
+        let has_crashed = row.try_get_u8().ok()? == 1;
+        Some((Member { node: Node::at(addr, name).into(), state: State::Dead, incarnation }, has_crashed))
     })
 }
 
@@ -127,7 +130,8 @@ mod tests {
     #[test]
     fn lost_members_keep_their_names_and_addresses() {
         let node = Node::at("[fd00::3]:7947".parse().unwrap(), b"\xff\n".as_slice().into());
-        let members = vec![Member { node: node.into(), state: State::Dead, incarnation: u32::MAX }; 2];
+        let member = Member { node: node.into(), state: State::Dead, incarnation: u32::MAX };
+        let members = vec![(member.clone(), false), (member, true)];
 
         assert_eq!(decode_lost(&encode_lost(members.iter().cloned())).collect::<Vec<_>>(), members);
     }

@@ -33,15 +33,15 @@ interruptible!(
     }
 
     /// For commands: asks some members for their lost members, which may have died before this node started.
-    /// [`absent`](Self::absent) and [`forget`](Self::forget) then know them too. Returns whether there are any.
+    /// [`absent`](Self::absent) and [`forget`](Self::forget) then know them too. Returns each report of a member,
+    /// with whether its crash is proved.
     #[doc(hidden)]
-    pub async fn ask_for_lost_members(&self, timeout: Duration) -> Result<bool, Error> {
+    pub async fn ask_for_lost_members(&self, timeout: Duration) -> Result<Vec<(Member, bool)>, Error> {
         let replies = self.reports(Machine::request_for_lost_members, timeout).await?;
         let members: Vec<_> = replies.iter().flat_map(|reply| decode_lost(reply)).collect();
         let note = move |machine: &mut Machine, _| {
-            let has_any = !members.is_empty();
-            machine.set_reported_lost(members);
-            Ok(has_any)
+            machine.set_reported_lost(members.iter().map(|(member, _)| member.clone()).collect());
+            Ok(members)
         };
         self.0.with_machine(note).await
     }

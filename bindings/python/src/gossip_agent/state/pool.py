@@ -123,8 +123,8 @@ class PoolView:
     async def learn_earlier_deaths(self) -> None:
         """Asks the members for those that were lost before this node started. It sees later deaths itself."""
         if len(self.pool) > 1 and time.monotonic() >= self._lost_due:
-            has_any = await asyncio.to_thread(ask_for_lost_members, self.pool, LOST_WAIT)
-            self._lost_due = time.monotonic() + LOST_PERIOD if has_any else math.inf
+            reports = await asyncio.to_thread(ask_for_lost_members, self.pool, LOST_WAIT)
+            self._lost_due = time.monotonic() + LOST_PERIOD if reports else math.inf
 
     def explain_all(self, names: list[str]) -> list[Explanation]:
         """Explanations for those members that the pool still knows. Waits for the pool: call it on a thread."""

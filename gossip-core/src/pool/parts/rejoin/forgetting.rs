@@ -12,14 +12,15 @@ use super::lost::LOST_MAX;
 use crate::base::compact;
 use crate::base::name::NodeName;
 use crate::pool::context::Context;
+use crate::swim::diagnosis::evidence::Death;
 use crate::swim::node::{Member, State};
 use crate::swim::roster::Record;
 use crate::wire::message::Dead;
 
 impl Rejoin {
-    /// The members to which this node tries to reconnect.
-    pub(crate) fn own_lost_members(&self) -> impl Iterator<Item = Member> {
-        self.lost.members()
+    /// The members to which this node tries to reconnect, and whether the crash of each is proved.
+    pub(crate) fn own_lost_members(&self) -> impl Iterator<Item = (Member, bool)> {
+        self.lost.members().zip(self.lost.deaths().map(|(_, death)| death == Death::Crash))
     }
 
     /// Those, and the ones that members have reported and of which this node knows no better.
