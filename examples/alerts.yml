@@ -14,14 +14,18 @@ groups:
           summary: '{{ $labels.instance }} finds no worker on a seed host, or cannot resolve its name'
           description: gossip members names the host. Start its workers, or retire it.
       # If you build your own node, and it is the first with seeds, it needs ready_timeout or a call of wait_ready.
+      #
+      # A worker that is no member appears only in the scrapes that it answers itself, so its last value counts for three
+      # minutes. The alert waits two minutes longer, because that worker may have ended.
       - alert: GossipNotReady
-        expr: min without (worker) (gossip_pool_ready) == 0
-        for: 2m
+        expr: min without (worker) (last_over_time(gossip_pool_ready[3m])) == 0
+        for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'A worker on {{ $labels.instance }} is not ready'
           description: Its log and gossip members give the cause, such as too few hosts or another key.
-      # This is the only alert when all hosts are down.
+      # This is the only alert when all hosts are down. It covers only targets that have served these metrics in the last
+      # day: it ends after a day, and never fires for one that has never answered. For those, alert on up == 0 for your job.
       - alert: GossipScrapeFails
         expr: up == 0 and on (job, instance) last_over_time(gossip_pool_ready[1d])
         for: 2m
@@ -29,13 +33,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} no longer serves its metrics'
           description: Start its workers. If you have retired the host, remove it from the targets.
+      # It bridges gaps as GossipNotReady does.
       - alert: GossipIsolated
-        expr: max without (worker) (gossip_pool_isolated) == 1
-        for: 2m
+        expr: max without (worker) (last_over_time(gossip_pool_isolated[3m])) == 1
+        for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'A node on {{ $labels.instance }} reaches no other member'
-          description: Check its network. Restart a worker that was paused during a key rotation.
+          description: Check its network and its key.
       - alert: GossipMembersLost
         expr: max without (worker) (gossip_pool_members_lost) > 0
         for: 2m
@@ -116,7 +121,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} refuses packets: {{ $labels.reason }}'
-          description: A node has another key, label or protocol. The log has its address.
+          description: A node has another key, label or protocol. The log has its address. Restart a worker that was paused during a key rotation.
       - alert: GossipDropping
         expr: sum without (worker) (rate(gossip_pool_dropped_total{reason=~".*_full|no_buffer"}[3m])) > 0
         for: 10m

@@ -18,11 +18,13 @@ MINUTES = 20
 RISING = f"0+60x{MINUTES}"
 HEALTHY = {"gossip_pool_ready": f"1x{MINUTES}", "replied": RISING, '"saved"': RISING, "up{": f"1x{MINUTES}"}
 """The values of the series that contain these texts. All others are 0."""
+SECOND_READY, SECOND_ISOLATED = 'gossip_pool_ready.*worker="2"', 'isolated.*worker="2"'
 FAULTS = {
     "GossipHostMissing": [{"hosts_missing": f"1x{MINUTES}"}, {"seeds_unresolved": f"1x{MINUTES}"}],
-    "GossipNotReady": [{'gossip_pool_ready{pool="1",worker="2"': f"0x{MINUTES}"}],
+    "GossipNotReady": [{SECOND_READY: f"0x{MINUTES}"}, {SECOND_READY: "0 stale _ " * 7}],
     "GossipScrapeFails": [{"up{": f"1 0x{MINUTES}", "gossip_pool_ready": "1 stale"}],
-    "GossipIsolated": [{"isolated": f"1x{MINUTES}"}],
+    # A worker that is no member appears only in the scrapes that it answers itself.
+    "GossipIsolated": [{"isolated": f"1x{MINUTES}"}, {SECOND_ISOLATED: "1 stale _ " * 7}],
     "GossipMembersLost": [{"members_lost": f"1x{MINUTES}"}],
     "GossipMapNotSaved": [{"unsaved_age": RISING}, {'map_saves_total.*"failed"': RISING}],
     "GossipCallsFail": [{'topic_calls_total.*worker="2".*in_doubt': RISING}],
@@ -42,6 +44,10 @@ HARMLESS = [
     # Another host reloads, and then this one, with a few failed calls.
     {"hosts_missing": "0x5 1 0x14", "gossip_pool_ready": "1x8 _ 0 1x10", "up{": "1x8 0 1x11"},
     {"replied": "0+60x8 0+60x11", "in_doubt": "0x7 30 0x11", "stalls|refutations|end_of_stream": "0x8 5x11"},
+    # A worker ends before it is ready, or just after the others.
+    {SECOND_READY: "_x5 0 0 stale"},
+    {SECOND_READY: "1x5 stale 0 stale _ _ 0 1x8"},
+    {SECOND_ISOLATED: "0x5 1 1 stale"},
     # Only one call is made, and fails.
     {"replied": f"0x{MINUTES}", "in_doubt": "0x5 1x14"},
 ]
