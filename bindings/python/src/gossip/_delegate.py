@@ -99,8 +99,8 @@ class Delegate:
     def notify_alive(self, member: Member) -> None:
         """Decides whether a new or changed node may be a member. Raise `Rejected` to refuse it.
 
-        Any other exception, or a timeout, also refuses it. A refused node can still read and write the map, unless
-        `notify_merge` refuses its join.
+        Any other exception, or a timeout, also refuses it. A refused node can still read and write the map. Only a
+        key or a label keeps it away in every case.
         """
 
     def notify_merge(self, members: Sequence[Member]) -> None:

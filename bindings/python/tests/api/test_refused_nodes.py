@@ -47,7 +47,7 @@ def test_a_refused_node_keeps_the_map_and_causes_one_warning(
             eventually(lambda: warnings(caplog))
 
     [warning] = warnings(caplog)
-    assert "red" in warning
+    assert "red" in warning and "give the pool its own key or label" in warning
 
 
 def test_nodes_that_are_admitted_or_get_no_map_cause_no_warning(

@@ -83,7 +83,7 @@ impl Admission {
         let Some(node) = visitor else { return };
         warn!(
             %node,
-            hint = "refuse it in notify_merge too, or give the pool its own key; notify_alive only decides who is listed",
+            hint = "give the pool its own key or label; notify_alive only decides who is listed, and notify_merge only who may join this node",
             "a node that notify_alive has refused can still read and write the map"
         );
         (self.visitors, self.has_warned_of_map) = (VecDeque::new(), true);

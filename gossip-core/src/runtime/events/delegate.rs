@@ -122,8 +122,8 @@ pub trait Delegate: Send + Sync {
     }
 
     /// Whether `member` may be a member. The reason for a refusal is logged. Called for every new node and every change
-    /// of a member, if [`asks`](Self::asks) selects it. A refused node can still read and write the map, unless
-    /// [`notify_merge`](Self::notify_merge) refuses its join.
+    /// of a member, if [`asks`](Self::asks) selects it. A refused node can still read and write the map. Only a key or a
+    /// label keeps it away in every case.
     fn notify_alive(&self, member: &Member) -> Result<(), String> {
         Ok(())
     }
