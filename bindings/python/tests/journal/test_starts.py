@@ -13,6 +13,7 @@ from .host import Host, Worker, host, own_address
 __all__ = ["host"]
 
 SIZE = 1 << 20
+OVERFULL = "the restored map has more entries than fit into map_size"
 REPORTS = [f"report/{number}" for number in range(8)]
 
 
@@ -43,7 +44,8 @@ def test_a_worker_loads_the_map_although_its_journals_have_more_than_fits(host: 
     recycled = host.start(map_size=SIZE)
 
     assert recycled("len(pool.map), pool.map.is_complete") == [801, True]
-    assert recycled.counter("map_dropped") == 0 and recycled.log() == ""
+    assert recycled.counter("map_dropped") == 0
+    assert all(OVERFULL in line for line in recycled.log().splitlines())
 
 
 @pytest.mark.slow
@@ -71,6 +73,17 @@ def test_a_file_without_journals_still_has_to_fit(host: Host) -> None:
 
     with pytest.raises(AssertionError, match="more entries than fit"):
         host.start(map_size=SIZE)
+
+
+def test_a_start_beside_a_journal_warns_if_map_size_has_been_lowered(host: Host) -> None:
+    (worker := host.start())("pool.map.update({str(n): bytes(1 << 20) for n in range(3)})")
+    worker.leave()
+    host.start().die_after("pool.map.put('last', b'1')")
+
+    worker = host.start(map_size=SIZE)
+
+    eventually(lambda: OVERFULL in worker.log())
+    assert worker("len(pool.map)") == 4
 
 
 def modification_times(folder: Path) -> dict[str, int]:

@@ -2,7 +2,9 @@
 //!
 //! Journals lack the deletions of other members, so their values can add up to any size. A start that finds a journal
 //! accepts them all, because it can't know which are outdated. Until those deletions arrive, the snapshots are *overfull*
-//! too. An empty journal then stays beside the file, and distinguishes it from one whose `map_size` has been lowered.
+//! too. An empty journal then stays beside the file, so that it opens again.
+//!
+//! Beside a journal, a file whose `map_size` has been lowered looks the same, and opens too. So every overfull start warns.
 
 use std::fs::File;
 use std::io;
