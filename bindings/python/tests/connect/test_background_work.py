@@ -49,8 +49,10 @@ def test_a_child_that_has_handled_sigterm_itself_finishes_its_job(host: Host, jo
     [
         ("pass", "wait_in_c(3600)"),
         ("signal.signal(signal.SIGTERM, signal.signal(signal.SIGTERM, print))", "threading.Event().wait()"),
+        ("gossip._sigterm.restore(signal.signal(signal.SIGTERM, print))", "wait_in_c(3600)"),
+        ("signal.signal(signal.SIGTERM, signal.signal(signal.SIGTERM, print)); pool.__enter__()", "wait_in_c(3600)"),
     ],
-    ids=["in a long call", "after another handler"],
+    ids=["in a long call", "after another handler", "after a server", "in a later block"],
 )
 def test_a_child_whose_main_thread_misses_sigterm_leaves(host: Host, before: str, wait: str) -> None:
     departures = pool.events(gossip.MemberLeft)
