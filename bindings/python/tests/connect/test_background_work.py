@@ -107,7 +107,15 @@ def test_after_sigterm_a_handler_can_rely_on_a_background_loop(host: Host, loop:
     assert (script.end(), script.output) == (-signal.SIGTERM, "leaving\n")
 
 
-@pytest.mark.parametrize("source", ["shop.map.watch('flag')", "shop.events()", "await shop.subscribe('news')"])
+@pytest.mark.parametrize(
+    "source",
+    [
+        "shop.map.watch('flag')",
+        "shop.events()",
+        "await shop.subscribe('news')",
+        "get_all(await shop.subscribe('news'))",
+    ],
+)
 def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source: str) -> None:
     program = f"""if True:
         import asyncio, atexit, threading, gossip.aio
@@ -119,6 +127,12 @@ def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source
             print('closed')
         atexit.register(lambda: asyncio.run_coroutine_threadsafe(close_clients(), loop).result())
         shop = gossip.aio.connect('shop', map_file='shop.map')
+        async def get_all(subscription):
+            try:
+                while True:
+                    yield await subscription.get()
+            except gossip.ClosedError:
+                pass
         async def follow():
             await shop.wait_for(1)
             source = {source}

@@ -52,11 +52,17 @@ class Subscription(Generic[T_co]):
         """
         if self._watch.should_yield():
             await asyncio.sleep(0)
-        while (event := self._sync.try_get()) is None:
-            if self._calls is None:
-                await self._watch.ready()
-            elif (raw := await self._calls.take_or_wait(self._sync._queue)) and (event := self._sync._make(raw)):
-                break
+        try:
+            while (event := self._sync.try_get()) is None:
+                if self._calls is None:
+                    await self._watch.ready()
+                elif (raw := await self._calls.take_or_wait(self._sync._queue)) and (event := self._sync._make(raw)):
+                    break
+        except SystemExit:
+            # The exit ends waiting threads in this way. Here it would stop the whole loop, which `atexit` may need.
+            if handles_signals() or not _lifecycle.is_exiting():
+                raise
+            raise ClosedError("the subscription has ended, because the process is exiting") from None
         return event
 
     def try_get(self) -> T_co | None:
@@ -91,11 +97,6 @@ class Subscription(Generic[T_co]):
             try:
                 event = await self.get()
             except ClosedError:
-                break
-            except SystemExit:
-                # The exit ends waiting threads in this way. Here it would stop the whole loop, which `atexit` may need.
-                if handles_signals() or not _lifecycle.is_exiting():
-                    raise
                 break
             if not (_termination.has_begun and must_withhold(event)):
                 yield event
