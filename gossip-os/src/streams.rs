@@ -1,12 +1,10 @@
 //! Keeps new files off the numbers of closed standard streams.
 //!
 //! A new file gets the lowest free number. Moving it afterwards is too late, because a thread that prints meanwhile writes
-//! into the file. So sockets occupy the free numbers while any thread opens a file.
+//! into the file. So placeholders occupy the free numbers while any thread opens a file.
 
-use std::io;
 use std::mem;
-use std::os::fd::{AsRawFd, RawFd};
-use std::os::unix::net::UnixDatagram;
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -21,11 +19,11 @@ static WAS_CLOSED: AtomicBool = AtomicBool::new(false);
 #[derive(Default)]
 struct Fillers {
     guards: usize,
-    /// Each socket has its own inode, by which it can be recognised.
-    sockets: Vec<(u64, UnixDatagram)>,
+    /// Each has its inode, which no stream of the program shares.
+    open: Vec<(u64, OwnedFd)>,
 }
 
-/// While it exists, the numbers of closed standard streams are in use, and reading or writing them still fails.
+/// While it exists, the numbers of closed standard streams are in use, and reading or writing them still fails with EBADF.
 ///
 /// It can't help if the program closes one of these numbers meanwhile, so check a new file with [`is_standard_stream`].
 #[derive(Debug)]
@@ -60,29 +58,36 @@ impl Drop for StreamGuard {
 
 impl Fillers {
     fn fill(&mut self) {
-        while let Ok(socket) = new_filler()
-            && is_standard_stream(socket.as_raw_fd())
+        while let Some(filler) = new_filler()
+            && is_standard_stream(filler.as_raw_fd())
         {
-            table::add(socket.as_raw_fd());
-            self.sockets.push((file_of(socket.as_raw_fd()), socket));
+            table::add(filler.as_raw_fd());
+            self.open.push((file_of(filler.as_raw_fd()), filler));
         }
     }
 
     fn release(&mut self) {
-        for (file, socket) in self.sockets.drain(..) {
+        for (file, filler) in self.open.drain(..) {
             let _pause = Pause::begin();
-            table::remove(socket.as_raw_fd());
+            table::remove(filler.as_raw_fd());
             // Another thread of the program may have put a stream there meanwhile (`dup2`).
-            if file_of(socket.as_raw_fd()) == file { drop(socket) } else { mem::forget(socket) }
+            if file_of(filler.as_raw_fd()) == file { drop(filler) } else { mem::forget(filler) }
         }
     }
 }
 
-/// A thread that reads the standard input must not wait for it.
-fn new_filler() -> io::Result<UnixDatagram> {
-    let socket = UnixDatagram::unbound()?;
-    socket.set_nonblocking(true)?;
-    Ok(socket)
+/// Rust's `println!` panics on any error but EBADF. A pipe won't do, because its usable end can get a stream's number.
+fn new_filler() -> Option<OwnedFd> {
+    #[cfg(any(target_os = "linux", target_os = "android"))]
+    const ACCESS: libc::c_int = libc::O_PATH;
+    // Reading then fails with EISDIR.
+    #[cfg(not(any(target_os = "linux", target_os = "android")))]
+    const ACCESS: libc::c_int = libc::O_RDONLY;
+    // SAFETY: the path is a C string, and nothing else owns the new descriptor.
+    unsafe {
+        let fd = libc::open(c"/".as_ptr(), ACCESS | libc::O_CLOEXEC);
+        (fd >= 0).then(|| OwnedFd::from_raw_fd(fd))
+    }
 }
 
 fn fillers() -> MutexGuard<'static, Fillers> {

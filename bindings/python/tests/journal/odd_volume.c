@@ -1,12 +1,13 @@
 /* For LD_PRELOAD. While $TROUBLE.rename exists, a rename removes its target and fails, as it can on SMB.
- * While $TROUBLE.sockets exists, no Unix socket can be opened, as with systemd's RestrictAddressFamilies. */
+ * While $TROUBLE.root exists, the root folder can't be opened, as in a sandbox. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
+#include <string.h>
 #include <unistd.h>
 
 static int has(const char *trouble)
@@ -26,10 +27,16 @@ int rename(const char *from, const char *to)
     return -1;
 }
 
-int socket(int family, int type, int protocol)
+int open(const char *path, int flags, ...)
 {
-    if (family != AF_UNIX || !has("sockets"))
-        return ((int (*)(int, int, int))dlsym(RTLD_NEXT, "socket"))(family, type, protocol);
-    errno = EAFNOSUPPORT;
+    va_list rest;
+    int mode;
+
+    va_start(rest, flags);
+    mode = va_arg(rest, int);
+    va_end(rest);
+    if (strcmp(path, "/") != 0 || !has("root"))
+        return ((int (*)(const char *, int, ...))dlsym(RTLD_NEXT, "open"))(path, flags, mode);
+    errno = EACCES;
     return -1;
 }

@@ -166,7 +166,7 @@ def test_text_for_a_closed_stream_does_not_damage_files(
     host: Host, odd_volume: Command, can_occupy_streams: bool
 ) -> None:
     if not can_occupy_streams:
-        host.trouble("sockets").touch()
+        host.trouble("root").touch()
     code = f"""
         import contextlib, logging, sys
         def print_lines():
@@ -201,3 +201,27 @@ def test_text_for_a_closed_stream_does_not_damage_files(
     printed = {file.name for file in host.file.parent.iterdir() if b"PRINTED" in file.read_bytes()}
     assert not (printed if can_occupy_streams else printed & {"keys", "shop.map"})
     assert sorted(host.restored()) == ["0", "1", "2"]
+
+
+@pytest.mark.slow
+def test_a_closed_stream_keeps_its_error_during_a_save(host: Host) -> None:
+    code = """
+        import errno, sys
+        sys.stderr, errors = open(os.dup(2), 'w', buffering=1), set()
+        settings = gossip.PoolConfig.lan(1, map_size=1 << 20, map_file='shop.map', map_save_interval=0.001)
+        pool = (node := gossip.Gossip(config)).register_pool(settings)
+        node.start()
+        os.closerange(0, 3)
+        pool.map['tea'] = b'1'
+        while not pool.stats().counters['map_saves']:
+            for call, *arguments in (os.read, 0, 1), (os.write, 1, b'x'), (os.write, 2, b'x'):
+                try:
+                    call(*arguments)
+                except OSError as error:
+                    errors.add(errno.errorcode[error.errno])
+        assert errors == {'EBADF'}, errors
+    """
+
+    done = run(host, strace(host, "openat", "delay_exit=3000"), code)
+
+    assert done.returncode == 0, done.stderr
