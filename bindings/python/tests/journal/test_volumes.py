@@ -96,6 +96,31 @@ def test_the_only_copy_stays_while_no_rename_works(host: Host, odd_volume: Comma
     assert host.start()("list(pool.map)") == ["last", "new", "old"]
 
 
+@pytest.mark.parametrize("temporary", ["shop.map.tmp", "shop.map.tmp-0123456789abcdef"])
+@pytest.mark.parametrize("copied", [0, 30], ids=["failed", "killed"])
+def test_an_unfinished_rescue_loses_nothing(host: Host, temporary: str, copied: int) -> None:
+    (first := host.start()).put("tea")
+    first.leave()
+    host.file.with_name("shop.map.rescued").write_bytes(host.file.read_bytes()[:copied])
+    host.file.rename(host.file.with_name(temporary))
+
+    assert host.start()("list(pool.map)") == ["tea"] and not list(host.file.parent.glob("*.rescued"))
+
+
+@pytest.mark.slow
+def test_the_only_copy_stays_if_it_can_be_neither_renamed_nor_copied(host: Host, odd_volume: Command) -> None:
+    (first := host.start()).put("tea")
+    first.leave()
+    host.trouble("rename").touch()
+    failing = (*strace(host, "/^renameat,fsync"), "-e", "inject=/^renameat:error=EBUSY")
+    failing += ("-e", "inject=fsync:error=ENOSPC:when=2", *odd_volume)
+
+    code = "gossip.Gossip(config).register_pool(gossip.PoolConfig.lan(1, map_size=1 << 20, map_file='shop.map'))"
+    assert 'the only copy of the map is "shop.map.tmp"' in run(host, failing, code).stderr
+
+    assert host.start()("list(pool.map)") == ["tea"]
+
+
 def test_a_worker_saves_again_when_renames_work(host: Host, odd_volume: Command) -> None:
     worker = host.start(odd_volume)
     host.trouble("rename").touch()

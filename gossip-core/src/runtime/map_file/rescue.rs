@@ -3,13 +3,15 @@
 //! The temporary file is then the only copy, and the next save or start would remove it. So it becomes `NAME.rescued`,
 //! and nothing is restored or saved until that has the name of the map's file again.
 
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, renameat, unlinkat};
+use rustix::fs::{AtFlags, OFlags, renameat, unlinkat};
 use tracing::warn;
 
-use super::disk::{self, DAMAGED, LockedFile};
+use super::disk::{self, DAMAGED, LockedFile, TEMPORARY};
+use super::turn;
+use crate::pool::machine::map_file::HEADER_LEN;
 
 const SUFFIX: &str = ".rescued";
 
@@ -27,16 +29,33 @@ pub(super) fn keep(map: &LockedFile, temporary: &Path, fill: Fill<'_>) -> PathBu
     rescued
 }
 
+/// An unfinished copy stays, because it shows other processes that the temporary file is needed.
 fn copy(map: &LockedFile, name: &Path, fill: Fill<'_>) -> io::Result<()> {
     let file = map.create(name)?;
-    fill(&mut &*file).and_then(|()| file.sync_all()).inspect_err(|_| {
-        let _ = unlinkat(&map.folder, name, AtFlags::empty());
-    })
+    fill(&mut &*file).and_then(|()| file.sync_all()).inspect_err(|_| _ = file.set_len(0))
+}
+
+/// The temporary file of which `copy` has only the beginning. The time in the header identifies a save.
+fn original_of(map: &LockedFile, copy: &Path) -> Option<PathBuf> {
+    let inspect = |name: &Path| {
+        let (file, mut header) = (disk::open(&map.folder, name, OFlags::NOFOLLOW).ok()?, Vec::new());
+        (&*file).take(HEADER_LEN as u64).read_to_end(&mut header).ok()?;
+        Some((file.metadata().ok()?.len(), header))
+    };
+    let (copied, start) = inspect(copy)?;
+    let mut names = disk::numbered_files(&map.folder, &map.name, turn::INFIX).ok()?;
+    names.push(disk::with_suffix(&map.name, TEMPORARY));
+    names
+        .into_iter()
+        .find(|name| inspect(name).is_some_and(|(len, header)| len > copied && header.starts_with(&start)))
 }
 
 /// Repeats the rename, if one has failed in any process. Call it before the file is restored or replaced.
 pub(super) fn complete(map: &mut LockedFile) -> io::Result<()> {
-    let copy = map.only_copy.clone().unwrap_or_else(|| disk::with_suffix(&map.name, SUFFIX));
+    let rescued = disk::with_suffix(&map.name, SUFFIX);
+    let original = if map.has(&map.name) { None } else { original_of(map, &rescued) };
+    let is_unfinished = original.is_some();
+    let copy = original.or_else(|| map.only_copy.clone()).unwrap_or_else(|| rescued.clone());
     if map.has(&copy) {
         let target =
             if map.has(&map.name) { disk::random_name(&map.name, DAMAGED)? } else { map.name.clone() };
@@ -47,6 +66,7 @@ pub(super) fn complete(map: &mut LockedFile) -> io::Result<()> {
                 hint = "if the map lacks entries, restore that file; otherwise delete it",
                 "a copy of the map from a failed save has been set aside, because there is another map file"
             ),
+            Ok(()) if is_unfinished => _ = unlinkat(&map.folder, &rescued, AtFlags::empty()),
             // Another worker may have renamed it.
             _ => {}
         }
