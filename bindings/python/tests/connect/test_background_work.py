@@ -49,8 +49,10 @@ def test_a_child_that_has_handled_sigterm_itself_finishes_its_job(host: Host, jo
     [
         ("pass", "wait_in_c(3600)"),
         ("signal.signal(signal.SIGTERM, signal.signal(signal.SIGTERM, print))", "threading.Event().wait()"),
+        ("gossip._sigterm.restore(signal.signal(signal.SIGTERM, print))", "wait_in_c(3600)"),
+        ("signal.signal(signal.SIGTERM, signal.signal(signal.SIGTERM, print)); pool.__enter__()", "wait_in_c(3600)"),
     ],
-    ids=["in a long call", "after another handler"],
+    ids=["in a long call", "after another handler", "after a server", "in a later block"],
 )
 def test_a_child_whose_main_thread_misses_sigterm_leaves(host: Host, before: str, wait: str) -> None:
     departures = pool.events(gossip.MemberLeft)
@@ -105,7 +107,15 @@ def test_after_sigterm_a_handler_can_rely_on_a_background_loop(host: Host, loop:
     assert (script.end(), script.output) == (-signal.SIGTERM, "leaving\n")
 
 
-@pytest.mark.parametrize("source", ["shop.map.watch('flag')", "shop.events()", "await shop.subscribe('news')"])
+@pytest.mark.parametrize(
+    "source",
+    [
+        "shop.map.watch('flag')",
+        "shop.events()",
+        "await shop.subscribe('news')",
+        "get_all(await shop.subscribe('news'))",
+    ],
+)
 def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source: str) -> None:
     program = f"""if True:
         import asyncio, atexit, threading, gossip.aio
@@ -117,6 +127,12 @@ def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source
             print('closed')
         atexit.register(lambda: asyncio.run_coroutine_threadsafe(close_clients(), loop).result())
         shop = gossip.aio.connect('shop', map_file='shop.map')
+        async def get_all(subscription):
+            try:
+                while True:
+                    yield await subscription.get()
+            except gossip.ClosedError:
+                pass
         async def follow():
             await shop.wait_for(1)
             source = {source}
