@@ -260,6 +260,7 @@ impl Port {
                 let loops = self.loops(clock, accepting);
                 let mut running = JoinSet::new();
                 loops.spawn(bound, &self.destinations, &mut running).inspect_err(|_| self.release())?;
+                running.spawn(self.scope.clone().run(loops.sniffer.shed_regularly()));
                 let (stop, stopped) = watch::channel(());
                 let seed_port = self.seed_addrs.as_ref().map(|wanted| {
                     let loops = Loops { is_seed_port: true, ..loops };
@@ -456,6 +457,7 @@ impl Port {
             limiter: Mutex::default(),
             silent: Mutex::default(),
             next_proxied: Mutex::default(),
+            surplus_timer: Arc::default(),
         });
         Loops {
             sniffer,

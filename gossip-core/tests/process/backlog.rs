@@ -9,9 +9,11 @@ use std::fs::File;
 use std::net::TcpStream;
 use std::ops::RangeInclusive;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::net::tcp::listener::{ListenOptions, Listener};
+use gossip_core::{Config, Gossip, PoolConfig};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use support::{Host, accept, muxed, take, until};
 
@@ -51,7 +53,9 @@ fn expect_a_free_quarter() {
         gossip_os::use_linux() && std::fs::metadata("/proc/self/fd").is_ok_and(|it| it.len() > 0);
     // Even an exact count may include a client's socket. Elsewhere the port estimates.
     let slack = if is_counted { 4 } else { FILES / 8 };
-    until("a quarter of the file descriptors is free", || all_free_files().len() >= FILES / 4 - slack);
+    // Opening files to count the free ones would make the port close more.
+    let free = || std::fs::read_dir("/dev/fd").map_or(0, |open| FILES + 1 - open.count());
+    until("a quarter of the file descriptors is free", || free() >= FILES / 4 - slack);
 }
 
 #[test]
@@ -155,4 +159,56 @@ fn a_listener_has_room_for_128_while_the_program_uses_most_file_descriptors() {
     drop(files);
     burst(&host, &native, b"GET", 151..=300);
     assert_eq!(native.stats().pending, 278, "the queue grows again");
+}
+
+#[test]
+fn a_stalled_listener_gives_back_what_the_files_of_the_program_need() {
+    let _turn = limit_files(FILES);
+    let host = Host::patient();
+    let stalled = host.native();
+    burst(&host, &stalled, b"GET", 1..=700);
+
+    let _files = [(); 250].map(|()| File::open("/dev/null").unwrap());
+
+    expect_a_free_quarter();
+    assert!(stalled.stats().pending > 128, "it keeps the rest");
+}
+
+#[test]
+fn a_connection_that_finds_no_file_descriptor_gets_one_from_a_stalled_listener() {
+    let _turn = limit_files(FILES);
+    let host = Host::patient();
+    let (stalled, mut pool) = (host.native(), host.pool(1));
+    burst(&host, &stalled, b"GET", 1..=700);
+    let mut files = all_free_files();
+    // For the client's socket.
+    files.pop();
+
+    let _member = host.connect(b"\xFE\x01\x06\x83");
+
+    assert_eq!(&take(&host.stream(&mut pool)), b"\x06\x83");
+    assert_eq!(host.port.stats().connections_no_descriptor, 0);
+}
+
+#[test]
+fn a_join_that_finds_no_file_descriptor_gets_one_from_a_stalled_listener() {
+    let _turn = limit_files(FILES);
+    let [(seed, _seed_pool), (_node, pool)] = ["seed", "node"].map(|name| {
+        let config = Config {
+            name: name.into(),
+            bind_addr: vec![[127, 0, 0, 1].into()],
+            bind_port: 0,
+            ..Config::default()
+        };
+        let node = Gossip::new(config).unwrap();
+        let pool = node.register_pool(PoolConfig::lan(1), None).unwrap();
+        node.start().unwrap();
+        (node, pool)
+    });
+    let host = Host::patient();
+    let stalled = host.native();
+    burst(&host, &stalled, b"GET", 1..=600);
+    let _files = all_free_files();
+
+    pool.join(&[seed.local_addr().to_string()], Duration::from_secs(20)).unwrap();
 }

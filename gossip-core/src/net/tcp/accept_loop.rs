@@ -22,6 +22,7 @@ use crate::net::backoff::Backoff;
 use crate::net::bind::{set_stream_options, unmapped};
 use crate::net::inbound::Accepted;
 use crate::net::scope::Scope;
+use crate::net::tcp::backlog;
 use crate::net::tcp::connection_limit::{ConnectionLimit, Full};
 use crate::net::tcp::parked::{self, KeptConnection};
 use crate::net::tcp::sniff::Sniffer;
@@ -106,11 +107,21 @@ impl AcceptLoop {
                 accepted = socket.accept() => accepted,
                 _ = self.accepts.changed() => break,
             };
+            let accepted = match accepted {
+                Err(error) if backlog::is_at_limit(&error) => {
+                    self.sniffer.report_shed(backlog::shed_enough());
+                    // Another thread may have closed the surplus meanwhile, so try again in any case.
+                    socket.try_accept()
+                }
+                accepted => accepted,
+            };
             match accepted {
                 Ok(connection) => {
                     backoff.reset();
                     self.admit(&mut sniffing, connection);
                 }
+                // `accept` reports the limit even if no connection is pending.
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 // The peer closed the connection before it was accepted.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {
                     self.sniffer.counters.accept_errors.raise()
@@ -253,6 +264,7 @@ mod tests {
             limiter: parking_lot::Mutex::default(),
             silent: parking_lot::Mutex::default(),
             next_proxied: parking_lot::Mutex::default(),
+            surplus_timer: Arc::default(),
         };
         let limit = ConnectionLimit::new(1, 1);
         let scope = Scope::default();

@@ -4,14 +4,22 @@
 //! client costs a file descriptor. A listener with the default always has room for [`DEFAULT`] connections. Those beyond
 //! that are its *surplus*. While file descriptors are scarce, each new connection of any pool or listener in the process
 //! closes two of the largest surplus. So a stalled listener gives back what the others need.
+//!
+//! The program's own files cause no new connection, and a connection can't be opened without a free file descriptor. So a
+//! timer, and each failure for lack of one, close as many as are needed to free a quarter.
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use gossip_os::{PerProcess, open_descriptors};
 use parking_lot::Mutex;
+use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
+use tokio::sync::Notify;
+use tokio::time::sleep;
 
 use crate::net::inbound::Accepted;
 use crate::net::stats::Counters;
@@ -22,6 +30,9 @@ pub(crate) const DEFAULT: usize = 128;
 
 /// The most connections of a listener with the default. uvicorn and gunicorn give their sockets this backlog.
 pub(in crate::net) const BURST: usize = 2048;
+
+/// How often the file descriptors are counted while a listener has a surplus.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The listeners of all nodes that may have a surplus. Only network threads take the lock.
 static CROWDED: PerProcess<Mutex<Vec<Crowded>>> = PerProcess::new(Mutex::default);
@@ -40,8 +51,8 @@ pub(super) fn is_silent(connection: &Accepted) -> bool {
     connection.is_silent
 }
 
-/// Call this after `queue` has got a connection.
-pub(super) fn note_surplus(queue: &Arc<Queue<Accepted>>, counters: &Arc<Counters>) {
+/// Call this after `queue` has got a connection. `timer` is that of its port's [`shed_regularly`].
+pub(super) fn note_surplus(queue: &Arc<Queue<Accepted>>, counters: &Arc<Counters>, timer: &Notify) {
     if queue.offered_len() <= DEFAULT || !queue.is_elastic() {
         return;
     }
@@ -50,6 +61,29 @@ pub(super) fn note_surplus(queue: &Arc<Queue<Accepted>>, counters: &Arc<Counters
         crowded.push(Crowded { queue: Arc::downgrade(queue), counters: Arc::clone(counters) });
     }
     IS_ANY_CROWDED.store(true, Relaxed);
+    drop(crowded);
+    timer.notify_one();
+}
+
+/// Sleeps until `timer` is notified, and then runs for as long as any listener has a surplus.
+pub(super) async fn shed_regularly(timer: Arc<Notify>, report: impl Fn(SocketAddr)) {
+    loop {
+        timer.notified().await;
+        while IS_ANY_CROWDED.load(Relaxed) {
+            sleep(CHECK_INTERVAL).await;
+            shed_enough().into_iter().for_each(&report);
+        }
+    }
+}
+
+/// Whether the process has reached its limit of file descriptors.
+pub(crate) fn is_at_limit(error: &io::Error) -> bool {
+    Errno::from_io_error(error) == Some(Errno::MFILE)
+}
+
+/// Like [`shed_surplus`], but continues until a quarter of the file descriptors are free, or no surplus is left.
+pub(crate) fn shed_enough() -> Option<SocketAddr> {
+    std::iter::from_fn(shed_surplus).last()
 }
 
 /// Call this on a network thread for each new connection. Returns the peer of a connection that it has closed.

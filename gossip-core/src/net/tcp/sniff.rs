@@ -13,6 +13,7 @@ use rustix::io::{Errno, retry_on_intr};
 use rustix::net::{RecvFlags, recv};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
+use tokio::sync::Notify;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::task::coop::consume_budget;
 use tokio::time::timeout;
@@ -66,6 +67,8 @@ pub(in crate::net) struct Sniffer {
     pub(in crate::net) silent: Mutex<VecDeque<(IpAddr, Time)>>,
     /// When the port may next wait for the bytes after a PROXY header.
     pub(in crate::net) next_proxied: Mutex<Time>,
+    /// Starts the timer of `shed_regularly`.
+    pub(in crate::net) surplus_timer: Arc<Notify>,
 }
 
 impl Drop for Sniffer {
@@ -108,6 +111,7 @@ impl Sniffer {
 
     /// Must be called inside the runtime.
     pub(in crate::net) fn hold(&self, Accepted { stream, peer, .. }: Accepted) -> Option<Unrouted> {
+        self.report_shed(backlog::shed_surplus());
         let stream = stream.set_nonblocking(true).and_then(|()| TcpStream::from_std(stream));
         let unrouted = stream.map(|stream| Unrouted {
             stream: Some(stream),
@@ -284,13 +288,28 @@ impl Sniffer {
             Owner::Listener(name) => self.hand_to_application(connection, &name, table.listeners.get(&name)),
             Owner::Packets => self.counters.connections_no_listener.raise(),
         }
-        if let Some(peer) = backlog::shed_surplus() {
+        self.report_shed(backlog::shed_surplus());
+        Ok(())
+    }
+
+    /// The task that gives file descriptors back to the program. It doesn't keep the sniffer alive.
+    pub(in crate::net) fn shed_regularly(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
+        let sniffer = Arc::downgrade(self);
+        backlog::shed_regularly(Arc::clone(&self.surplus_timer), move |peer| {
+            if let Some(sniffer) = sniffer.upgrade() {
+                sniffer.report_shed(Some(peer));
+            }
+        })
+    }
+
+    /// Warns if a surplus connection was closed.
+    pub(super) fn report_shed(&self, peer: Option<SocketAddr>) {
+        if let Some(peer) = peer {
             self.warn_of_full_backlog(
                 peer,
                 "accept faster, or raise the limit of open files (ulimit -n, LimitNOFILE)",
             );
         }
-        Ok(())
     }
 
     fn hand_to_pool(
@@ -337,7 +356,9 @@ impl Sniffer {
         // In a full queue, a client that has sent something replaces a silent one.
         let makes_room = (!is_silent).then_some(backlog::is_silent as fn(&Accepted) -> bool);
         match queue.map_or(Err(Refused::Closed), |queue| queue.offer(&mut connection, makes_room)) {
-            Ok(None) => queue.into_iter().for_each(|queue| backlog::note_surplus(queue, &self.counters)),
+            Ok(None) => queue
+                .into_iter()
+                .for_each(|queue| backlog::note_surplus(queue, &self.counters, &self.surplus_timer)),
             Ok(Some(_)) | Err(Refused::Full) => {
                 self.counters.connections_listener_full.raise();
                 self.warn_of_full_backlog(peer, "accept faster or raise listener_backlog");

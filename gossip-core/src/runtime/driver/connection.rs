@@ -26,7 +26,7 @@ use tracing::info;
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::net::bind::{set_reset_on_close, set_stream_options};
-use crate::net::tcp::backlog::shed_surplus;
+use crate::net::tcp::backlog::{is_at_limit, shed_enough, shed_surplus};
 use crate::net::tcp::dial::connect;
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeInput, ExchangeNews};
@@ -170,7 +170,13 @@ impl ConnectionTask {
     async fn try_connect(&mut self, to: SocketAddr) -> Option<(TcpStream, Duration)> {
         let begun = self.resources.clock.now();
         let connected = {
-            let mut connecting = pin!(connect(to));
+            let mut connecting = pin!(async {
+                match connect(to).await {
+                    Err(error) if is_at_limit(&error) => _ = shed_enough(),
+                    connected => return connected,
+                }
+                connect(to).await
+            });
             loop {
                 tokio::select! {
                     connected = &mut connecting => break connected,
