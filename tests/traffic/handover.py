@@ -107,16 +107,25 @@ def a_server_that_cannot_bind_the_port_stops_asking() -> None:
     def times_given_way() -> int:
         return sum("leaves the seed port" in record.getMessage() for record in records.buffer)
 
-    with socket.create_server((HOSTS[1], PORT), family=socket.AF_INET6), gossip.Gossip(config) as script:
+    with socket.create_server((HOSTS[1], PORT), family=socket.AF_INET6) as other, gossip.Gossip(config) as script:
         script.register_pool(pool)
-        Server("worker")
-        wait_until("the script has given way in vain", lambda: times_given_way() >= 8)
+        server = Server("worker")
+        wait_until("the server warns", lambda: "cannot open the seed port" in server.log())
+        wait_until("it only waits", lambda: (tickets("ask"), tickets("wait")) == (0, 1))
+        assert is_open() and times_given_way() >= 8
+        assert server.log().count("cannot open the seed port") == 1 and f"[{HOSTS[1]}]:{PORT}" in server.log()
+        other.close()
 
-        def stays_open() -> bool:
-            before = times_given_way()
-            return all(is_open() and output("ss", "-Hnlt") for _ in range(50)) and times_given_way() == before
+    wait_until("the server serves after the holder has ended", lambda: serves(server))
 
-        wait_until("the port stays open", stays_open)
+
+def the_seed_port_has_the_configured_receive_buffer() -> None:
+    server = Server("worker")
+    wait_until("it has the port", server.holds_port)
+
+    sizes = re.findall(r"\brb(\d+)", output("ss", "-Hnlum"))
+
+    assert len(sizes) >= 2 and len(set(sizes)) == 1, sizes
 
 
 def a_holder_that_serves_has_no_complaint_about_another_user() -> None:
@@ -161,6 +170,7 @@ TRIALS: list[Trial] = [
     only_the_same_user_and_root_make_a_holder_give_way,
     another_user_cannot_take_all_places_at_the_holder,
     a_server_that_cannot_bind_the_port_stops_asking,
+    the_seed_port_has_the_configured_receive_buffer,
     a_holder_that_serves_has_no_complaint_about_another_user,
     a_frozen_server_keeps_the_port_closed_only_briefly,
     workers_without_unix_sockets_only_poll,

@@ -264,7 +264,8 @@ impl Port {
                 let (stop, stopped) = watch::channel(());
                 let seed_port = self.seed_addrs.as_ref().map(|wanted| {
                     let loops = Loops { is_seed_port: true, ..loops };
-                    let port = SeedPort::new(loops, wanted.subscribe(), self.seed_sender.clone());
+                    let (sender, recv_buffer) = (self.seed_sender.clone(), self.config.udp_recv_buffer);
+                    let port = SeedPort::new(loops, wanted.subscribe(), sender, recv_buffer);
                     handle.spawn(self.scope.clone().run(port.run(stopped.clone())))
                 });
                 handle.spawn(run(running, seed_port, stopped, ending));

@@ -32,9 +32,9 @@ const FIRST_RETRY: Duration = Duration::from_millis(1);
 /// The same for a worker that serves no clients, so that one that does comes first.
 const FIRST_IDLE_RETRY: Duration = Duration::from_millis(20);
 
-/// After this many notifications in quick succession, none of which led to the port, a worker only polls for `REST`
-/// attempts. The holder may have no room for it, or it may be unable to bind one of its addresses. Asking on would keep
-/// the port closed.
+/// After this many notifications in quick succession, none of which led to the port, a worker stops asking and only waits.
+/// It may be unable to bind one of its addresses, and asking on would keep the port closed. After as many at the other
+/// door, where the holder may have no room for it, it only polls for `REST` attempts.
 const IN_VAIN_MAX: u32 = 8;
 const REST: u32 = 40;
 
@@ -44,6 +44,7 @@ pub(super) struct SeedPort {
     wanted: watch::Receiver<Vec<SocketAddr>>,
     role: Arc<SeedRole>,
     sender: UdpSender,
+    recv_buffer: usize,
     state: State,
     /// The loops of the sockets, and those that still route the connections of closed sockets.
     running: JoinSet<()>,
@@ -70,15 +71,33 @@ struct Waiting {
     in_vain: u32,
     /// The number of attempts until it takes a ticket again.
     rest: u32,
+    /// The number of attempts that the ticket has lasted.
+    lasted: u32,
+    has_stopped_asking: bool,
+    /// The latest error that occurred although the holder had closed the port.
+    obstacle: Option<NetError>,
 }
 
 impl SeedPort {
     /// Makes the first attempt at once, because the node's own seeds may lead here. Call it inside the runtime.
-    pub(super) fn new(loops: Loops, wanted: watch::Receiver<Vec<SocketAddr>>, sender: UdpSender) -> Self {
+    pub(super) fn new(
+        loops: Loops,
+        wanted: watch::Receiver<Vec<SocketAddr>>,
+        sender: UdpSender,
+        recv_buffer: usize,
+    ) -> Self {
         let role = Arc::clone(&loops.sniffer.port_routes.seed_role);
         let state = State::Waiting(Waiting::default());
-        let mut port =
-            Self { loops, wanted, role, sender, state, running: JoinSet::new(), has_warned: false };
+        let mut port = Self {
+            loops,
+            wanted,
+            role,
+            sender,
+            recv_buffer,
+            state,
+            running: JoinSet::new(),
+            has_warned: false,
+        };
         // `run` repeats a failed attempt, and logs its error.
         let _ = port.open();
         port
@@ -175,17 +194,33 @@ impl SeedPort {
         waiting.rest = waiting.rest.saturating_sub(1);
         if waiting.ticket.is_some() {
             waiting.in_vain = 0;
+            waiting.lasted = waiting.lasted.saturating_add(1);
+            if let Some(obstacle) = waiting.obstacle.take().filter(|_| waiting.has_stopped_asking) {
+                self.warn_once(&obstacle);
+            }
         }
-        if let Err(error) = self.open() {
+        let Err(error) = self.open() else { return };
+        if error.io_kind() != Some(ErrorKind::AddrInUse) {
             self.warn_once(&error);
+        } else if !self.is_at_first_socket(&error)
+            && let State::Waiting(waiting) = &mut self.state
+        {
+            waiting.obstacle = Some(error);
         }
+    }
+
+    /// While a worker holds the port, an attempt fails at the first socket that it binds.
+    fn is_at_first_socket(&self, error: &NetError) -> bool {
+        let first = self.wanted.borrow().first().map(|addr| addr.ip().to_canonical());
+        matches!(error, NetError::Bind { protocol: "tcp", addr, .. } if Some(addr.ip()) == first)
     }
 
     fn open(&mut self) -> Result<(), NetError> {
         let addrs = self.wanted.borrow_and_update().clone();
         let Some(first) = addrs.first() else { return Ok(()) };
         let bound = Bound::try_bind(&addrs)?;
-        bound.prepare(0)?;
+        bound.set_recv_buffers(self.recv_buffer);
+        bound.prepare(self.recv_buffer)?;
         let destinations = fixed_destinations(&bound.udp).map_err(NetError::Register)?;
         self.sender.replace_sockets(&bound.udp).map_err(NetError::Register)?;
         while self.running.try_join_next().is_some() {}
@@ -204,7 +239,7 @@ impl SeedPort {
     }
 
     fn warn_once(&mut self, error: &NetError) {
-        if error.io_kind() == Some(ErrorKind::AddrInUse) || self.has_warned {
+        if self.has_warned {
             return;
         }
         self.has_warned = true;
@@ -246,6 +281,7 @@ impl Holding {
 impl Waiting {
     /// Returns whether it has a new ticket.
     fn take_ticket(&mut self, place: Place, asks: bool) -> bool {
+        let asks = asks && !self.has_stopped_asking;
         let is_right = |ticket: &Ticket| (ticket.place, ticket.asks) == (place, asks);
         if self.rest > 0 || self.ticket.as_ref().is_some_and(is_right) {
             return false;
@@ -259,8 +295,16 @@ impl Waiting {
     async fn notified(&mut self) {
         let Some(ticket) = &self.ticket else { return pending().await };
         ticket.ended().await;
+        let has_asked = ticket.asks;
         self.ticket = None;
         self.in_vain = self.in_vain.saturating_add(1);
+        // Only the end of a lasting holder counts. Otherwise two workers that can't bind would restart each other's requests.
+        if std::mem::take(&mut self.lasted) >= REST {
+            self.has_stopped_asking = false;
+        }
+        if has_asked && self.in_vain >= IN_VAIN_MAX {
+            (self.has_stopped_asking, self.in_vain) = (true, 0);
+        }
         // The first attempt comes before the next ticket.
         self.rest = if self.in_vain < IN_VAIN_MAX { 1 } else { REST };
     }
