@@ -26,6 +26,7 @@ use tracing::trace;
 use crate::base::ids::PoolId;
 use crate::base::limit::{Limiter, warn_limited};
 use crate::base::time::Time;
+use crate::mux::foreign::is_quic;
 use crate::mux::opening::is_false_prefix_datagram;
 use crate::mux::routes::{Owner, Routing, Stray};
 use crate::net::backoff::Backoff;
@@ -209,7 +210,7 @@ impl PacketLoop {
         self.counters.bytes_received.add(datagram.len() as u64);
         let routing = table.routes.judge_datagram(datagram);
         let is_for_program = matches!(routing, Routing::Owned { owner: Owner::Packets, .. });
-        if !is_for_program && table.packets.is_some() && is_false_prefix_datagram(datagram) {
+        if !is_for_program && table.packets.is_some() && is_lost_to_prefix(datagram) {
             warn_limited!(
                 self.limiter.lock(), received, "a datagram that is not gossip begins with 0xfe, so it does not reach the packet receiver",
                 hint: "give that protocol a port of its own, or another first byte; with QUIC, avoid the pool ids 0 and 107", %from
@@ -319,6 +320,12 @@ pub struct UdpSender {
     sockets: Arc<ArcSwap<Vec<Outgoing>>>,
     counters: Arc<Counters>,
     author: Author,
+}
+
+/// Whether a datagram that isn't routed to the program was meant for it. QUIC version 1 looks like encrypted gossip of pool 0.
+fn is_lost_to_prefix(datagram: &[u8]) -> bool {
+    is_false_prefix_datagram(datagram)
+        || (datagram.starts_with(&[PoolId::MAGIC, 0, 0, 0, 1]) && is_quic(datagram))
 }
 
 /// An address to send from.

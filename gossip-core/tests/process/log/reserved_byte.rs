@@ -55,6 +55,16 @@ fn lost_clients_are_logged_once_for_each_protocol() {
 }
 
 #[test]
+fn a_quic_packet_that_goes_to_pool_0_is_logged() {
+    let (gossip, kept, ..) = &server(PATIENCE);
+    let _pool = gossip.register_pool(quick(0), None).unwrap();
+
+    send(gossip, &[&b"\xFE\0\0\0\x01\x08"[..], &[7; 60]].concat());
+
+    kept.expect_warning(WARNING);
+}
+
+#[test]
 fn a_client_that_waits_after_two_bytes_is_logged() {
     let (gossip, kept, ..) = &server(Duration::from_millis(50));
 
