@@ -32,6 +32,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TRIALS = [*kinds.TRIALS, *handover.TRIALS, *crowding.TRIALS]
 PROGRAMS = ("unshare", "prlimit", "setpriv", "ip", "ss", "tc")
+ALONE = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 # The trials mostly wait.
 AT_ONCE = 3
 SECONDS_MAX = 300
@@ -50,8 +51,7 @@ def compile_programs(library: Path, folder: Path) -> None:
 
 def passes(folder: Path, trial: Trial) -> bool:
     """Runs a trial in namespaces of its own. Its processes end with it."""
-    alone = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    command = [*alone, sys.executable, str(HERE / "run.py"), "--inside", trial.__name__]
+    command = [*ALONE, sys.executable, str(HERE / "run.py"), "--inside", trial.__name__]
     variables = {name: value for name, value in os.environ.items() if not name.startswith("GOSSIP_")}
     begun = time.monotonic()
     done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
@@ -83,6 +83,10 @@ def main() -> int:
     programs = PROGRAMS + tools.PROGRAMS if options.tools else PROGRAMS
     if os.geteuid() != 0 or not all(map(shutil.which, programs)):
         print(f"SKIPPED traffic: needs root, {', '.join(programs)}")
+        return 0
+    probe = subprocess.run([*ALONE, "true"], capture_output=True, text=True, check=False)
+    if probe.returncode != 0:
+        print(f"SKIPPED traffic: needs namespaces: {probe.stderr.strip()}")
         return 0
     with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(AT_ONCE) as threads:
         compile_programs(options.library.resolve(), Path(folder))
