@@ -260,10 +260,12 @@ impl Port {
                 let loops = self.loops(clock, accepting);
                 let mut running = JoinSet::new();
                 loops.spawn(bound, &self.destinations, &mut running).inspect_err(|_| self.release())?;
+                running.spawn(self.scope.clone().run(loops.sniffer.shed_regularly()));
                 let (stop, stopped) = watch::channel(());
                 let seed_port = self.seed_addrs.as_ref().map(|wanted| {
                     let loops = Loops { is_seed_port: true, ..loops };
-                    let port = SeedPort::new(loops, wanted.subscribe(), self.seed_sender.clone());
+                    let (sender, recv_buffer) = (self.seed_sender.clone(), self.config.udp_recv_buffer);
+                    let port = SeedPort::new(loops, wanted.subscribe(), sender, recv_buffer);
                     handle.spawn(self.scope.clone().run(port.run(stopped.clone())))
                 });
                 handle.spawn(run(running, seed_port, stopped, ending));
@@ -456,6 +458,7 @@ impl Port {
             limiter: Mutex::default(),
             silent: Mutex::default(),
             next_proxied: Mutex::default(),
+            surplus_timer: Arc::default(),
         });
         Loops {
             sniffer,
