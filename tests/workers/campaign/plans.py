@@ -158,5 +158,10 @@ WRITTEN = [
         released_hosts=3,
         is_mixed=True,
     ),
+    Deployment(
+        "rotations-during-reloads",
+        seed=0,
+        plan="stop 1; rotate 0; wait 1; repair 1; wait 4; rest 70; rotate 1; deploy 0; wait 4; rest 70; rotate 2; oom 0",
+    ),
     Deployment("deleted-journals", seed=0, plan="wait 1", hosts=1, ballast=LARGE_MAP, deletes_journals=True),
 ]

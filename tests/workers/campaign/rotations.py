@@ -3,7 +3,10 @@
 from dataclasses import dataclass, field
 
 from .servers import Cluster, Host, Worker, kill
-from .timeline import Line
+from .timeline import LONG_AGO, Line, now
+
+# A host that has been stopped for longer is down, and isn't merely restarting.
+RESTART = 2
 
 
 @dataclass
@@ -12,7 +15,7 @@ class Rotation:
     has_begun: bool = False
     has_succeeded: bool = False
     keys_before: list[str] = field(default_factory=list)
-    # The hosts that were down, out of reach or frozen at some moment, or ran the last release.
+    # The hosts that were down, out of reach or frozen at some moment. With a script of the last release, all count.
     troubled: set[Host] = field(default_factory=set)
 
 
@@ -25,6 +28,7 @@ class Operator:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._rotation: Rotation | None = None
+        self._last_running = dict.fromkeys(cluster.hosts, LONG_AGO)
 
     @property
     def is_rotating(self) -> bool:
@@ -50,6 +54,7 @@ class Operator:
 
     def tick(self) -> None:
         """Call it when the timeline has been read, so that a script that has ended has no further lines."""
+        self._last_running |= {host: now() for host in self._cluster.hosts if host.wanted}
         rotation = self._rotation
         if rotation is None:
             return
@@ -57,7 +62,8 @@ class Operator:
         if not rotation.has_begun:
             rotation.troubled.clear()
         for host in self._cluster.hosts:
-            is_healthy = host.wanted and origin.reaches(host) and not host.has_frozen_process
+            is_running = now() < self._last_running[host] + RESTART
+            is_healthy = is_running and origin.reaches(host) and not host.has_frozen_process
             if not is_healthy or rotation.script.is_released:
                 rotation.troubled.add(host)
         if rotation.script not in origin.processes:

@@ -46,7 +46,22 @@ __all__ = ["Pool"]
 T = TypeVar("T")
 
 
-class Pool(BasePool, EventSource, Publisher):
+class HostReporter:
+    """A part of `Pool`. Released programs may rely on the list of waiting methods that `Pool` itself defines."""
+
+    _core: _core.Pool
+
+    def host_metrics(self, *, timeout: Seconds = 1.0) -> str:
+        """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
+
+        Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
+        A worker is left out if it doesn't answer within `timeout`, or if it runs version 0.1.7 or older.
+        """
+        text: str = self._core.run(Operation.host_metrics(), seconds(timeout))
+        return text
+
+
+class Pool(BasePool, EventSource, Publisher, HostReporter):
     """A cluster to which a node belongs, created by `Gossip.register_pool`. All methods are thread-safe."""
 
     def __init__(
@@ -335,15 +350,6 @@ class Pool(BasePool, EventSource, Publisher):
             (True, <CheckResult.OK: 'ok'>)
         """
         return _diagnosis.Diagnosis._from_core(self._core.run(Operation.doctor(seed_of(target)), seconds(timeout)))
-
-    def host_metrics(self, *, timeout: Seconds = 1.0) -> str:
-        """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
-
-        Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
-        A worker is left out if it doesn't answer within `timeout`, or if it runs version 0.1.7 or older.
-        """
-        text: str = self._core.run(Operation.host_metrics(), seconds(timeout))
-        return text
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
         """Announces new metadata, at most 512 bytes, and returns when it has been gossiped."""

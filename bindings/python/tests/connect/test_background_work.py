@@ -144,3 +144,22 @@ def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source
     """
     script = host.start("-c", program)
     assert (script.end(), script.output) == (0, "closed\n")
+
+
+def test_the_exit_ends_a_thread_quietly_whose_task_does_not_catch_the_error_of_get(host: Host) -> None:
+    program = """if True:
+        import asyncio, atexit, sys, threading, gossip.aio
+        sys.stderr = sys.stdout
+        is_following = threading.Event()
+        atexit.register(lambda: thread.join())
+        shop = gossip.aio.connect('shop', map_file='shop.map')
+        async def follow():
+            subscription = await shop.subscribe('news')
+            asyncio.get_running_loop().call_soon(is_following.set)
+            await subscription.get()
+        thread = threading.Thread(target=asyncio.run, args=[follow()], daemon=True)
+        thread.start()
+        is_following.wait()
+    """
+    script = host.start("-c", program)
+    assert (script.end(), script.output) == (0, "")

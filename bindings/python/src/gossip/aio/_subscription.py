@@ -19,6 +19,10 @@ __all__ = ["Subscription"]
 T_co = TypeVar("T_co", covariant=True)
 
 
+class _ClosedByExit(ClosedError, SystemExit):
+    """A task that doesn't catch it ends its thread without a traceback."""
+
+
 @final
 class Subscription(Generic[T_co]):
     """A bounded queue of the events of a pool or node, for the tasks of one loop. Each event goes to one task.
@@ -59,10 +63,10 @@ class Subscription(Generic[T_co]):
                 elif (raw := await self._calls.take_or_wait(self._sync._queue)) and (event := self._sync._make(raw)):
                     break
         except SystemExit:
-            # The exit ends waiting threads in this way. Here it would stop the whole loop, which `atexit` may need.
+            # The exit ends waiting threads in this way, and so stops the whole loop, which `atexit` may need.
             if handles_signals() or not _lifecycle.is_exiting():
                 raise
-            raise ClosedError("the subscription has ended, because the process is exiting") from None
+            raise _ClosedByExit("the subscription has ended, because the process is exiting") from None
         return event
 
     def try_get(self) -> T_co | None:
