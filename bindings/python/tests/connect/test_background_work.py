@@ -107,15 +107,7 @@ def test_after_sigterm_a_handler_can_rely_on_a_background_loop(host: Host, loop:
     assert (script.end(), script.output) == (-signal.SIGTERM, "leaving\n")
 
 
-@pytest.mark.parametrize(
-    "source",
-    [
-        "shop.map.watch('flag')",
-        "shop.events()",
-        "await shop.subscribe('news')",
-        "get_all(await shop.subscribe('news'))",
-    ],
-)
+@pytest.mark.parametrize("source", ["shop.map.watch('flag')", "shop.events()", "await shop.subscribe('news')"])
 def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source: str) -> None:
     program = f"""if True:
         import asyncio, atexit, threading, gossip.aio
@@ -127,12 +119,6 @@ def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source
             print('closed')
         atexit.register(lambda: asyncio.run_coroutine_threadsafe(close_clients(), loop).result())
         shop = gossip.aio.connect('shop', map_file='shop.map')
-        async def get_all(subscription):
-            try:
-                while True:
-                    yield await subscription.get()
-            except gossip.ClosedError:
-                pass
         async def follow():
             await shop.wait_for(1)
             source = {source}
@@ -146,7 +132,7 @@ def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source
     assert (script.end(), script.output) == (0, "closed\n")
 
 
-def test_the_exit_ends_a_thread_quietly_whose_task_does_not_catch_the_error_of_get(host: Host) -> None:
+def test_the_exit_ends_a_thread_quietly_whose_task_awaits_get(host: Host) -> None:
     program = """if True:
         import asyncio, atexit, sys, threading, gossip.aio
         sys.stderr = sys.stdout

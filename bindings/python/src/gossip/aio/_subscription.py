@@ -19,10 +19,6 @@ __all__ = ["Subscription"]
 T_co = TypeVar("T_co", covariant=True)
 
 
-class _ClosedByExit(ClosedError, SystemExit):
-    """A task that doesn't catch it ends its thread without a traceback."""
-
-
 @final
 class Subscription(Generic[T_co]):
     """A bounded queue of the events of a pool or node, for the tasks of one loop. Each event goes to one task.
@@ -56,17 +52,11 @@ class Subscription(Generic[T_co]):
         """
         if self._watch.should_yield():
             await asyncio.sleep(0)
-        try:
-            while (event := self._sync.try_get()) is None:
-                if self._calls is None:
-                    await self._watch.ready()
-                elif (raw := await self._calls.take_or_wait(self._sync._queue)) and (event := self._sync._make(raw)):
-                    break
-        except SystemExit:
-            # The exit ends waiting threads in this way, and so stops the whole loop, which `atexit` may need.
-            if handles_signals() or not _lifecycle.is_exiting():
-                raise
-            raise _ClosedByExit("the subscription has ended, because the process is exiting") from None
+        while (event := self._sync.try_get()) is None:
+            if self._calls is None:
+                await self._watch.ready()
+            elif (raw := await self._calls.take_or_wait(self._sync._queue)) and (event := self._sync._make(raw)):
+                break
         return event
 
     def try_get(self) -> T_co | None:
@@ -101,6 +91,11 @@ class Subscription(Generic[T_co]):
             try:
                 event = await self.get()
             except ClosedError:
+                break
+            except SystemExit:
+                # The exit ends waiting threads in this way. Here it would stop the whole loop, which `atexit` may need.
+                if handles_signals() or not _lifecycle.is_exiting():
+                    raise
                 break
             if not (_termination.has_begun and must_withhold(event)):
                 yield event
