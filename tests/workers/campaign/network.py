@@ -58,7 +58,7 @@ class Interface:
         commands = ["link set lo up", f"address add {self.namespace.address}/24 dev eth0", "link set eth0 up"]
         if self.network.is_cloud:
             others = [hosts.Host(0, number) for number in range(ADDRESSES) if number != self.namespace.number]
-            commands += [f"neighbour add {it.address} lladdr {it.mac} dev eth0 nud permanent" for it in others]
+            commands += [f"neighbour replace {it.address} lladdr {it.mac} dev eth0 nud permanent" for it in others]
         hosts.ip(commands, "-n", name)
         self._nft(FIREWALL)
         self.has_power = True
