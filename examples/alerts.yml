@@ -15,7 +15,7 @@ groups:
           description: gossip members names the host. Start its workers, or retire it.
       # If you build your own node, and it is the first with seeds, it needs ready_timeout or a call of wait_ready.
       #
-      # A worker that is no member appears only in the scrapes that it answers itself, so its last value counts for three
+      # A worker that isn't a member appears only in the scrapes that it answers itself, so its last value counts for three
       # minutes. The alert waits two minutes longer, because that worker may have ended.
       - alert: GossipNotReady
         expr: min without (worker) (last_over_time(gossip_pool_ready[3m])) == 0

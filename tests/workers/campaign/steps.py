@@ -24,7 +24,7 @@ class Steps:
         self._rng = Random(cluster.deployment.seed)
 
     def reload(self, host: Host) -> None:
-        """As after gunicorn's SIGHUP: new workers start, and the old ones are told to end at once."""
+        """As after gunicorn's SIGHUP: the server starts new workers, and stops the old ones at once."""
         for old in host.workers:
             Worker(host)
             old.end()

@@ -23,7 +23,7 @@ FAULTS = {
     "GossipHostMissing": [{"hosts_missing": f"1x{MINUTES}"}, {"seeds_unresolved": f"1x{MINUTES}"}],
     "GossipNotReady": [{SECOND_READY: f"0x{MINUTES}"}, {SECOND_READY: "0 stale _ " * 7}],
     "GossipScrapeFails": [{"up{": f"1 0x{MINUTES}", "gossip_pool_ready": "1 stale"}],
-    # A worker that is no member appears only in the scrapes that it answers itself.
+    # A worker that isn't a member appears only in the scrapes that it answers itself.
     "GossipIsolated": [{"isolated": f"1x{MINUTES}"}, {SECOND_ISOLATED: "1 stale _ " * 7}],
     "GossipMembersLost": [{"members_lost": f"1x{MINUTES}"}],
     "GossipMapNotSaved": [{"unsaved_age": RISING}, {'map_saves_total.*"failed"': RISING}],

@@ -72,7 +72,7 @@ def test_each_worker_of_this_host_has_its_own_series(host: Host, worker: StartWo
     assert sorted(series(text)) == sorted(expected) and 'worker="mine"' in first.metrics()
     assert values(text, "gossip_pool_ready") == {port_of(first): 1, port_of(second): 1}
     assert values(text, "gossip_pool_hosts_missing") == {port_of(first): 0, port_of(second): 0}
-    assert (second.stats().requests_replied, first.stats().served_replied) == (0, 0), "a scrape is no call"
+    assert (second.stats().requests_replied, first.stats().served_replied) == (0, 0), "scrapes must not count"
     if shutil.which("promtool"):
         done = subprocess.run(["promtool", "check", "metrics"], input=text, capture_output=True, text=True, check=False)
         # 3 means that only the names of memberlist break the conventions.
