@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use gossip::boundary::status::gossip_status_code_t::*;
 use gossip::calls::delegate::{gossip_delegate_init, gossip_delegate_t};
-use gossip::calls::node::gossip_register_pool;
+use gossip::calls::register::gossip_register_pool;
 use proptest::prelude::*;
 use settings::{Key, is};
 

@@ -10,7 +10,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Addresses", &["values/addr"]),
     ("Node configuration", &["calls/config"]),
     ("Pool configuration", &["calls/pool_config"]),
-    ("Nodes", &["calls/connect", "calls/open", "calls/node", "calls/sockets"]),
+    ("Nodes", &["calls/connect", "calls/open", "calls/node", "calls/register", "calls/sockets"]),
     ("Pools", &["calls/pool"]),
     ("Joining", &["calls/join", "values/joined"]),
     ("Members", &["values/members", "values/owners"]),

@@ -24,6 +24,7 @@ pub mod pool;
 pub mod pool_config;
 pub mod publications;
 pub mod queue;
+pub mod register;
 pub mod requests;
 pub mod send;
 pub mod services;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::table::fingerprint;
+use super::format::fingerprint;
 use crate::base::time::Time;
 use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::HashRange;

@@ -7,8 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::format::GROUPS;
-use super::table::fingerprint;
+use super::format::{GROUPS, fingerprint};
 use crate::base::time::Time;
 use crate::pool::api::map::tree::EntryTree;
 use crate::pool::api::map_entry::MapEntry;

@@ -5,8 +5,7 @@
 
 use std::time::Duration;
 
-use super::Rejoin;
-use super::schedule::SHARERS;
+use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::context::{Context, SILENT_SEED_WAIT};
 
@@ -78,7 +77,14 @@ impl Balancer {
         }
     }
 
-    fn due(&self, is_quick: bool, lacks_hosts: bool) -> Time {
+    pub(super) fn on_join(&mut self, now: Time, is_quick: bool, lacks_hosts: bool, rng: &mut Rng) {
+        self.quick_joins += u32::from(is_quick);
+        self.later_joins += u32::from(!is_quick && !lacks_hosts);
+        self.last_join = now;
+        self.jitter = rng.unit();
+    }
+
+    pub(super) fn due(&self, is_quick: bool, lacks_hosts: bool) -> Time {
         let pause = if is_quick {
             QUICK_PAUSE.mul_f64(self.jitter)
         } else if lacks_hosts {
@@ -89,48 +95,5 @@ impl Balancer {
             return Time::FAR;
         };
         self.last_join + pause
-    }
-}
-
-impl Rejoin {
-    /// Queues the joins that are due. Returns when to call it again.
-    pub(super) fn try_balancers(&mut self, context: &mut Context) -> Time {
-        let now = context.now();
-        let targets: Vec<_> = self.seeds.balancers().map(|(seed, _)| seed.target.clone()).collect();
-        let mut next = Time::FAR;
-        for target in targets {
-            let free_at = self.free_at(target.addr);
-            let seed = self.seeds.table.get_mut(&target.addr);
-            let Some(balancer) = seed.and_then(|seed| seed.balancer.as_mut()) else { continue };
-            let is_quick = !self.is_ready && now < balancer.causes_doubts_until();
-            let is_due = balancer.due(is_quick, self.lacks_hosts).max(free_at) <= now;
-            if is_due {
-                balancer.quick_joins += u32::from(is_quick);
-                balancer.later_joins += u32::from(!is_quick && !self.lacks_hosts);
-                balancer.last_join = now;
-                balancer.jitter = self.rng.unit();
-            }
-            next = next.min(balancer.due(is_quick, self.lacks_hosts).max(free_at));
-            if is_due && (!self.is_ready || self.rng.chance(SHARERS / context.swim.live() as f64)) {
-                self.attempt(context, target);
-            }
-        }
-        next
-    }
-
-    pub(crate) fn has_balancers(&self) -> bool {
-        self.seeds.balancers().next().is_some()
-    }
-
-    pub(crate) fn has_joined_only_balancers(&self) -> bool {
-        self.seeds.table.values().all(|seed| seed.balancer.is_some() || !seed.has_responded())
-    }
-
-    /// Until when further joins of a balancer keep the node from being ready.
-    pub(crate) fn balancers_due(&self) -> Time {
-        self.seeds
-            .balancers()
-            .map(|(_, balancer)| balancer.delays_readiness_until())
-            .fold(Time::ZERO, Time::max)
     }
 }

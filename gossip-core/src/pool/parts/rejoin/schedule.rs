@@ -26,7 +26,7 @@ const RESTART_TIME: Duration = Duration::from_secs(300);
 const QUIET_INTERVALS: u32 = 10;
 
 /// About so many members make each attempt at a seed, so that it never depends on one.
-pub(super) const SHARERS: f64 = 3.0;
+const SHARERS: f64 = 3.0;
 
 /// The most seeds that are tried together, and the most responses that a new node collects.
 pub(super) const SEEDS_AT_ONCE: usize = 16;
@@ -216,6 +216,28 @@ impl Rejoin {
         } else {
             self.lookups.due(urgency.longest * QUIET_INTERVALS)
         }
+    }
+
+    /// Queues the joins of load balancers that are due. Returns when to call it again.
+    pub(super) fn try_balancers(&mut self, context: &mut Context) -> Time {
+        let now = context.now();
+        let targets: Vec<_> = self.seeds.balancers().map(|(seed, _)| seed.target.clone()).collect();
+        let mut next = Time::FAR;
+        for target in targets {
+            let free_at = self.free_at(target.addr);
+            let seed = self.seeds.table.get_mut(&target.addr);
+            let Some(balancer) = seed.and_then(|seed| seed.balancer.as_mut()) else { continue };
+            let is_quick = !self.is_ready && now < balancer.causes_doubts_until();
+            let is_due = balancer.due(is_quick, self.lacks_hosts).max(free_at) <= now;
+            if is_due {
+                balancer.on_join(now, is_quick, self.lacks_hosts, &mut self.rng);
+            }
+            next = next.min(balancer.due(is_quick, self.lacks_hosts).max(free_at));
+            if is_due && (!self.is_ready || self.rng.chance(SHARERS / context.swim.live() as f64)) {
+                self.attempt(context, target);
+            }
+        }
+        next
     }
 
     /// If others have joined this node and no seed has responded, any member serves as the seed of a node that needs to be
