@@ -26,3 +26,15 @@ pub(crate) struct Outlook {
     /// The node isn't ready, and that may depend on whose maps it has merged.
     pub(crate) needs_witnesses: bool,
 }
+
+/// What a worker has found on the other ports of its range. Other nodes have no neighbours.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Neighbourhood {
+    Empty,
+    /// It has joined all neighbours, or is ready and no longer waits for them.
+    Joined,
+    /// A neighbour hasn't sent its state yet.
+    Silent,
+    /// One of those has refused this node, and no ready one has vouched for it.
+    Refusing,
+}

@@ -7,6 +7,9 @@ use crate::base::time::Time;
 /// The shortest wait between two attempts.
 pub(super) const FIRST_WAIT: Duration = Duration::from_millis(250);
 
+/// The longest wait of a node that has no member, or isn't ready.
+pub(super) const EAGER_WAIT: Duration = Duration::from_secs(1);
+
 /// Each wait is as long as the attempts have lasted so far: 0.25, 0.25, 0.5, 1, 2 s and so on. The longest wait is an
 /// argument, so that it also applies to a wait that has already begun.
 #[derive(Debug, Clone, Copy)]

@@ -1,6 +1,6 @@
 //! Which lost members an operator sees, and how they are forgotten.
 //!
-//! A node knows only the deaths since its start, and a worker those of [lost hosts](super::lost_hosts) too. So a command
+//! A node knows only the deaths since its start, and a worker those of [lost hosts](super::workers::lost_hosts) too. So a command
 //! asks the members for theirs. A worker's further pools forget what its first pool has forgotten.
 
 use std::borrow::Cow;
@@ -43,7 +43,7 @@ impl Rejoin {
     /// A node is reported to have left, or has been forgotten. If it is a lost member, this node stops reconnecting to
     /// it and passes the message on.
     pub(crate) fn on_leave_message(&mut self, context: &mut Context, name: &[u8], incarnation: u32) {
-        self.dead_workers.on_forgotten(name);
+        self.workers.dead.on_forgotten(name);
         self.reported.retain(|member| member.name().as_bytes() != name || member.incarnation > incarnation);
         self.lost.on_leave_message(context, name, incarnation);
     }
@@ -68,7 +68,7 @@ impl Rejoin {
         if known < reported {
             context.swim.give_up(name.as_bytes(), incarnation);
         }
-        self.dead_workers.on_forgotten(name.as_bytes());
+        self.workers.dead.on_forgotten(name.as_bytes());
         context.swim.notify_all_of_forgotten(now, name.clone(), incarnation);
         true
     }

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::backoff::FIRST_WAIT;
-use super::lost_hosts::LOOKUP_INTERVAL;
+use super::backoff::{EAGER_WAIT, FIRST_WAIT};
 use super::seeds::{Seed, SeedContact, SeedOrigin};
+use super::workers::lost_hosts::LOOKUP_INTERVAL;
 use super::{JoinAttempt, Rejoin};
 use crate::base::addr::Target;
 use crate::base::compact;
@@ -14,9 +14,6 @@ use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::context::{Context, SILENT_SEED_WAIT, TaskKind, target};
 use crate::swim::node::State;
-
-/// The longest wait of a node that has no member, or isn't ready.
-pub(super) const EAGER_WAIT: Duration = Duration::from_secs(1);
 
 /// A pool in which no seed is a member is that eager too, for the time that the restart of a host may take. New nodes
 /// would join the restarted seed, and miss the pool.
@@ -114,8 +111,8 @@ impl Rejoin {
 
     fn urgency(&self, context: &Context) -> Urgency {
         let is_alone = !context.swim.has_peers();
-        let is_starting =
-            !self.is_ready && (context.now() < self.started + SILENT_SEED_WAIT || self.joined.is_none());
+        let is_starting = !self.is_ready_for_good
+            && (context.now() < self.started + SILENT_SEED_WAIT || self.joined.is_none());
         let is_awaited = context.tasks.has(TaskKind::Ready);
         // The rest of the interval is for the join. Nodes differ a little, so that they don't stay in step.
         let interval = context.config.reconnect_interval.mul_f64(self.pace);
@@ -147,7 +144,7 @@ impl Rejoin {
     }
 
     pub(super) fn wants_responses(&self) -> bool {
-        !self.is_ready
+        !self.is_ready_for_good
             && self.seeds.table.values().filter(|seed| seed.has_responded()).count() < SEEDS_AT_ONCE
     }
 
@@ -211,7 +208,7 @@ impl Rejoin {
             self.lookups.due(Duration::ZERO)
         } else if urgency.is_alone || urgency.is_starting || self.seeds.has_unresolved() {
             self.lookups.due(urgency.longest)
-        } else if self.host_warnings.due() != Time::FAR {
+        } else if self.workers.host_warnings.due() != Time::FAR {
             self.lookups.every(LOOKUP_INTERVAL)
         } else {
             self.lookups.due(urgency.longest * QUIET_INTERVALS)
@@ -220,20 +217,20 @@ impl Rejoin {
 
     /// Queues the joins of load balancers that are due. Returns when to call it again.
     pub(super) fn try_balancers(&mut self, context: &mut Context) -> Time {
-        let now = context.now();
+        let (now, lacks_hosts) = (context.now(), self.lacks_hosts());
         let targets: Vec<_> = self.seeds.balancers().map(|(seed, _)| seed.target.clone()).collect();
         let mut next = Time::FAR;
         for target in targets {
             let free_at = self.free_at(target.addr);
             let seed = self.seeds.table.get_mut(&target.addr);
             let Some(balancer) = seed.and_then(|seed| seed.balancer.as_mut()) else { continue };
-            let is_quick = !self.is_ready && now < balancer.causes_doubts_until();
-            let is_due = balancer.due(is_quick, self.lacks_hosts).max(free_at) <= now;
+            let is_quick = !self.is_ready_for_good && now < balancer.causes_doubts_until();
+            let is_due = balancer.due(is_quick, lacks_hosts).max(free_at) <= now;
             if is_due {
-                balancer.on_join(now, is_quick, self.lacks_hosts, &mut self.rng);
+                balancer.on_join(now, is_quick, lacks_hosts, &mut self.rng);
             }
-            next = next.min(balancer.due(is_quick, self.lacks_hosts).max(free_at));
-            if is_due && (!self.is_ready || self.rng.chance(SHARERS / context.swim.live() as f64)) {
+            next = next.min(balancer.due(is_quick, lacks_hosts).max(free_at));
+            if is_due && (!self.is_ready_for_good || self.rng.chance(SHARERS / context.swim.live() as f64)) {
                 self.attempt(context, target);
             }
         }

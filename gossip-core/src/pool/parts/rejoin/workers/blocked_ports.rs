@@ -6,48 +6,71 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::Rejoin;
 use crate::base::limit::warn_limited;
 use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
+use crate::pool::parts::rejoin::seeds::Seeds;
+use crate::wire::push_pull::RemoteState;
+
+const LOG: &str = "gossip_core::pool::parts::rejoin::blocked_ports";
 
 /// A worker that leaves closes its port a moment before its last response.
 const GRACE: Duration = Duration::from_secs(3);
 
-/// What connections to the workers behind one seed port have shown.
+/// What connections to the workers behind each seed port have shown.
 #[derive(Debug, Default)]
-pub(super) struct WorkerPorts {
+pub(crate) struct BlockedPorts(SmallMap<SocketAddr, WorkerPorts>);
+
+#[derive(Debug, Default)]
+struct WorkerPorts {
     are_open: bool,
     /// The first failure at each port.
     failing_since: SmallMap<u16, Time>,
     /// The advertised address of the worker that has last responded on the seed port, and when that was.
-    pub(super) holder: Option<(SocketAddr, Time)>,
+    holder: Option<(SocketAddr, Time)>,
 }
 
-impl Rejoin {
-    /// A connection that this node has opened to `peer` has ended.
+impl BlockedPorts {
+    pub(crate) fn on_seeds(&mut self, seeds: &Seeds) {
+        self.0.retain(|addr, _| seeds.table.contains_key(addr));
+    }
+
+    /// A join has brought this state from `addr`.
+    pub(crate) fn on_state(
+        &mut self,
+        context: &Context,
+        seeds: &Seeds,
+        addr: SocketAddr,
+        state: &RemoteState,
+    ) {
+        if context.is_seed_port(addr.port())
+            && seeds.table.contains_key(&addr)
+            && let Some(sender) = state.sender().and_then(|record| context.described_member(&record))
+        {
+            self.0.entry(addr).or_default().holder = Some((sender.addr(), context.now()));
+        }
+    }
+
     pub(crate) fn on_connection_ended(
         &mut self,
         context: &mut Context,
+        seeds: &Seeds,
         peer: SocketAddr,
         error: Option<&ExchangeError>,
     ) {
         let Some(worker) = context.worker.as_ref().filter(|worker| worker.opens_seed_port) else { return };
-        let Some(seed) = self.seeds.table.get_mut(&SocketAddr::new(peer.ip(), worker.seed_port)) else {
-            return;
-        };
-        let ports = &mut seed.worker_ports;
-        if ports.are_open
-            || peer.port() == worker.seed_port
-            || !worker.ports.contains(&peer.port())
-            || context.is_own_host(peer.ip())
-        {
+        let seed = SocketAddr::new(peer.ip(), worker.seed_port);
+        let is_worker = peer.port() != seed.port() && worker.ports.contains(&peer.port());
+        if !is_worker || !seeds.table.contains_key(&seed) || context.is_own_host(peer.ip()) {
             return;
         }
-        let Some(error @ (ExchangeError::Connect(_) | ExchangeError::ConnectTimeout)) = error else {
-            ports.are_open = error.is_none();
+        let ports = self.0.entry(seed).or_default();
+        ports.are_open |= error.is_none();
+        let Some(error @ (ExchangeError::Connect(_) | ExchangeError::ConnectTimeout)) =
+            error.filter(|_| !ports.are_open)
+        else {
             return;
         };
         let now = context.now();
@@ -61,7 +84,7 @@ impl Rejoin {
         }
         if responded > Some(*failing_since + GRACE) {
             warn_limited!(
-                context.limiter, now, "a worker on another host is running, but its port cannot be reached",
+                target: LOG, context.limiter, now, "a worker on another host is running, but its port cannot be reached",
                 hint: "open all worker_ports between the hosts, for both TCP and UDP; the seed port alone is not enough",
                 addr = %peer, worker_ports = format!("{}-{}", worker.ports.start(), worker.ports.end()), %error
             );

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::lost::{LOST_MAX, LostMembers};
-use super::seeds::Seeds;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
+use crate::pool::parts::rejoin::lost::{LOST_MAX, LostMembers};
+use crate::pool::parts::rejoin::seeds::Seeds;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::node::{Member, State};
 use crate::swim::roster::Record;
@@ -22,7 +22,7 @@ use crate::swim::roster::Record;
 const GRACE_PROBES: u32 = 4;
 
 #[derive(Debug, Default)]
-pub(super) struct DeadWorkers {
+pub(crate) struct DeadWorkers {
     dead: BTreeMap<NodeName, DeadWorker>,
     /// Workers of lost hosts, until this node is ready. A lost member could keep it from becoming so.
     postponed: BTreeMap<NodeName, (Member, Death)>,
@@ -63,7 +63,7 @@ impl DeadWorker {
 }
 
 impl DeadWorkers {
-    pub(super) fn on_gone(&mut self, context: &Context, seeds: &Seeds, member: &Member) {
+    pub(crate) fn on_gone(&mut self, context: &Context, seeds: &Seeds, member: &Member) {
         if member.state == State::Left && context.may_be_worker(member.addr().port()) {
             for dead in self.dead.values_mut().filter(|dead| dead.host() == member.addr().ip()) {
                 dead.is_outlived = true;
@@ -80,7 +80,7 @@ impl DeadWorkers {
     }
 
     /// A member lists this worker as dead, and none on its host as alive.
-    pub(super) fn inherit(&mut self, member: Member, death: Death) {
+    pub(crate) fn inherit(&mut self, member: Member, death: Death) {
         if self.postponed.len() < LOST_MAX
             && (death == Death::Crash || !self.postponed.contains_key(member.name()))
         {
@@ -88,12 +88,12 @@ impl DeadWorkers {
         }
     }
 
-    pub(super) fn on_forgotten(&mut self, name: &[u8]) {
+    pub(crate) fn on_forgotten(&mut self, name: &[u8]) {
         self.postponed.remove(name);
     }
 
     /// The workers of lost hosts.
-    pub(super) fn kept(&self) -> impl Iterator<Item = &Member> {
+    pub(crate) fn kept(&self) -> impl Iterator<Item = &Member> {
         self.dead.values().filter(|dead| dead.is_kept).map(|dead| &dead.member)
     }
 
@@ -109,12 +109,12 @@ impl DeadWorkers {
         }
     }
 
-    pub(super) fn will_forget(&self, name: &NodeName) -> bool {
+    pub(crate) fn will_forget(&self, name: &NodeName) -> bool {
         self.dead.get(name).is_some_and(|dead| dead.forget_at.is_some())
     }
 
     /// The worker has answered to its name, so only a later response of its host counts.
-    pub(super) fn on_found(&mut self, now: Time, name: &NodeName) {
+    pub(crate) fn on_found(&mut self, now: Time, name: &NodeName) {
         if let Some(dead) = self.dead.get_mut(name) {
             (dead.died, dead.forget_at) = (now, None);
         }
@@ -122,7 +122,7 @@ impl DeadWorkers {
 
     /// Forgets the workers that are due, and returns when the next one is. Responses need no timer, because the attempts
     /// at lost members cause further calls.
-    pub(super) fn advance(
+    pub(crate) fn advance(
         &mut self,
         context: &mut Context,
         lost: &mut LostMembers,
