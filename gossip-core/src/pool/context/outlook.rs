@@ -13,18 +13,25 @@ pub(crate) struct Outlook {
     pub(crate) awaits_lookup: bool,
     /// The first attempts at the seeds have ended.
     pub(crate) has_tried: bool,
-    /// There may be a pool that this node hasn't reached: a node refuses it, or a seed has only just been silent.
-    pub(crate) has_doubts: bool,
+    pub(crate) doubts: Doubts,
     /// This node has begun a pool: it has no seeds, or has stopped waiting for them.
     pub(crate) is_founder: bool,
     /// A new worker hasn't joined all of its neighbours.
     pub(crate) awaits_neighbours: bool,
-    /// A worker's only doubts are about silent seeds, which its neighbours try themselves.
-    pub(crate) has_shared_doubts: bool,
     /// The map isn't complete even if a ready member has supplied it: `min_hosts` isn't met, or a neighbour refuses.
     pub(crate) withholds_map: bool,
     /// The node isn't ready, and that may depend on whose maps it has merged.
     pub(crate) needs_witnesses: bool,
+}
+
+/// Whether there may be a pool that this node hasn't reached.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Doubts {
+    #[default]
+    None,
+    /// A worker's only doubts are about silent seeds, which its neighbours try themselves.
+    Shared,
+    Own,
 }
 
 /// What a worker has found on the other ports of its range. Other nodes have no neighbours.

@@ -12,7 +12,7 @@ use crate::base::compact;
 use crate::base::endpoint::Endpoint;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
-use crate::pool::context::{Context, SILENT_SEED_WAIT, TaskKind, target};
+use crate::pool::context::{Context, Doubts, SILENT_SEED_WAIT, TaskKind, target};
 use crate::swim::node::State;
 
 /// A pool in which no seed is a member is that eager too, for the time that the restart of a host may take. New nodes
@@ -116,7 +116,7 @@ impl Rejoin {
         let is_awaited = context.tasks.has(TaskKind::Ready);
         // The rest of the interval is for the join. Nodes differ a little, so that they don't stay in step.
         let interval = context.config.reconnect_interval.mul_f64(self.pace);
-        let longest = match (is_awaited, is_alone || self.outlook.has_doubts) {
+        let longest = match (is_awaited, is_alone || self.outlook().doubts != Doubts::None) {
             (true, _) => EAGER_WAIT,
             (false, true) => EAGER_WAIT.min(interval),
             (false, false) => interval,

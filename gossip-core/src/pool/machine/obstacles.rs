@@ -1,0 +1,91 @@
+//! Tells operators why a node isn't ready.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use crate::base::limit::warn_limited;
+use crate::pool::machine::Machine;
+use crate::pool::machine::verdict::{Obstacle, RefusedBy};
+
+const LOG: &str = "gossip_core::pool::machine::readiness";
+
+/// The doubts of workers end with their `ready_timeout`, and take up to this long to fade on the other hosts.
+const DOUBTS_FADE: Duration = Duration::from_secs(3);
+
+impl Machine {
+    /// The reason and a hint. The minimums have warnings of their own instead of a hint.
+    pub(super) fn describe(&self, obstacle: Obstacle) -> (String, Option<&'static str>) {
+        let show = |addr: Option<SocketAddr>| addr.map(|addr| addr.to_string()).unwrap_or_default();
+        let (why, hint) = match obstacle {
+            Obstacle::MapTooLarge => {
+                ("the map does not fit".into(), "set the same map_size as on the other members")
+            }
+            Obstacle::NameConflict => (
+                format!(
+                    "name conflict: the members list {} at {}",
+                    self.context.swim.name(),
+                    show(self.namesake)
+                ),
+                "give each node its own name, or stop the node at that address",
+            ),
+            Obstacle::Refused(RefusedBy::OtherApplication) => (
+                format!(
+                    "another application, or a worker with another label or key, uses {}; change bind_port and worker_ports",
+                    show(self.other_application())
+                ),
+                "give each application its own bind_port and worker_ports, and all workers of one the same label and keys",
+            ),
+            Obstacle::Refused(RefusedBy::Node) => {
+                let (addr, error) = self.rejoin.refusal().unzip();
+                (
+                    format!("it cannot join the node at {}: {}", show(addr), error.unwrap_or_default()),
+                    "compare the keys, label and name with that node's; to start afresh, stop all old nodes first",
+                )
+            }
+            Obstacle::TooFewHosts => return (self.describe_missing_hosts(), None),
+            Obstacle::TooFewMembers => {
+                return (format!("min_members needs {} more", self.members_missing), None);
+            }
+            Obstacle::SilentNeighbour => (
+                format!(
+                    "the process at {} has not responded, and may be a worker that has the map",
+                    show(self.rejoin.awaited_neighbour())
+                ),
+                "resume or end the process on that port; if it is another program, change worker_ports",
+            ),
+            Obstacle::StillJoining => (
+                "it has not finished joining or loading the map".into(),
+                "wait longer; check that TCP reaches the members, and that they are ready; for workers, the firewall must admit all worker_ports",
+            ),
+            Obstacle::MetNodesAreGone => (
+                "the nodes that it has met are not members".into(),
+                "check the network and notify_alive, and that the firewall admits any worker_ports; if those nodes are gone for good, restart this one",
+            ),
+        };
+        (why, Some(hint))
+    }
+
+    pub(super) fn warn_of(&mut self, obstacle: Obstacle) {
+        let now = self.context.now();
+        if self.members_missing > 0 {
+            warn_limited!(
+                target: LOG, self.context.limiter, now, "this node is not ready, because it lists fewer members than min_members",
+                hint: "start the other nodes; if they run, compare the seeds, keys and label, and check the firewall",
+                missing = self.members_missing, min_members = self.context.config.min_members
+            );
+        }
+        if self.rejoin.lacks_hosts() {
+            let why = self.describe_missing_hosts();
+            warn_limited!(
+                target: LOG, self.context.limiter, now, "this node is not ready, because it has the map of fewer hosts than min_hosts",
+                hint: "start the nodes on another host of the seeds; if those hosts are gone for good, lower min_hosts",
+                min_hosts = self.context.config.min_hosts, %why
+            );
+        }
+        if self.rejoin.worker_deadline(&self.context).is_some_and(|deadline| now < deadline + DOUBTS_FADE) {
+            return;
+        }
+        let (why, Some(hint)) = self.describe(obstacle) else { return };
+        warn_limited!(target: LOG, self.context.limiter, now, reason: hint, "this node is not ready, although there are other members", hint: hint, %why);
+    }
+}
