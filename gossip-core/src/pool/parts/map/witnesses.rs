@@ -25,22 +25,30 @@ pub(super) type Witnesses = BTreeMap<NodeName, Witness>;
 
 #[derive(Debug, Default)]
 pub(super) struct Witness {
-    is_merged: bool,
-    is_ready: bool,
+    supplied: Supplied,
     asked: Time,
     /// The pause that its last comparison calls for.
     pause: Duration,
 }
 
+/// The most that a member has supplied in any comparison.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Supplied {
+    #[default]
+    Nothing,
+    Map,
+    ReadyMap,
+}
+
 impl SharedMap {
     /// Whether this node has all entries and deletions that the member had after its own load.
     pub(crate) fn has_map_of(&self, name: &NodeName) -> bool {
-        self.joining.witnesses.get(name).is_some_and(|witness| witness.is_merged)
+        self.joining.witnesses.get(name).is_some_and(|witness| witness.supplied >= Supplied::Map)
     }
 
     /// Whether the member was also ready then.
     pub(crate) fn has_complete_map_of(&self, name: &NodeName) -> bool {
-        self.joining.witnesses.get(name).is_some_and(|witness| witness.is_ready)
+        self.joining.witnesses.get(name).is_some_and(|witness| witness.supplied == Supplied::ReadyMap)
     }
 
     /// Whether a comparison may have ended or become due since the last call.
@@ -55,10 +63,13 @@ impl SharedMap {
         let witnesses = &mut self.joining.witnesses;
         witnesses.retain(|name, _| context.swim.roster().get(name.as_bytes()).is_some());
         let witness = witnesses.entry(ended.peer.clone()).or_default();
-        witness.is_ready |= ended.is_confirmed();
         // A member without room is still a member, but may have dropped the newest entries of its host.
         let is_part_enough = ended.result == Compared::Full && context.config.min_hosts <= 1;
-        witness.is_merged |= ended.is_confirmed() || ended.result == Compared::Whole || is_part_enough;
+        if ended.is_confirmed() {
+            witness.supplied = Supplied::ReadyMap;
+        } else if ended.result == Compared::Whole || is_part_enough {
+            witness.supplied = witness.supplied.max(Supplied::Map);
+        }
         witness.asked = context.now();
         witness.pause = (witness.pause * 2).clamp(PAUSE, TURN).max(ended.rest(context.now()));
     }
@@ -75,7 +86,8 @@ impl SharedMap {
             return;
         }
         let witnesses = &self.joining.witnesses;
-        let after_failures = witnesses.values().filter(|it| !it.is_merged).map(|it| it.asked + it.pause);
+        let after_failures =
+            witnesses.values().filter(|it| it.supplied == Supplied::Nothing).map(|it| it.asked + it.pause);
         let after_all = witnesses.values().map(|it| it.asked + it.pause.max(TURN));
         let (members, pause_ends) =
             if needed.is_empty() { (polled, after_all.max()) } else { (needed, after_failures.max()) };

@@ -27,7 +27,7 @@ impl Rejoin {
     /// Queues the attempts that are due. Returns when to call it again.
     pub(super) fn try_neighbours(&mut self, context: &mut Context) -> Time {
         let awaits_lookup =
-            self.is_resolving && self.seeds.unresolved.is_none() && self.seeds.table.is_empty();
+            self.lookup_wait.is_some() && self.seeds.unresolved.is_none() && self.seeds.table.is_empty();
         let is_running = |addr| self.running.values().any(|(other, _)| *other == addr);
         let lookup_began = awaits_lookup.then_some(self.started);
         let (due, next) =

@@ -18,39 +18,50 @@ const SETTLE_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Isolation {
-    /// There has been another member, or all seeds have been tried. From now on isolation is reported.
-    has_begun: bool,
-    is_isolated: bool,
+    phase: Phase,
     /// The member that went last has left, and didn't fail.
     has_last_left: bool,
-    /// The isolation causes its event, but no alert.
-    is_clean_stop: bool,
     /// The number of lost members that have returned since the last event.
     returned: usize,
     /// When the first of them returned.
     healing: Option<Time>,
 }
 
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Phase {
+    /// There has been no other member, and the seeds are still being tried.
+    #[default]
+    Starting,
+    Normal,
+    Isolated,
+    /// The other members have left, which causes the event, but no alert.
+    LeftAlone,
+}
+
 impl Isolation {
     pub(super) fn deserves_alert(&self) -> bool {
-        self.is_isolated && !self.is_clean_stop
+        self.phase == Phase::Isolated
     }
 
-    pub(super) fn on_seeds_tried(&mut self) {
-        self.has_begun = true;
+    pub(super) fn end_start(&mut self) {
+        if self.phase == Phase::Starting {
+            self.phase = Phase::Normal;
+        }
     }
 
     /// The pool has another member.
     pub(super) fn on_connected(&mut self, context: &mut Context) {
-        self.has_begun = true;
-        if self.is_isolated && self.healing.is_none() {
+        self.end_start();
+        if self.phase != Phase::Normal && self.healing.is_none() {
             self.await_more(context);
         }
     }
 
     pub(super) fn on_gone(&mut self, member: &Member) {
         self.has_last_left = member.state == State::Left;
-        self.is_clean_stop &= self.has_last_left;
+        if self.phase == Phase::LeftAlone && !self.has_last_left {
+            self.phase = Phase::Isolated;
+        }
     }
 
     /// The pool has no other member. `deaths` are those of the lost members.
@@ -60,7 +71,7 @@ impl Isolation {
         has_seeds: bool,
         deaths: impl Iterator<Item = Death>,
     ) {
-        if self.is_isolated || !self.has_begun {
+        if self.phase != Phase::Normal {
             return;
         }
         let mut deaths: Vec<_> = deaths.collect();
@@ -70,8 +81,7 @@ impl Isolation {
         // An earlier crash doesn't turn a clean stop of the other members into a failure.
         deaths.retain(|death| *death != Death::Crash || !self.has_last_left);
         let lost = deaths.len();
-        self.is_clean_stop = lost == 0 && !has_seeds;
-        self.is_isolated = true;
+        self.phase = if lost == 0 && !has_seeds { Phase::LeftAlone } else { Phase::Isolated };
         let seeds = context.config.seeds.len();
         // A node without lost members is probably the first to start. Its seeds have their own warning.
         if lost > 0 {
@@ -100,7 +110,7 @@ impl Isolation {
         if !context.swim.has_peers() {
             return 0;
         }
-        self.is_isolated = false;
+        self.phase = Phase::Normal;
         let returned = std::mem::take(&mut self.returned);
         info!(returned, missing, "members are back");
         context.notify(Notice::Healed { returned, missing });

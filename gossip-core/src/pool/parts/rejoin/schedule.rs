@@ -42,13 +42,21 @@ struct Urgency {
     is_starting: bool,
     /// It also joins seeds that are members: gossip brings neither all their members nor their map.
     wants_members: bool,
-    has_no_seed: bool,
-    /// The holder of this worker's seed port is frozen, so a host that starts can't find the pool by itself.
-    is_hidden: bool,
+    entrance: Entrance,
     /// From when on the other address family is tried.
     fallback_at: Time,
     /// The longest wait.
     longest: Duration,
+}
+
+/// Whether a node that starts would find the pool through the seeds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Entrance {
+    Open,
+    /// No seed is a member.
+    Missing,
+    /// No seed is a member, because the holder of this worker's seed port is frozen.
+    Hidden,
 }
 
 impl Rejoin {
@@ -68,10 +76,9 @@ impl Rejoin {
         }
         // An address may belong to another cluster by now, so attempts wait a moment for a new lookup.
         let is_stale = !self.queue.is_empty() && now >= self.fresh_until;
-        if !self.is_resolving && (is_stale || self.lookup_due(context, &urgency) <= now) {
-            self.is_resolving = true;
+        if self.lookup_wait.is_none() && (is_stale || self.lookup_due(context, &urgency) <= now) {
             self.lookups.on_attempt(now);
-            self.lookup_wait = now + FIRST_WAIT;
+            self.lookup_wait = Some(now + FIRST_WAIT);
             context.act(Action::Resolve);
         }
         if self.round_due() <= now {
@@ -82,7 +89,11 @@ impl Rejoin {
     }
 
     fn round_due(&self) -> Time {
-        if self.queue.is_empty() { Time::FAR } else { self.next_round.max(self.lookup_wait) }
+        if self.queue.is_empty() {
+            Time::FAR
+        } else {
+            self.next_round.max(self.lookup_wait.unwrap_or_default())
+        }
     }
 
     fn run_round(&mut self, context: &mut Context, urgency: &Urgency) {
@@ -130,14 +141,19 @@ impl Rejoin {
         };
         let mut kept = self.seeds.table.values().filter(|seed| seed.origin != SeedOrigin::Called);
         let is_held = |seed: &Seed| seed.is_own_seed_port(context) && seed.contact == SeedContact::Itself;
-        let has_no_seed =
-            !kept.any(|seed| seed.is_own_address(context) || is_held(seed) || seed.is_member(context));
+        let entrance =
+            if kept.any(|seed| seed.is_own_address(context) || is_held(seed) || seed.is_member(context)) {
+                Entrance::Open
+            } else if self.seeds.table.values().any(|seed| seed.is_own_seed_port(context)) {
+                Entrance::Hidden
+            } else {
+                Entrance::Missing
+            };
         Urgency {
             is_alone,
             is_starting: is_starting || is_awaited,
             wants_members: self.wants_responses(),
-            has_no_seed,
-            is_hidden: has_no_seed && self.seeds.table.values().any(|seed| seed.is_own_seed_port(context)),
+            entrance,
             fallback_at: first_family.map(fails_at).min().unwrap_or(Time::ZERO),
             longest,
         }
@@ -175,8 +191,8 @@ impl Rejoin {
             seed.backoff.due(interval)
         } else if seed.is_own_seed_port(context) {
             seed.backoff.due(urgency.longest)
-        } else if urgency.is_hidden
-            || urgency.has_no_seed && context.now() < seed.backoff.since + RESTART_TIME
+        } else if urgency.entrance == Entrance::Hidden
+            || urgency.entrance == Entrance::Missing && context.now() < seed.backoff.since + RESTART_TIME
         {
             seed.backoff.due(urgency.longest.min(EAGER_WAIT))
         } else {
@@ -202,7 +218,7 @@ impl Rejoin {
 
     fn lookup_due(&self, context: &Context, urgency: &Urgency) -> Time {
         let is_literal = |seed: &String| Endpoint::read(seed, 1).is_ok_and(|seed| seed.literal().is_some());
-        if self.is_resolving || context.config.seeds.is_empty() {
+        if self.lookup_wait.is_some() || context.config.seeds.is_empty() {
             Time::FAR
         } else if context.config.seeds.iter().all(is_literal) {
             self.lookups.due(Duration::ZERO)

@@ -33,28 +33,31 @@ struct DeadWorker {
     member: Member,
     died: Time,
     forget_at: Option<Time>,
-    is_on_seed_host: bool,
+    role: HostRole,
     /// Another worker of its host has left since, so that host has stopped, and hasn't crashed.
     is_outlived: bool,
-    /// It stays lost because its host is.
-    is_kept: bool,
     /// This node has only heard of the loss, so it doesn't make others forget it.
     is_inherited: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum HostRole {
+    NoSeed,
+    Seed,
+    /// The worker stays lost because its host is.
+    LostSeed,
 }
 
 impl DeadWorker {
     fn new(context: &Context, seeds: &Seeds, member: Member, forget_at: Option<Time>) -> Self {
         let host = member.addr().ip();
-        let is_on_seed_host = seeds.has_host(host) || seeds.former_hosts.contains(&host);
-        Self {
-            member,
-            died: context.now(),
-            forget_at,
-            is_on_seed_host,
-            is_outlived: false,
-            is_kept: false,
-            is_inherited: false,
-        }
+        let is_seed = seeds.has_host(host) || seeds.former_hosts.contains(&host);
+        let role = if is_seed { HostRole::Seed } else { HostRole::NoSeed };
+        Self { member, died: context.now(), forget_at, role, is_outlived: false, is_inherited: false }
+    }
+
+    fn is_kept(&self) -> bool {
+        self.role == HostRole::LostSeed
     }
 
     fn host(&self) -> IpAddr {
@@ -94,7 +97,7 @@ impl DeadWorkers {
 
     /// The workers of lost hosts.
     pub(crate) fn kept(&self) -> impl Iterator<Item = &Member> {
-        self.dead.values().filter(|dead| dead.is_kept).map(|dead| &dead.member)
+        self.dead.values().filter(|dead| dead.is_kept()).map(|dead| &dead.member)
     }
 
     fn adopt_postponed(&mut self, context: &mut Context, lost: &mut LostMembers, seeds: &Seeds) {
@@ -148,24 +151,28 @@ impl DeadWorkers {
         let running = seeds.running_hosts(context, alive.map(|it| it.node.addr.socket_addr()));
         for (name, dead) in &mut self.dead {
             // A name server that fails doesn't show that the host has left the seeds.
-            let was_on_seed_host = dead.is_on_seed_host;
-            dead.is_on_seed_host = seeds.has_host(dead.host()) || was_on_seed_host && seeds.has_unresolved();
-            if was_on_seed_host && !dead.is_on_seed_host {
+            let was_seed = dead.role != HostRole::NoSeed;
+            let is_seed = seeds.has_host(dead.host()) || was_seed && seeds.has_unresolved();
+            if was_seed && !is_seed {
                 dead.forget_at.get_or_insert_with(|| end_of_grace(context));
             }
             let is_host_lost = !dead.is_outlived && !running.contains(&dead.host());
-            dead.is_kept = dead.is_on_seed_host && is_host_lost && lost.contains(name);
+            dead.role = match is_seed {
+                true if is_host_lost && lost.contains(name) => HostRole::LostSeed,
+                true => HostRole::Seed,
+                false => HostRole::NoSeed,
+            };
         }
         let is_due =
-            |dead: &DeadWorker| dead.forget_at.is_some_and(|at| at <= now) && !(dead.is_kept && is_ready);
+            |dead: &DeadWorker| dead.forget_at.is_some_and(|at| at <= now) && !(dead.is_kept() && is_ready);
         for (name, dead) in self.dead.extract_if(.., |_, dead| is_due(dead)) {
             let death = lost.death_of(&name).unwrap_or_default();
-            if dead.is_kept || dead.is_inherited && death_of(context, &name).is_none() {
+            if dead.is_kept() || dead.is_inherited && death_of(context, &name).is_none() {
                 lost.remove(&name);
             } else {
                 lost.forget(context, name.as_bytes());
             }
-            if dead.is_kept && self.postponed.len() < LOST_MAX {
+            if dead.is_kept() && self.postponed.len() < LOST_MAX {
                 self.postponed.insert(name, (dead.member, death));
             }
         }
