@@ -79,7 +79,7 @@ More tests
   make test-core         one part of it; also test-c, test-python, test-demo, test-install, test-interop, test-bench
   make lint              formatters and linters
   make readme            the programs of the manual
-  make promises          the manual's promises in simulated deployments, with SEEDS=200
+  make promises          the manual's promises in simulated deployments, with SEEDS=200; PUBLISH=1 writes the result
   make publications      the same for publish and subscribe
   make seeds             the same, and the simulator's other campaigns
   make loom              shared state in every order of threads
@@ -90,7 +90,7 @@ A release
   make version           sets VERSION
   make dist              the packages, in target/dist
   make test-release      all seeds and fresh ones, other versions of Python and memberlist, and the following:
-  make test-platforms    ARM and musl under emulation, and a compile check for macOS
+  make test-platforms    the oldest Rust: ARM and musl under emulation, and compile checks for this machine and macOS
   make test-compat       programs and nodes of the former RELEASE; make abi compares only the binary interface
   make test-upgrade      rolling updates under load, also from the former RELEASE
   make test-dist         the packages in clean systems
@@ -195,7 +195,8 @@ test-hosts: built
 	$(PYTHON) tests/hosts/run.py $(BUILD)/debug
 	$(PYTHON) tests/hosts/brokers.py $(BUILD)/debug
 
-# ARM and musl under qemu, and a compile check for macOS. Only one: make test-platforms PLATFORMS=arm64
+# With the oldest supported Rust: ARM and musl under qemu, and compile checks for this machine and macOS.
+# Only one: make test-platforms PLATFORMS=arm64
 test-platforms:
 	$(PYTHON) tests/platforms.py $(PLATFORMS)
 
@@ -270,20 +271,19 @@ test-upgrade: built
 		$(PYTHON) tests/rollout/run.py $(BUILD)/debug --full --former "$$former"
 
 # Checks the manual's guarantees in simulated deployments. It uses the build of the tests, which has the debug assertions.
-# Measure a failure rate on fresh seeds:
-# make promises SEEDS=10000 FIRST=random
+# The output stays in target/promises.txt or target/publications.txt. To measure a failure rate on fresh seeds, and write it
+# into bench/reliability.md: make promises SEEDS=10000 FIRST=random PUBLISH=1
 ifeq ($(FIRST),random)
 override FIRST := $(strip $(shell od -An -N4 -tu4 /dev/urandom))
 endif
-promises:
-	$(CARGO) test --locked -p gossip-core --test promises --no-run
-	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --locked -p gossip-core --test promises \
-		deployments -- --nocapture > $(BUILD)/promises.txt 2>&1; status=$$?; \
-		cat $(BUILD)/promises.txt; grep -E '^seeds |^worst delay|^(safety|eventually|timeliness): ' $(BUILD)/promises.txt; exit $$status
-
-publications:
-	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --locked -p gossip-core --test publications \
-		deployments -- --nocapture
+SAVED = "$(BUILD)/$@.txt"
+promises publications:
+	$(CARGO) test --locked -p gossip-core --test $@ --no-run
+	$(PYTHON) bench/campaigns.py --stamp > $(SAVED)
+	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --locked -p gossip-core --test $@ \
+		deployments -- --nocapture >> $(SAVED) 2>&1; status=$$?; \
+		cat $(SAVED); grep -E '^seeds |^worst delay|^(safety|eventually|timeliness): ' $(SAVED); \
+		$(if $(PUBLISH),$(PYTHON) bench/campaigns.py $(SAVED) &&) exit $$status
 
 # Adds one bug at a time to a copy of the sources, and expects make promises to find it. Only some: make planted BUG=map
 planted:

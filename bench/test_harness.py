@@ -18,6 +18,7 @@ from unittest.mock import Mock, patch
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
+import campaigns
 from cases import CASES, HEADLINES, chats
 from cases.broadcast import delays
 from cases.join import storm
@@ -499,6 +500,63 @@ class Documents(unittest.TestCase):
     def test_every_case_says_what_it_is_about(self) -> None:
         for name, (case, _) in CASES.items():
             self.assertTrue(case.__doc__, name)
+
+
+PUBLICATIONS = """Played on 2030-01-01 with commit abc1234.
+
+running 1 test
+seeds 5000 to 6999
+WantedComesAtOnce             armed      5241 times in    384 seeds
+replay with: GOSSIP_SEED=N cargo test -p gossip-core --test publications deployments -- --nocapture
+0 of 2000 seeds failed: {}
+.
+test result: ok. 1 passed; 0 failed; 0 ignored; 0 measured; 105 filtered out; finished in 149.00s
+"""
+PROMISES = """seeds 100 to 499
+BROKEN HealedFollows (Eventually) in 1 seeds: healed follows (rule 13)
+    seed 193, at 67.463844s: n0#1 gets no event
+BROKEN LeaveIsQuick (Timeliness) in 2 seeds: leave takes milliseconds (rule 17)
+    seed 301, at 7s: n1#1 is late
+    seed 193, at 9s: n2#1 is late
+replay with: GOSSIP_SEED=N cargo test -p gossip-core --test promises deployments -- --nocapture
+2 of 400 seeds failed: {193, 301}
+seeds that block a release: 0
+worst delay: 430.5ms beyond the limit of LeaveIsQuick, in seed 301
+safety: 0 of 400 seeds failed
+eventually: 1 of 400 seeds failed
+timeliness: 2 of 400 seeds failed
+test result: FAILED. 0 passed; 1 failed; 0 ignored; 0 measured; 105 filtered out; finished in 149.00s
+"""
+
+
+class Campaigns(unittest.TestCase):
+    def test_a_failed_run_is_written_with_its_broken_promises(self) -> None:
+        name, text = campaigns.result(PROMISES)
+        self.assertEqual(name, "promises")
+        self.assertIn("| 100 | 400 | 2 | 0 | 1 | 2 | 430.5 ms, in seed 301 |\n", text)
+        self.assertIn("| `LeaveIsQuick` (timeliness) | 2 | 301 |\n| `HealedFollows` (eventually) | 1 | 193 |\n", text)
+        self.assertIn("**The campaign failed.** Its commit was not recorded.", text)
+
+    def test_the_commit_is_that_of_the_run(self) -> None:
+        name, text = campaigns.result(PUBLICATIONS)
+        self.assertEqual(name, "publications")
+        self.assertIn("| 5000 | 2,000 | 0 |\n\nThe campaign passed. Played on 2030-01-01 with commit abc1234.", text)
+        self.assertIn(stamp := campaigns.stamp(), campaigns.result(f"{stamp}\n{PROMISES}")[1])
+
+    def test_only_one_whole_run_is_accepted(self) -> None:
+        unfinished, stopped = PROMISES.partition("test result")[0], PROMISES.replace("2 of 400", "2 of 250")
+        for output in ("", unfinished, stopped, PROMISES + PUBLICATIONS):
+            with self.assertRaises(Broken):
+                campaigns.result(output)
+
+    def test_a_second_run_replaces_the_first_on_the_page(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        page, saved = Path(shutil.copy(pages.RELIABILITY, folder)), folder / "output.txt"
+        for output in (PROMISES, PUBLICATIONS, PUBLICATIONS.replace("abc1234", "def5678")):
+            saved.write_text(output)
+            with patch.object(pages, "RELIABILITY", page), patch.object(sys, "argv", ["campaigns.py", str(saved)]):
+                campaigns.main()
+        self.assertEqual([page.read_text().count(word) for word in ("430.5 ms", "abc1234", "def5678")], [1, 0, 1])
 
 
 if __name__ == "__main__":
