@@ -20,6 +20,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "gossip"
 OLDEST_RUST: str = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["rust-version"]
+# Without a third number, Cargo means the first release of that version, but rustup would install the latest.
+OLDEST_RELEASE = OLDEST_RUST if OLDEST_RUST.count(".") == 2 else f"{OLDEST_RUST}.0"
 MACS = ("aarch64-apple-darwin", "x86_64-apple-darwin")
 
 
@@ -106,12 +108,13 @@ def has_standard_library(triple: str) -> bool:
 def oldest_rust(triple: str) -> Path:
     """The folder with cargo and rustc of the oldest supported version: from micromamba if it is there, or rustup."""
     if not shutil.which("micromamba"):
-        output(need("rustup", "rustup"), "toolchain", "install", OLDEST_RUST, "--profile=minimal", "--target", triple)
-        return Path(output("rustup", "which", "--toolchain", OLDEST_RUST, "cargo")).parent
+        rustup = need("rustup", "rustup")
+        output(rustup, "toolchain", "install", OLDEST_RELEASE, "--profile=minimal", "--target", triple)
+        return Path(output(rustup, "which", "--toolchain", OLDEST_RELEASE, "cargo")).parent
     prefix = CACHE / f"rust-{OLDEST_RUST}"
     if not prefix.exists():
         libraries = [f"rust-std-{name}" for name in (TARGETS["x86-64"].triple, TARGETS["arm64"].triple, *MACS)]
-        packages = [f"{name}={OLDEST_RUST}.0" for name in ("rust", "rust-src", *libraries)]
+        packages = [f"{name}={OLDEST_RELEASE}" for name in ("rust", "rust-src", *libraries)]
         with creating(prefix) as new:
             # Its dependencies are another C compiler, which isn't needed.
             output("micromamba", "create", "--yes", "--no-deps", "--prefix", new, "-c", "conda-forge", *packages)

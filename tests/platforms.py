@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
 """Builds for other platforms with the oldest supported Rust, runs the tests under qemu, and prints one table.
 
-Nothing can run for macOS, so it is only compiled; .ci/run tests its code paths on Linux. The output of each program
-is in target/tests.
+Nothing can run for macOS, so it is only compiled; .ci/run tests its code paths on Linux. The platform `native` is only
+compiled too, but with all crates, tests and features. The output of each program is in target/tests.
 """
 
 from __future__ import annotations
 
 import argparse
 import os
+import platform
 import shlex
 import shutil
 import sys
@@ -30,7 +31,7 @@ from programs import cargo
 from toolchain import MACS, TARGETS, Target
 
 BUILD = TARGET / "platforms"
-PLATFORMS = ("arm64", "arm32", "x86-64-musl", "arm64-musl", "macos")
+PLATFORMS = ("native", "arm64", "arm32", "x86-64-musl", "arm64-musl", "macos")
 SUITES = ("core", "manual", "c", "python")
 PACKAGES = ["--locked", "-p", "gossip-core", "-p", "gossip-os", "-p", "gossip-ffi", "-p", "gossip-python"]
 
@@ -70,10 +71,16 @@ NOT_WITH_MUSL = {
 
 def environment(triple: str) -> dict[str, str]:
     """The variables with which cargo builds for a target."""
-    tools = [str(toolchain.oldest_rust(triple))]
+    rust = toolchain.oldest_rust(triple)
+    version = toolchain.output(rust / "rustc", "--version").split()[1]
+    if version != toolchain.OLDEST_RELEASE:
+        sys.exit(f"{rust} has Rust {version}, but Cargo.toml declares {toolchain.OLDEST_RUST}")
+    tools = [str(rust)]
     key = triple.upper().replace("-", "_")
     variables = {"CARGO_TARGET_DIR": str(BUILD), "CARGO_PROFILE_DEV_OPT_LEVEL": "0", "CARGO_PROFILE_DEV_DEBUG": "0"}
     variables |= {"CARGO_INCREMENTAL": "0", "PYO3_BUILD_EXTENSION_MODULE": "1"}
+    # A user's own RUSTC or build.rustc would take precedence over the PATH.
+    variables["RUSTC"] = str(rust / "rustc")
     if triple in MACS:
         # ring compiles C even for `cargo check`. It needs no headers from Apple except one, which may be empty.
         (BUILD / "TargetConditionals.h").touch()
@@ -194,6 +201,16 @@ def run_limited(job: Job) -> Result:
     return result
 
 
+def check_native() -> Iterator[Result]:
+    """Type-checks the whole workspace for this machine, and the core without its features."""
+    variables = environment(f"{platform.machine()}-unknown-linux-gnu")
+    for name, flags in (
+        ("native", ["--workspace", "--all-targets", "--all-features"]),
+        ("native-without-sockets", ["-p", "gossip-core", "--no-default-features"]),
+    ):
+        yield run(Job("build", name, ["cargo", "check", "--locked", *flags], environment=variables), 3600)
+
+
 def check_macos() -> Iterator[Result]:
     """Type-checks the libraries for both processors."""
     for triple in MACS:
@@ -227,9 +244,10 @@ def main() -> int:
 
     table = [["platform", "build", *SUITES, "time"]]
     total = Count()
+    checks = {"native": check_native, "macos": check_macos}
     for name in options.platforms:
         begun = time.monotonic()
-        results = list(check_macos()) if name == "macos" else test_linux(name, suites)
+        results = list(checks[name]()) if name in checks else test_linux(name, suites)
         for result in results:
             total += result.count
             for line in SKIPPED.findall(result.text):
@@ -239,7 +257,7 @@ def main() -> int:
         built = "FAILED" if any(result.status and result.job.part == "build" for result in results) else "ok"
         cells = [cell([result for result in results if result.job.part == suite]) for suite in SUITES]
         table.append([name, built, *cells, f"{time.monotonic() - begun:.0f} s"])
-    print(f"\nRust {toolchain.OLDEST_RUST}")
+    print(f"\nRust {toolchain.OLDEST_RELEASE}")
     for row in table:
         print("".join(f"{text:14}" for text in row).rstrip())
     print(total)
