@@ -24,7 +24,8 @@ jobs:
     timeout-minutes: 60
     # .ci/run needs root on Debian. Its tests create network namespaces and mount file systems.
     container:
-      image: rust:1-bookworm
+      # The version is pinned, because each new clippy has new warnings, which would fail an unchanged commit.
+      image: rust:1.95.0-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
