@@ -53,7 +53,7 @@ public:
     /// Errors: as above.
     Self &set(string_arg key, milliseconds value, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        // The unit goes into the key, because libraries before 0.1.3 refuse it in the value.
+        // The unit goes into the key, because every library of this ABI accepts it there.
         const std::string with_unit = std::string(key.view()) + "_ms";
         for (const config_key &known : keys()) {
             if (known.name == with_unit)

@@ -172,8 +172,8 @@ public:
     /// lost.
     virtual void notify_healed(std::size_t returned, std::size_t missing) { (void)returned, (void)missing; }
 
-    /// The member `by` has changed this node's keys, encryption or label. Save the new values for the next
-    /// start.
+    /// The member `by` has changed this node's keys, encryption or label. A pool with a `key_file` has
+    /// already saved its keys. Save any other change for the next start.
     virtual void notify_migrated(migration_kind kind, step taken, std::string_view by)
     {
         (void)kind, (void)taken, (void)by;

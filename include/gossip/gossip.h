@@ -683,7 +683,8 @@ typedef enum {
     /// This node is no longer isolated, or lost members are back: `returned`, `missing`.
     GOSSIP_EVENT_HEALED = 15,
     /// The member named `data` has changed this node's keys, encryption or label: `migration_kind`,
-    /// `step`. Save the new values for the next start. A full queue keeps the latest.
+    /// `step`. A pool with a `key_file` has already saved its keys. Save any other change for the next
+    /// start. A full queue keeps the latest.
     GOSSIP_EVENT_MIGRATED = 16,
     /// The first attempt after `gossip_pool_add_seeds` has finished: `joined`. Never dropped.
     GOSSIP_EVENT_SEEDS_TRIED = 17,
@@ -975,8 +976,8 @@ typedef struct gossip_delegate_t {
     /// still lost.
     void (*notify_healed)(void *user_data, size_t returned, size_t missing);
     /// The member `by` has changed this node's keys, encryption or label. `kind` is a
-    /// `gossip_migration_kind_t` and `step` a `gossip_step_t`. Save the new values, or the node
-    /// can't rejoin after a restart.
+    /// `gossip_migration_kind_t` and `step` a `gossip_step_t`. A pool with a `key_file` has already
+    /// saved its keys. Save any other change yourself, or the node can't rejoin after a restart.
     void (*notify_migrated)(void *user_data, int32_t kind, int32_t step, const char *by);
     /// The process of a member was restarted, so it has lost its state. Only members that run this
     /// library are recognised.
@@ -2604,8 +2605,7 @@ GOSSIP_API void gossip_subscription_free(gossip_subscription_t *subscription);
 /// NULL itself. The receiver reads them with `gossip_event_header`.
 ///
 /// A name has 1 to 64 ASCII letters, digits, `-`, `_` or `.`, is turned into lower case, and must be
-/// unique. A member with version 0.1.3 or older gets the request without headers, so a header must not
-/// change what a request means.
+/// unique.
 ///
 /// Memory: copies `headers`; free `result` with gossip_pool_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for an invalid or repeated name; TOO_LARGE
@@ -3506,8 +3506,8 @@ gossip_status_t gossip_pool_rotate_key(const gossip_pool_t *pool,
 /// `gossip_error_problem_at` lists the members and reasons. All members can still communicate. Call
 /// it again, on any node, to continue.
 ///
-/// Each member's program receives `notify_migrated` or GOSSIP_EVENT_MIGRATED, and must save the new
-/// key or label for its next start.
+/// Each member's program receives `notify_migrated` or GOSSIP_EVENT_MIGRATED. A pool with a
+/// `key_file` has already saved its keys. The program must save any other change for its next start.
 ///
 /// Memory: copies the bytes. `report` may be NULL; otherwise free it with gossip_migration_free.
 /// Threads: any. Blocks: up to `timeout_ms`, which should be a minute or more in a pool with

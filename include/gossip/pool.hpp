@@ -752,8 +752,7 @@ public:
     ///     pool.with_headers({{"traceparent", parent}}).call("orders", data, 1s);
     ///
     /// A name has 1 to 64 ASCII letters, digits, `-`, `_` or `.`, is turned into lower case, and must be
-    /// unique. A member with version 0.1.3 or older gets the request without headers, so a header must not
-    /// change what a request means.
+    /// unique.
     ///
     /// Errors: invalid_arg, invalid_utf8, null_arg; too_large above 64 headers or 16 KiB in all.
     [[nodiscard]] pool with_headers(std::initializer_list<header> headers, on_error fail GOSSIP_HPP_OR_THROW) const

@@ -115,8 +115,8 @@ pub struct gossip_delegate_t {
     /// still lost.
     pub notify_healed: Option<unsafe extern "C" fn(user_data: *mut c_void, returned: usize, missing: usize)>,
     /// The member `by` has changed this node's keys, encryption or label. `kind` is a
-    /// `gossip_migration_kind_t` and `step` a `gossip_step_t`. Save the new values, or the node
-    /// can't rejoin after a restart.
+    /// `gossip_migration_kind_t` and `step` a `gossip_step_t`. A pool with a `key_file` has already
+    /// saved its keys. Save any other change yourself, or the node can't rejoin after a restart.
     pub notify_migrated:
         Option<unsafe extern "C" fn(user_data: *mut c_void, kind: i32, step: i32, by: *const c_char)>,
     /// The process of a member was restarted, so it has lost its state. Only members that run this

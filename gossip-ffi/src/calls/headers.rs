@@ -64,8 +64,7 @@ unsafe fn pairs_of<'a>(mut list: *const *const c_char) -> Result<Vec<(&'a str, &
 /// NULL itself. The receiver reads them with `gossip_event_header`.
 ///
 /// A name has 1 to 64 ASCII letters, digits, `-`, `_` or `.`, is turned into lower case, and must be
-/// unique. A member with version 0.1.3 or older gets the request without headers, so a header must not
-/// change what a request means.
+/// unique.
 ///
 /// Memory: copies `headers`; free `result` with gossip_pool_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for an invalid or repeated name; TOO_LARGE

@@ -113,8 +113,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_rotate_key(
 /// `gossip_error_problem_at` lists the members and reasons. All members can still communicate. Call
 /// it again, on any node, to continue.
 ///
-/// Each member's program receives `notify_migrated` or GOSSIP_EVENT_MIGRATED, and must save the new
-/// key or label for its next start.
+/// Each member's program receives `notify_migrated` or GOSSIP_EVENT_MIGRATED. A pool with a
+/// `key_file` has already saved its keys. The program must save any other change for its next start.
 ///
 /// Memory: copies the bytes. `report` may be NULL; otherwise free it with gossip_migration_free.
 /// Threads: any. Blocks: up to `timeout_ms`, which should be a minute or more in a pool with

@@ -49,7 +49,8 @@ pub enum gossip_event_type_t {
     /// This node is no longer isolated, or lost members are back: `returned`, `missing`.
     GOSSIP_EVENT_HEALED = 15,
     /// The member named `data` has changed this node's keys, encryption or label: `migration_kind`,
-    /// `step`. Save the new values for the next start. A full queue keeps the latest.
+    /// `step`. A pool with a `key_file` has already saved its keys. Save any other change for the next
+    /// start. A full queue keeps the latest.
     GOSSIP_EVENT_MIGRATED = 16,
     /// The first attempt after `gossip_pool_add_seeds` has finished: `joined`. Never dropped.
     GOSSIP_EVENT_SEEDS_TRIED = 17,

@@ -122,9 +122,8 @@ class BasePool:
     def servers(self, topic: str) -> list[Member]:
         """Returns a snapshot of the members that serve `topic`, which may include this node, sorted by name.
 
-        A member serves a topic while it has a handler for it, has been ready, and hasn't begun to leave. Go nodes and
-        version 0.1.1 are never listed. This node is omitted as soon as its handler is closed. `ServersChanged` reports
-        changes.
+        A member serves a topic while it has a handler for it, has been ready, and hasn't begun to leave. Go nodes are
+        never listed. This node is omitted as soon as its handler is closed. `ServersChanged` reports changes.
         """
         names = self._core.servers(check_topic(topic))
         # This list is the newer one, so a server that it lacks has just gone.

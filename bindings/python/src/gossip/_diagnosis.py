@@ -172,7 +172,7 @@ class CheckKind(StrEnum):
     MTU_OUT = "mtu_out"
     """Full TCP segments to the peer. The check is left out unless `talk` has passed."""
     MTU_IN = "mtu_in"
-    """Full TCP segments from the peer, which Go nodes and versions before 0.1.3 can't be asked for."""
+    """Full TCP segments from the peer, which Go nodes can't be asked for."""
 
 
 class CheckResult(StrEnum):

@@ -177,7 +177,8 @@ class EntryChanged:
 class Migrated:
     """This node has completed a step of a migration, which changed its keys, encryption or label.
 
-    Save the change in your configuration. With the old values, the node can't rejoin after a restart.
+    A pool with a `key_file` has already saved its keys. Save any other change in your configuration. With the old
+    values, the node can't rejoin after a restart.
     """
 
     pool_id: int

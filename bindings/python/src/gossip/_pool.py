@@ -201,8 +201,7 @@ class Pool(BasePool, EventSource, Publisher, HostReporter):
         timeout is `tcp_timeout`.
 
         The handler reads `headers` as `request.headers`. There can be 64, with 16 KiB in all. A name has 1 to 64 ASCII
-        letters, digits, `-`, `_` or `.`, and is turned into lower case. Other headers raise `ValueError`. A member with
-        version 0.1.3 or older gets the request without them, so a header must not change what a request means.
+        letters, digits, `-`, `_` or `.`, and is turned into lower case. Other headers raise `ValueError`.
 
         The handler runs at most once:
 

@@ -61,7 +61,10 @@ class Delegate:
         """The broadcast queue has room again after a `QueueFullError`."""
 
     async def notify_migrated(self, kind: MigrationKind, step: Step, by: str) -> None:
-        """This node has completed a step of a migration that the member `by` leads. Save the new keys or label."""
+        """This node has completed a step of a migration that the member `by` leads.
+
+        A pool with a `key_file` has already saved its keys. Save any other change for the next start.
+        """
 
     async def notify_seeds(self, result: JoinResult) -> None:
         """The pool has made its first attempt to join the seeds of `Pool.add_seeds`."""

@@ -190,6 +190,8 @@ def run(
     `options` are gunicorn's settings, such as `workers=4`, or `certfile` and `keyfile` for TLS. `bind` and `reuse_port`
     have no effect. Raises `ValueError` for worker classes other than `sync` and `gthread`. Call it in the main thread.
 
+    The workers are forked, so views can't use the listener's node or its pools: that raises `ForkedError`.
+
     After SIGTERM it goes on until its clients have gone, at most for `graceful_timeout`, while the node stays a
     reachable member. Like gunicorn, it ends with `SystemExit`, also in each worker.
 
