@@ -22,6 +22,8 @@ NEEDS: dict[str, tuple[list[str], str]] = {
     "chat": (["ada", "0"], "hello\n"),
     "pool": (["ada", "0"], "hello\n/quit\n"),
 }
+# Arguments, and the beginning of the line that says that the program runs.
+RUN_UNTIL_SIGTERM: dict[str, tuple[list[str], str]] = {"epoll": ([], "ready\n"), "daemon": (["0"], "up: ")}
 
 
 def sources() -> list[Path]:
@@ -34,7 +36,7 @@ def run(program: Path, environment: dict[str, str] | None = None) -> None:
     # The examples that call `connect` must not join the developer's own pool.
     environment = {name: value for name, value in (environment or os.environ).items() if not name.startswith("GOSSIP_")}
     environment["GOSSIP_BIND"] = ":0"
-    if program.name == "epoll":
+    if program.name in RUN_UNTIL_SIGTERM:
         return stop_when_ready(program, environment)
     arguments, text = NEEDS.get(f"{program.parent.name}/{program.name}") or NEEDS.get(program.name, ([], ""))
     ended = subprocess.run(
@@ -47,11 +49,15 @@ def run(program: Path, environment: dict[str, str] | None = None) -> None:
 
 def stop_when_ready(program: Path, environment: dict[str, str]) -> None:
     """Runs an example that ends only on SIGTERM, which `timeout` passes on."""
-    command = ["timeout", "--preserve-status", "--kill-after=60", "60", str(program)]
-    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as process:
-        assert process.stdout and "ready\n" in process.stdout, f"{program.name} has not become ready"
+    arguments, sign = RUN_UNTIL_SIGTERM[program.name]
+    command = ["timeout", "--preserve-status", "--kill-after=60", "60", str(program), *arguments]
+    with subprocess.Popen(
+        command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    ) as process:
+        assert process.stdout and any(line.startswith(sign) for line in process.stdout), f"{program.name} isn't ready"
         process.terminate()
-        assert process.wait() == 0, f"{program.name} has failed to leave"
+        output = process.stdout.read()
+        assert process.wait() == 0, f"{program.name} has failed to leave\n{output}"
 
 
 def main(folder: Path) -> None:

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use gossip_core::{Config, ConnectSettings, Framing, Gossip, PoolConfig, Readiness};
 
+use crate::daemon::Program;
 use crate::support::chatter::{Chatter, WorkerHost, check_rejoin_example, the_registry_works};
 use crate::support::compile::compile_c;
 use crate::support::{has, root, run};
@@ -160,6 +161,63 @@ fn the_manuals_own_node_has_a_delegate_two_pools_and_a_listener() {
     client.write_all(b"hi\n").and_then(|()| client.read_exact(&mut greeting)).expect("it responds");
     assert_eq!(&greeting, b"hello\n");
     worker.ends();
+}
+
+/// Runs the first block of C on each page. It must print what its comments with "prints" say.
+#[test]
+fn the_c_in_the_guides_runs() {
+    if !has("cc", "the C in the guides") {
+        return;
+    }
+    let frame = fs::read_to_string(root().join("tests/demo/guide.c")).expect("the frame is there");
+    for page in ["port", "map", "services"] {
+        let text = fs::read_to_string(root().join(format!("docs/{page}.md"))).expect("the page is there");
+        let (_, rest) = text.split_once("```c\n").expect("it has a block of C");
+        let (block, _) = rest.split_once("```").expect("the block ends");
+        let (functions, statements): (Vec<_>, Vec<_>) =
+            block.split("\n\n").partition(|part| part.starts_with("static "));
+        let program = frame.replace("/* functions */", &functions.join("\n"));
+        let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("guide_{page}.c"));
+        fs::write(&source, program.replace("/* statements */", &statements.join("\n")))
+            .expect("it is written");
+
+        let printed = run(&mut Command::new(compile_c(source.to_str().expect("the path is text"))));
+
+        let promised = block.lines().filter_map(|line| line.split_once("/* prints ")?.1.strip_suffix(" */"));
+        assert_eq!(printed.lines().collect::<Vec<_>>(), promised.collect::<Vec<_>>(), "{page}.md");
+    }
+}
+
+fn with_daemon(check: impl FnOnce(&Program<'_>)) {
+    if has("cc", "the daemon") {
+        check(&Program { path: &compile_c("examples/c/daemon.c"), variables: &[] });
+    }
+}
+
+#[test]
+fn the_daemon_serves_and_stops_in_order() {
+    with_daemon(|daemon| daemon.serves_and_stops_in_order());
+}
+
+#[test]
+fn the_daemon_stops_beside_a_stalled_client() {
+    with_daemon(|daemon| daemon.stops_beside_a_stalled_client());
+}
+
+#[test]
+fn the_daemon_stops_before_it_is_ready() {
+    with_daemon(|daemon| daemon.stops_before_it_is_ready());
+}
+
+#[test]
+fn the_daemon_reports_mistakes() {
+    with_daemon(|daemon| daemon.reports_mistakes());
+}
+
+#[test]
+fn the_daemon_has_at_most_200_lines() {
+    let source = fs::read_to_string(root().join("examples/c/daemon.c")).expect("the example is there");
+    assert!(source.lines().count() <= 200);
 }
 
 #[test]

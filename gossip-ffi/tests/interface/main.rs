@@ -1,6 +1,8 @@
 //! The header, the exported symbols, and the examples and pages that describe them.
 
 mod c_examples;
+#[path = "../support/daemon.rs"]
+mod daemon;
 mod exports;
 mod header;
 mod layers;

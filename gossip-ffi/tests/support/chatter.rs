@@ -75,6 +75,11 @@ impl WorkerHost {
         Self(format!("127.{}.{low}.{}:17946", high | 0x80, HOSTS.fetch_add(1, Relaxed)))
     }
 
+    /// The address and the seed port.
+    pub(crate) fn seed_port(&self) -> &str {
+        &self.0
+    }
+
     /// The worker's name begins with `name` and a hyphen.
     pub(crate) fn command(&self, program: &Path, name: &str) -> Command {
         let mut command = Command::new(program);

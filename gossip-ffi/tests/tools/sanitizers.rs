@@ -1,5 +1,5 @@
-//! The C programs of `tests/c` under AddressSanitizer with UndefinedBehaviorSanitizer, and
-//! under ThreadSanitizer.
+//! The C programs of `tests/c`, and the example of a daemon, under AddressSanitizer with
+//! UndefinedBehaviorSanitizer, and under ThreadSanitizer.
 //!
 //! What is instrumented is the C side and, by the allocator that both share, the heap: a C
 //! program that uses what it freed or leaks a handle is caught, and so is a callback that
@@ -10,6 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use crate::daemon::Program;
 use crate::support::compile::compile_stale;
 use crate::support::{has, include_dir, library_dir, root};
 
@@ -103,10 +104,22 @@ impl Sanitizer {
         true
     }
 
+    fn finds_nothing_in_the_daemon(&self) {
+        let source = root().join("examples/c/daemon.c");
+        let path = &self.program(&source);
+        compile_stale(&mut self.compile(&source), path);
+        let daemon = Program { path, variables: &[self.options] };
+        daemon.serves_and_stops_in_order();
+        daemon.stops_beside_a_stalled_client();
+        daemon.stops_before_it_is_ready();
+        daemon.reports_mistakes();
+    }
+
     fn finds_nothing(&self) {
         if !self.works() {
             return;
         }
+        self.finds_nothing_in_the_daemon();
         for entry in fs::read_dir(root().join("tests/c")).expect("tests/c is there") {
             let source = entry.expect("the folder reads").path();
             let beyond = self.beyond.iter().any(|name| source.file_stem().is_some_and(|stem| stem == *name));

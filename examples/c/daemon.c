@@ -1,0 +1,200 @@
+/* A daemon that serves prices from the shared map, and counts the views of each item. It authenticates no client.
+ *     ./daemon &                            # docs/deployment.md has the variables for several hosts
+ *     gossip map --app shop --set tea 3.50
+ *     echo price tea | nc 127.0.0.1 7946    # also over UDP; "view tea" needs TCP
+ *     curl 127.0.0.1:7946/price/tea         # also /view/tea, /readyz and /metrics
+ * After SIGTERM it serves for 5 more seconds, or as many as its argument says. Allow it 30 s to stop. */
+#define _POSIX_C_SOURCE 200809L
+#include <err.h>
+#include <gossip/gossip.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { THREADS = 256, CLIENT_SECONDS = 5, CALL_MS = 3000, LEAVE_MS = 5000, TEXT = 512, METRICS = 4 << 20 };
+
+static gossip_pool_t *prices, *views; /* views change often, so they get a pool without a map file */
+static gossip_listener_t *listener;
+static gossip_packets_t *packets;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static int stopping; /* protected by `lock` */
+
+static void on_log(void *log, const gossip_record_t *record)
+{
+    fprintf(log, "%s: %s pool=%d %s\n", gossip_log_level_name(gossip_record_level(record)),
+            gossip_record_message(record), gossip_record_pool(record), gossip_record_fields(record));
+}
+
+static void on_join(void *log, const gossip_member_t *m) { fprintf(log, "up: %s\n", gossip_member_addr_text(m)); }
+static void on_leave(void *log, const gossip_member_t *m) { fprintf(log, "down: %s\n", gossip_member_addr_text(m)); }
+
+/* Runs at the item's owner, on one thread. A few views can be lost when the owner changes. */
+static void count_view(void *pool, const gossip_event_t *request)
+{
+    char item[TEXT], count[32] = ""; /* a new item leaves `count` empty */
+    size_t len;
+    const char *data = (const char *)gossip_event_data(request, &len);
+    snprintf(item, sizeof item, "%.*s", (int)len, data);
+    gossip_pool_get(pool, item, count, sizeof count - 1, &len, NULL);
+    snprintf(count, sizeof count, "%llu", strtoull(count, NULL, 10) + 1);
+    if (gossip_pool_put(pool, item, count, strlen(count), GOSSIP_PUT_SHARED, 0, NULL) == GOSSIP_OK)
+        gossip_event_reply_bytes(request, count, strlen(count));
+}
+
+static int is_ready(const gossip_pool_t *pool, char why[TEXT])
+{
+    return gossip_pool_why_not_ready(pool, why, TEXT, NULL) == GOSSIP_OK && why[0] == '\0';
+}
+
+/* Answers "price ITEM" or "view ITEM": it writes a text, and returns a status of HTTP. */
+static int answer(const char *request, char text[TEXT])
+{
+    char item[256];
+    gossip_event_t *reply;
+    size_t len;
+    const int is_view = sscanf(request, "view%*1[ /]%255s", item) == 1;
+    if (!is_view && sscanf(request, "price%*1[ /]%255s", item) != 1)
+        return 400;
+    if (!is_ready(prices, text))
+        return 503;
+    const gossip_status_t status = gossip_pool_get(prices, item, text, TEXT - 1, &len, NULL);
+    if (status != GOSSIP_OK)
+        return status == GOSSIP_ERR_NOT_FOUND ? 404 : 500;
+    text[len] = '\0';
+    if (!is_view)
+        return 200;
+    if (gossip_pool_call(views, "view", item, strlen(item), item, strlen(item), CALL_MS, &reply, NULL) != GOSSIP_OK)
+        return 503; /* the view may have been counted, so the call isn't repeated */
+    const char *count = (const char *)gossip_event_data(reply, &len);
+    snprintf(text, TEXT, "%.*s", (int)len, count);
+    gossip_event_free(reply);
+    return 200;
+}
+
+static void serve_http(int fd, const char *path)
+{
+    char text[TEXT] = "", *metrics = strncmp(path, "metrics ", 8) == 0 ? malloc(METRICS) : NULL;
+    int status;
+    pthread_mutex_lock(&lock);
+    const int is_stopping = stopping;
+    pthread_mutex_unlock(&lock);
+    if (metrics)
+        status = gossip_pool_host_metrics(prices, 1000, metrics, METRICS, NULL) == GOSSIP_OK ? 200 : 500;
+    else if (strncmp(path, "readyz ", 7) == 0)
+        status = !is_stopping && is_ready(prices, text) && is_ready(views, text) ? 200 : 503;
+    else
+        status = answer(path, text);
+    const char *body = metrics && status == 200 ? metrics : text;
+    dprintf(fd, "HTTP/1.1 %d \r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: %zu\r\n"
+                "Connection: close\r\n\r\n", status, strlen(body));
+    send(fd, body, strlen(body), 0);
+    free(metrics);
+}
+
+/* Serves one request: a line, or a GET of HTTP. A slow client holds one of the THREADS, for at most 10 s. */
+static void serve_client(int fd)
+{
+    const struct timeval patience = {.tv_sec = CLIENT_SECONDS};
+    const time_t deadline = time(NULL) + CLIENT_SECONDS;
+    char request[8192] = "", text[TEXT] = "";
+    size_t len = 0;
+    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+    while (!strstr(request, strncmp(request, "GET /", 5) == 0 ? "\r\n\r\n" : "\n")) {
+        const ssize_t got = recv(fd, request + len, sizeof request - 1 - len, 0);
+        if (got <= 0 || time(NULL) > deadline)
+            return;
+        len += (size_t)got;
+    }
+    if (strncmp(request, "GET /", 5) == 0)
+        serve_http(fd, request + 5);
+    else
+        dprintf(fd, "%d %s\n", answer(request, text), text);
+}
+
+static void *serve_tcp(void *unused)
+{
+    gossip_fd_t fd;
+    while (gossip_listener_accept(listener, -1, 0, &fd, NULL) == GOSSIP_OK) {
+        serve_client(fd);
+        close(fd);
+    }
+    return unused;
+}
+
+static void *serve_udp(void *unused)
+{
+    static char request[65536];
+    gossip_addr_t client;
+    size_t len;
+    while (gossip_packets_recv(packets, request, sizeof request - 1, &len, &client, -1) == GOSSIP_OK) {
+        char text[TEXT] = "", reply[2 * TEXT];
+        request[len] = '\0';
+        if (strncmp(request, "price ", 6) != 0) /* a view waits for another host, and would delay all datagrams */
+            continue;
+        snprintf(reply, sizeof reply, "%d %s\n", answer(request, text), text);
+        gossip_packets_send(packets, &client, reply, strlen(reply), NULL);
+    }
+    return unused;
+}
+
+int main(int argc, char **argv)
+{
+    const gossip_delegate_t delegate = {
+        .struct_size = sizeof delegate, .user_data = stderr, .notify_join = on_join, .notify_leave = on_leave};
+    gossip_config_t *config;
+    gossip_pool_config_t *first, *second;
+    gossip_t *node;
+    gossip_error_t *error;
+    pthread_t threads[THREADS];
+    sigset_t stop;
+    char why[TEXT];
+    int number;
+
+    signal(SIGPIPE, SIG_IGN);
+    sigemptyset(&stop); /* block the signals before any thread starts */
+    sigaddset(&stop, SIGTERM);
+    sigaddset(&stop, SIGINT);
+    sigprocmask(SIG_BLOCK, &stop, NULL);
+
+    if (gossip_connect_config("shop", NULL, &config, &first, &error) ||
+        gossip_pool_config_further_pool(first, 2, &second, &error) ||
+        gossip_new(config, &node, &error) ||
+        gossip_set_log(node, GOSSIP_LOG_INFO, on_log, stderr, NULL, &error) ||
+        gossip_register_pool(node, first, &delegate, &prices, &error) ||
+        gossip_register_pool(node, second, NULL, &views, &error) ||
+        gossip_pool_serve_with(views, "view", 1, count_view, views, NULL, &error) ||
+        gossip_listen_tcp(node, &listener, &error) ||
+        gossip_packets(node, &packets, &error) ||
+        gossip_start(node, &error)) /* it doesn't wait: /readyz says when the pools are ready */
+        errx(1, "%s", gossip_error_message(error));
+    gossip_config_free(config);
+    gossip_pool_config_free(first);
+    gossip_pool_config_free(second);
+    for (int i = 0; i < THREADS; i++)
+        if (pthread_create(&threads[i], NULL, i == 0 ? serve_udp : serve_tcp, NULL) != 0)
+            errx(1, "cannot start a thread");
+
+    sigwait(&stop, &number);
+    /* 1. Fail the probe, and keep serving until the load balancers have noticed. */
+    pthread_mutex_lock(&lock);
+    stopping = 1;
+    pthread_mutex_unlock(&lock);
+    if (is_ready(prices, why))
+        sleep(argc > 1 ? (unsigned)atoi(argv[1]) : 5);
+    /* 2. Finish the running requests, which can still use the pools. */
+    gossip_listener_close(listener);
+    gossip_packets_close(packets);
+    for (int i = 0; i < THREADS; i++)
+        pthread_join(threads[i], NULL);
+    /* 3. Leave, which saves the map. */
+    if (gossip_leave(node, LEAVE_MS, &error) != GOSSIP_OK)
+        errx(1, "%s", gossip_error_message(error));
+    gossip_free(node);
+}

@@ -1,0 +1,224 @@
+//! Uses every feature of `examples/c/daemon.c`, as its clients and its operator would.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpStream, UdpSocket};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use crate::support::chatter::WorkerHost;
+use crate::support::run;
+
+const DEADLINE: Duration = Duration::from_secs(30);
+
+/// The compiled example, and the variables of its sanitizer.
+pub(crate) struct Program<'a> {
+    pub(crate) path: &'a Path,
+    pub(crate) variables: &'a [(&'a str, &'a str)],
+}
+
+struct Daemon {
+    child: Child,
+    log: Receiver<String>,
+}
+
+impl Program<'_> {
+    fn start(&self, host: &WorkerHost, drain_seconds: &str, variables: &[(&str, &str)]) -> Daemon {
+        let mut command = host.command(self.path, "daemon");
+        command.arg(drain_seconds).envs(self.variables.iter().chain(variables).copied());
+        let mut child = command.stderr(Stdio::piped()).spawn().expect("it starts");
+        let (lines, log) = channel();
+        let stderr = BufReader::new(child.stderr.take().expect("it logs"));
+        thread::spawn(move || stderr.lines().map_while(Result::ok).try_for_each(|line| lines.send(line)));
+        Daemon { child, log }
+    }
+
+    /// Two copies serve, and one of them stops while it has a client.
+    pub(crate) fn serves_and_stops_in_order(&self) {
+        let host = WorkerHost::new();
+        let first = self.start(&host, "2", &[]);
+        let addr = &first.logs("up: ");
+        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
+        let second = self.start(&host, "0", &[]);
+        let other = &second.logs("up: ");
+        assert_eq!(&first.logs("up: "), other);
+        wait_until("the second is ready", || http(other, "/readyz").0 == 200);
+
+        let items: Vec<_> = (0..20).map(|number| format!("tea{number}")).collect();
+        let script = gossip_core::connect("shop", &[("bind_port", "0"), ("seeds", addr)], DEADLINE).unwrap();
+        for item in &items {
+            script.put(item, b"3.50", Default::default()).unwrap();
+        }
+        script.disconnect(DEADLINE).unwrap();
+        let has_prices =
+            |addr| items.iter().all(|item| ask(addr, &format!("price {item}\n")) == "200 3.50\n");
+        wait_until("both have the prices", || has_prices(addr) && has_prices(other));
+
+        let silent = connect(addr);
+        let slow: Vec<_> = (0..50).map(|_| send(addr, "GET /price/")).collect();
+        assert_eq!(http(addr, "/price/tea0"), (200, "3.50".to_owned()));
+        assert_eq!(ask(addr, "price coffee\n"), "404 \n");
+        assert_eq!(ask(addr, "nonsense\n"), "400 \n");
+        assert_eq!(datagram(addr, &["nonsense", "view tea0", "price tea0\n"]), "200 3.50\n");
+        let metrics = http(addr, "/metrics").1;
+        for worker in [addr, other] {
+            let label = format!("worker=\"{}\"", worker.rsplit_once(':').expect("it has a port").1);
+            assert!(metrics.contains(&label), "{label} is not in {metrics}");
+        }
+        // They still wait, so the requests above weren't served after their deadline.
+        for mut client in slow {
+            client.write_all(b"tea0 HTTP/1.1\r\n\r\n").expect("it reads");
+            assert!(response(client).ends_with("3.50"));
+        }
+        drop(silent);
+
+        // The second pool leads both copies to one owner.
+        let view = |addr, item: &str| http(addr, &format!("/view/{item}")).1.parse::<u32>().expect("a count");
+        wait_until("both count together", || {
+            items.iter().all(|item| view(addr, item) + 1 == view(other, item))
+        });
+
+        let mut running = send(addr, "view ");
+        first.gets_sigterm();
+        wait_until("the probe fails", || http(addr, "/readyz").0 == 503);
+        assert_eq!(ask(addr, "price tea0\n"), "200 3.50\n");
+        wait_until("the listener is closed", || ask(addr, "price tea0\n").is_empty());
+        running.write_all(b"tea0\n").expect("it reads");
+        assert!(response(running).starts_with("200 "));
+        first.ends_with(0);
+        while &second.logs("down: ") != addr {}
+        assert_eq!(ask(other, "price tea0\n"), "200 3.50\n");
+        second.gets_sigterm();
+        second.ends_with(0);
+    }
+
+    /// A client that never finishes its request doesn't keep the daemon from stopping.
+    pub(crate) fn stops_beside_a_stalled_client(&self) {
+        let daemon = self.start(&WorkerHost::new(), "0", &[]);
+        let addr = &daemon.logs("up: ");
+        let stalled = send(addr, "price ");
+        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
+
+        daemon.gets_sigterm();
+
+        daemon.ends_with(0);
+        assert_eq!(response(stalled), "");
+    }
+
+    /// It waits for a second host, which never starts.
+    pub(crate) fn stops_before_it_is_ready(&self) {
+        let (host, absent) = (WorkerHost::new(), WorkerHost::new());
+        let seeds = format!("{},{}", host.seed_port(), absent.seed_port());
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("daemon-{}", host.seed_port()));
+        fs::create_dir_all(&folder).expect("the folder can be made");
+        let file = folder.join("shop.map");
+        let file = file.to_str().expect("the path is text");
+        let variables = [("GOSSIP_SEEDS", &*seeds), ("GOSSIP_MIN_HOSTS", "2"), ("GOSSIP_MAP_FILE", file)];
+        // No load balancer uses it yet, so it doesn't wait for this hour.
+        let daemon = self.start(&host, "3600", &variables);
+        let addr = &daemon.logs("up: ");
+
+        let (status, why) = http(addr, "/readyz");
+        assert!(status == 503 && !why.is_empty(), "{status} {why}");
+        assert!(ask(addr, "price tea\n").starts_with("503 "));
+        assert!(http(addr, "/metrics").1.contains("gossip_pool_ready"));
+        daemon.gets_sigterm();
+        daemon.ends_with(0);
+        fs::remove_dir_all(folder).expect("the folder can be removed");
+    }
+
+    /// A misspelt variable is a warning in its log, and a wrong value an error.
+    pub(crate) fn reports_mistakes(&self) {
+        let warned = self.start(&WorkerHost::new(), "0", &[("GOSSIP_SEDS", "web1")]);
+        while !warned.logs("warn: ").contains("GOSSIP_SEDS") {}
+        warned.gets_sigterm();
+        warned.ends_with(0);
+
+        let failed = self.start(&WorkerHost::new(), "0", &[("GOSSIP_MIN_HOSTS", "many")]);
+        assert!(failed.logs("").contains("GOSSIP_MIN_HOSTS"));
+        failed.ends_with(1);
+    }
+}
+
+impl Daemon {
+    /// The rest of the next line that has this beginning.
+    fn logs(&self, beginning: &str) -> String {
+        let end = Instant::now() + DEADLINE;
+        loop {
+            let line = self.log.recv_timeout(end.saturating_duration_since(Instant::now()));
+            let line = line.unwrap_or_else(|_| panic!("it never logged {beginning:?}"));
+            eprintln!("{line}");
+            if let Some(rest) = line.strip_prefix(beginning) {
+                return rest.to_owned();
+            }
+        }
+    }
+
+    fn gets_sigterm(&self) {
+        run(Command::new("kill").arg(self.child.id().to_string()));
+    }
+
+    fn ends_with(mut self, code: i32) {
+        wait_until("it has ended", || self.child.try_wait().expect("it is a child").is_some());
+        let log: Vec<_> = self.log.iter().collect();
+        assert_eq!(self.child.wait().expect("it has ended").code(), Some(code), "{log:#?}");
+    }
+}
+
+impl Drop for Daemon {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+    }
+}
+
+fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    let end = Instant::now() + DEADLINE;
+    while !condition() {
+        assert!(Instant::now() < end, "timed out waiting until {what}");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+fn connect(addr: &str) -> TcpStream {
+    let client = TcpStream::connect(addr).expect("the port accepts");
+    client.set_read_timeout(Some(DEADLINE)).expect("it is a socket");
+    client
+}
+
+fn send(addr: &str, text: &str) -> TcpStream {
+    let mut client = connect(addr);
+    client.write_all(text.as_bytes()).expect("the socket has room");
+    client
+}
+
+/// Empty if the daemon has reset the connection.
+fn response(mut client: TcpStream) -> String {
+    let mut text = String::new();
+    let _ = client.read_to_string(&mut text);
+    text
+}
+
+fn ask(addr: &str, request: &str) -> String {
+    response(send(addr, request))
+}
+
+/// The status and the body.
+fn http(addr: &str, path: &str) -> (u16, String) {
+    let response = ask(addr, &format!("GET {path} HTTP/1.1\r\nHost: shop\r\n\r\n"));
+    let (head, body) = response.split_once("\r\n\r\n").unwrap_or_else(|| panic!("{path}: {response:?}"));
+    assert!(head.contains(&format!("Content-Length: {}\r\n", body.len())), "{head}");
+    (head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status"), body.to_owned())
+}
+
+/// The first reply to these datagrams.
+fn datagram(addr: &str, requests: &[&str]) -> String {
+    let (socket, mut reply) = (UdpSocket::bind("127.0.0.1:0").expect("there is a port"), [0; 100]);
+    socket.connect(addr).and_then(|()| socket.set_read_timeout(Some(DEADLINE))).expect("it is a socket");
+    for request in requests {
+        socket.send(request.as_bytes()).expect("it is sent");
+    }
+    let len = socket.recv(&mut reply).expect("it is answered");
+    String::from_utf8_lossy(&reply[..len]).into_owned()
+}
