@@ -81,6 +81,7 @@ def test_the_entry_point_is_the_same() -> None:
     ("arguments", "environ", "text"),
     [
         ([], {}, "the following arguments are required: COMMAND"),
+        (["doctor"], {}, "required: ADDR, as in: gossip doctor --app shop web2:7946"),
         (["agnet"], {}, "invalid choice: 'agnet'"),
         (["keys", "generate", "a\nb"], {}, "unrecognized arguments: a\\nb"),
         (["members", "--agent", "host:port"], {}, "endpoint 'host:port' must have a number as its port"),

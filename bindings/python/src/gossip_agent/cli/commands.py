@@ -249,11 +249,11 @@ def rotate(arguments: argparse.Namespace) -> int:
     if not is_whole:
         rest = "the members still accept the old key; to continue, run the command with a later --until, or without it"
     elif is_for_workers:
-        rest = "the workers that took part have saved it in their key files; give it to any without a file"
+        rest = "the workers that took part have saved it in their key files; only those without a file still need it"
     else:
         rest = (
             "the other agents have saved it in their key files, or have logged a warning;\n"
-            "give it to programs without an agent before their next start"
+            "other programs have saved it too if they have a key file, and otherwise need it for their next start"
         )
     return done(arguments, answer, f"{lines_of(answer['text'])}\nthe new key is {new}; {clean(kept)}\n{rest}")
 

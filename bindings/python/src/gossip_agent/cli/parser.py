@@ -64,8 +64,13 @@ class _Formatter(argparse.RawDescriptionHelpFormatter):
 class Parser(argparse.ArgumentParser):
     """Prints usage errors in the same form as other errors."""
 
+    example = ""
+    """A complete command line, which the error shows if a required argument is missing."""
+
     def error(self, message: str) -> NoReturn:
         """Prints one line that points to `--help`."""
+        if self.example and "arguments are required" in message:
+            message += f", as in: {self.example}"
         complain(f"{message}; see {self.prog} --help")
         self.exit(2)
 
@@ -430,6 +435,7 @@ def _add_doctor(commands: Any) -> None:
         "They work with any memberlist node and change nothing.",
         CLIENT | {DONE: "it found no problem", FAILED: "it found a problem, or the command failed"},
     )
+    doctor.example = "gossip doctor --app shop web2:7946"
     doctor.add_argument("to", metavar="ADDR", help="the name of a member, or an address")
     doctor.add_argument("--timeout", type=seconds, metavar="SECONDS", help="time per address, at most 15 (default: 5)")
     _add_target(doctor)
