@@ -18,6 +18,7 @@ PLAIN_WORDS = {
     " (`ProbeInterval` 1 s, `SuspicionMult` 4)": ", LAN defaults",
     "goes silent": "stops responding",
     " node: resident": " process: resident",
+    "accepted connection": "a connection on the shared port",
     "requests, 64 in flight": "calls, 64 at a time",
     BOTH_BUILDS: (
         "Rows with † use `make install OPTIMISE=1`, which compiles longer and runs faster. "
