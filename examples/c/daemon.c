@@ -97,7 +97,7 @@ static void serve_http(int fd, const char *path)
     free(metrics);
 }
 
-/* Serves one request: a line, or a GET of HTTP. A slow client holds one of the THREADS, for at most 10 s. */
+/* Serves one line, or one GET of HTTP. A slow client holds a thread for at most 10 s. Others wait if all are held. */
 static void serve_client(int fd)
 {
     const struct timeval patience = {.tv_sec = CLIENT_SECONDS};
