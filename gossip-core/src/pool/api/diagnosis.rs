@@ -125,7 +125,7 @@ named! {
         ItsCalls = 14 => "its_calls",
         /// Full TCP segments to the peer. The check is left out unless `talk` has passed.
         MtuOut = 15 => "mtu_out",
-        /// Full TCP segments from the peer, which Go nodes and versions before 0.1.3 can't be asked for.
+        /// Full TCP segments from the peer, which Go nodes can't be asked for.
         MtuIn = 16 => "mtu_in",
     }
 }

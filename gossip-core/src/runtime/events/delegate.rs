@@ -93,8 +93,8 @@ pub trait Delegate: Send + Sync {
     /// This node may have missed relayed broadcasts for good. Fetch any state that depends on them again.
     fn notify_broadcasts_lost(&self) {}
 
-    /// A migration has changed this node's keys, encryption or label. Save the new values (see
-    /// [`Pool::keys`](crate::Pool::keys)), or the node can't join after a restart.
+    /// A migration has changed this node's keys, encryption or label. A pool with a `key_file` has already saved its keys.
+    /// Save any other change (see [`Pool::keys`](crate::Pool::keys)), or the node can't join after a restart.
     fn notify_migrated(&self, migrated: &Migrated) {}
 
     /// The seeds of a [`Pool::add_seeds`](crate::Pool::add_seeds) have been tried; see
