@@ -33,9 +33,18 @@ pub(crate) fn uncancellable(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
     body: impl FnOnce() -> Result<(), Failure>,
 ) -> gossip_status_t {
+    report(err, poison_on_panic(body))
+}
+
+/// Writes `err`, and returns the status. `None` means a panic. All C functions share one copy of this code.
+#[inline(never)]
+fn report(
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+    result: Option<Result<(), Failure>>,
+) -> gossip_status_t {
     let panicked =
         || Err(Failure::new(GOSSIP_ERR_PANIC, "library panicked; see standard error for the message"));
-    let (status, object) = match poison_on_panic(body).unwrap_or_else(panicked) {
+    let (status, object) = match result.unwrap_or_else(panicked) {
         Ok(()) => (GOSSIP_OK, ptr::null_mut()),
         Err(failure) if err.is_none() => (failure.status, ptr::null_mut()),
         Err(failure) => (failure.status, Box::into_raw(Box::new(failure.into_object()))),

@@ -58,11 +58,13 @@ pub(crate) fn poison_on_panic<T>(body: impl FnOnce() -> T) -> Option<T> {
 }
 
 /// Returns how many flags belong to outer calls. It isn't generic, so that the C functions can share one copy.
+#[inline(never)]
 fn begin_call() -> usize {
     prevent_unload();
     with_in_use(|in_use| in_use.len()).unwrap_or(0)
 }
 
+#[inline(never)]
 fn end_call(outer: usize, has_panicked: bool) {
     with_in_use(|in_use| {
         if has_panicked {

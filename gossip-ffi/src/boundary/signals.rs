@@ -215,20 +215,26 @@ impl Drop for CallbackRun {
 ///
 /// Within a [`CallbackRun`], the mask stays for the next callback, which saves two system calls.
 pub(crate) fn with_callback_mask<T>(work: impl FnOnce() -> T) -> T {
+    let _single = set_callback_mask();
     // A child must not go on to answer a request, or to call `destroy`.
-    let work = || gossip_os::return_only_in_parent(work);
+    gossip_os::return_only_in_parent(work)
+}
+
+/// Outside a run, it begins and returns a run for a single callback.
+#[inline(never)]
+fn set_callback_mask() -> Option<CallbackRun> {
     let run = RUN.get();
     if matches!(run, Run::Masked { until, .. } if now() < until) {
-        return work();
+        return None;
     }
-    let _single = matches!(run, Run::Outside).then(CallbackRun::begin);
+    let single = matches!(run, Run::Outside).then(CallbackRun::begin);
     let masks = MASKS.get().filter(|masks| now() < masks.until).unwrap_or_else(Masks::now);
     MASKS.set(Some(masks));
     FORKED.set(Some(masks.forked));
     let replaced = replace_mask(&masks.running);
     let before = if let Run::Masked { before, .. } = run { before } else { replaced };
     RUN.set(Run::Masked { before, until: masks.until });
-    work()
+    single
 }
 
 impl Masks {
