@@ -72,7 +72,10 @@ macro_rules! choice {
 
 /// Every key of [`PoolConfig`] that has a text form, in the order of the manual. The
 /// id is given at construction; encryption keys and delegate have setters of their own.
-pub const KEYS: &[ConfigKey<PoolConfig>] = &[
+pub const KEYS: &[ConfigKey<PoolConfig>] = TABLE;
+
+/// A constant would be compiled again, with all its closures, wherever it is used.
+static TABLE: &[ConfigKey<PoolConfig>] = &[
     text!(name, 255, "name of this node in the pool, unique there. If empty: the name of the node"),
     ConfigKey {
         name: "framing",
