@@ -1,9 +1,21 @@
-//! Sorts and collects with little machine code, for work that isn't on the path of packets.
+//! Sorts, collects and prepares tasks with little machine code, for work that isn't on the path of packets.
 //!
 //! The standard library compiles its sorting algorithm again for each type and comparison, which adds 3 to 30 kB to the
 //! library each time. `collect` also sorts, if it builds a `BTreeSet` or a `BTreeMap`.
 
 use std::cmp::Ordering;
+#[cfg(feature = "net")]
+use std::pin::Pin;
+
+/// The result of [`task`].
+#[cfg(feature = "net")]
+pub(crate) type BoxedTask<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// Prepares a future for `spawn`. tokio adds about 9 kB for each type of future, and boxed ones share a type.
+#[cfg(feature = "net")]
+pub(crate) fn task<T>(future: impl Future<Output = T> + Send + 'static) -> BoxedTask<T> {
+    Box::pin(future)
+}
 
 /// A stable sort, like `slice::sort_by_key`. It allocates one index for each item.
 pub(crate) fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {

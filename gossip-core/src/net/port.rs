@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tracing::warn;
 
+use crate::base::compact;
 use crate::base::ids::PoolId;
 use crate::mux::foreign;
 use crate::mux::listener::ListenerName;
@@ -260,15 +261,15 @@ impl Port {
                 let loops = self.loops(clock, accepting);
                 let mut running = JoinSet::new();
                 loops.spawn(bound, &self.destinations, &mut running).inspect_err(|_| self.release())?;
-                running.spawn(self.scope.clone().run(loops.sniffer.shed_regularly()));
+                running.spawn(self.scope.clone().run_boxed(loops.sniffer.shed_regularly()));
                 let (stop, stopped) = watch::channel(());
                 let seed_port = self.seed_addrs.as_ref().map(|wanted| {
                     let loops = Loops { is_seed_port: true, ..loops };
                     let (sender, recv_buffer) = (self.seed_sender.clone(), self.config.udp_recv_buffer);
                     let port = SeedPort::new(loops, wanted.subscribe(), sender, recv_buffer);
-                    handle.spawn(self.scope.clone().run(port.run(stopped.clone())))
+                    handle.spawn(self.scope.clone().run_boxed(port.run(stopped.clone())))
                 });
-                handle.spawn(run(running, seed_port, stopped, ending));
+                handle.spawn(compact::task(run(running, seed_port, stopped, ending)));
                 *state = PortState::Running { _stop: stop, accepts: Some(accepts), kept: None };
                 Ok(())
             }

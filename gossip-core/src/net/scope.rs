@@ -13,9 +13,11 @@ use std::task::{Context, Poll};
 
 use arc_swap::ArcSwapOption;
 use pin_project_lite::pin_project;
+use tracing::dispatcher::DefaultGuard;
 use tracing::subscriber::NoSubscriber;
 use tracing::{Dispatch, Span, callsite, dispatcher, error_span};
 
+use crate::base::compact::{self, BoxedTask};
 use crate::base::ids::PoolId;
 use crate::base::name::NodeName;
 
@@ -97,17 +99,27 @@ impl Scope {
     /// `action` must not call the application, which has its own log.
     pub fn enter<T>(&self, action: impl FnOnce() -> T) -> T {
         let _span = self.span.enter();
-        let Some(sink) = self.sink.load_full() else { return action() };
-        let _outer = Outer(POOL.replace(self.pool));
-        if sink.is_fallback && !needs_fallback() {
-            return action();
-        }
-        dispatcher::with_default(&sink.dispatch, action)
+        let sink = self.sink.load_full();
+        let _selected = sink.as_deref().map(|sink| self.select(sink));
+        // A second call of `action` would let the compiler copy the whole task.
+        action()
+    }
+
+    /// Sends the log of this thread to `sink` until the result is dropped.
+    fn select(&self, sink: &NodeSink) -> (Option<DefaultGuard>, Outer) {
+        let outer = Outer(POOL.replace(self.pool));
+        let is_needed = !sink.is_fallback || needs_fallback();
+        (is_needed.then(|| dispatcher::set_default(&sink.dispatch)), outer)
     }
 
     /// Runs a task.
     pub fn run<F: Future>(self, task: F) -> Scoped<F> {
         Scoped { scope: self, task }
+    }
+
+    /// Like `run`, with less machine code, for a task that isn't on the path of packets.
+    pub(crate) fn run_boxed(self, task: impl Future<Output = ()> + Send + 'static) -> BoxedTask<()> {
+        compact::task(self.run(task))
     }
 }
 

@@ -23,7 +23,7 @@ impl Driver {
         let lookup = self.shared.lookup();
         let seeds = self.core.machine.config().seeds.clone();
         let is_alone = self.core.machine.members().filter(|member| member.state.is_live()).count() <= 1;
-        tokio::spawn(self.shared.resources.scope.clone().run(async move {
+        tokio::spawn(self.shared.resources.scope.clone().run_boxed(async move {
             let driver = inputs.clone();
             let report = move |some| _ = driver.send(Input::Seeds(some));
             let begin = |seeds| lookup.seeds_in_background(seeds, report.clone());

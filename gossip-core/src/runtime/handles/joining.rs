@@ -136,7 +136,7 @@ immediate!(
         // Nothing waits for this command, so its number doesn't matter.
         let expect_seeds = Command::Machine(Box::new(move |machine, now| machine.expect_seeds(now, &added)));
         self.0.send(Input::Command(CallId(0), expect_seeds))?;
-        self.0.runtime()?.spawn(self.0.resources.scope.clone().run(async move {
+        self.0.runtime()?.spawn(self.0.resources.scope.clone().run_boxed(async move {
             let timeout = PoolCore::added_seeds_timeout(pool.config().tcp_timeout);
             let tried = match pool.join_after(leaves, seeds.clone(), timeout).await {
                 Ok(joined) => joined,

@@ -1,6 +1,6 @@
 //! Resolves the names of seeds and members.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::mem;
 use std::net::SocketAddr;
@@ -15,6 +15,7 @@ use crate::base::addr::Target;
 use crate::base::compact;
 use crate::base::endpoint::Endpoint;
 use crate::base::rng::Rng;
+use crate::base::small_map::SmallMap;
 use crate::net::address::resolve::{resolve, resolve_in_background};
 use crate::net::error::NetError;
 use crate::pool::api::joined::Joined;
@@ -70,16 +71,16 @@ impl Lookup {
         for (index, seed) in seeds.iter().cloned().enumerate() {
             let dns_config = self.dns_config.clone();
             let member = if by_name { self.member(&seed) } else { None };
-            tasks.spawn(async move {
+            tasks.spawn(compact::task(async move {
                 // Leave time to reach the member.
                 let timeout = if member.is_some() { LOOKUP_GRACE.min(timeout / 2) } else { timeout };
                 let result = resolve(&seed, default_port, dns_config.as_deref(), timeout).await;
                 let to_member =
                     |error| member.map(|member| vec![member]).ok_or_else(|| unresolved(seed, &error));
                 (index, result.or_else(to_member))
-            });
+            }));
         }
-        let open = compact::collect(seeds.into_iter().enumerate());
+        let open = seeds.into_iter().enumerate().collect();
         Lookups { tasks, open, results: Vec::new(), resolved: Resolved::default() }
     }
 
@@ -100,12 +101,12 @@ impl Lookup {
                     on_partial(some.partial());
                 }
             };
-            tasks.spawn(async move {
+            tasks.spawn(compact::task(async move {
                 let result = resolve_in_background(&seed, port, dns_config.as_deref(), report).await;
                 (index, result.map_err(|error| unresolved(seed, &error)))
-            });
+            }));
         }
-        let open = compact::collect(seeds.into_iter().enumerate());
+        let open = seeds.into_iter().enumerate().collect();
         Lookups { tasks, open, results: Vec::new(), resolved: Resolved::default() }
     }
 }
@@ -115,7 +116,7 @@ impl Lookup {
 pub(crate) struct Lookups {
     tasks: JoinSet<SeedResult>,
     /// Seeds whose task has not ended, by index.
-    open: BTreeMap<usize, String>,
+    open: SmallMap<usize, String>,
     /// Results that are not in `resolved` yet.
     results: Vec<SeedResult>,
     pub(crate) resolved: Resolved,

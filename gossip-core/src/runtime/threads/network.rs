@@ -14,6 +14,7 @@ use crossbeam_channel::{Receiver, bounded};
 use gossip_os::{TaskId, open_runtime, stack_size};
 use tokio::runtime::{Builder, Runtime};
 
+use crate::base::compact;
 use crate::net::wait::readable::readable;
 
 /// Events per poll. tokio's default of 1024 would cost each node 12 KiB.
@@ -52,10 +53,10 @@ pub(crate) fn start(threads: usize) -> io::Result<Runtime> {
     };
     let (runtime, descriptors) = open_runtime(make, watch)?;
     // The runtime drops its tasks before it closes its descriptors.
-    runtime.spawn(async move {
+    runtime.spawn(compact::task(async move {
         let _descriptors = descriptors;
         pending::<()>().await;
-    });
+    }));
     Ok(runtime)
 }
 
