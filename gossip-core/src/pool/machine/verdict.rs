@@ -1,27 +1,31 @@
 //! Decides when a node may serve. [`decide`] is a pure function; `readiness.rs` gathers its facts and acts on its result.
 //!
-//! | a node may serve when | result | a later wait |
-//! | --- | --- | --- |
-//! | it has joined a member, has the whole map, has met its [minimums](super::minimums), and its name is free | `Joined` | ends at once |
-//! | a wait ends, and only the further joins of a load balancer are missing | `Joined` | ends at once |
-//! | it is a worker, and has no other node to wait for | `BeginPool` | ends at once |
-//! | it is a worker, and the deciding wait ends without an [`Obstacle`] | `BeginPool` | ends at once |
-//! | it isn't a worker, and any wait ends without an obstacle | `Alone` | starts afresh, and can end as *incomplete* |
-//! | it has no seeds, runs no join and expects no members | [`Facts::has_no_pool`] | decides by the rows above |
+//! | a node may serve when | step | a wait reports | a later wait |
+//! | --- | --- | --- | --- |
+//! | it has joined a member, has the whole map, has met its [minimums](super::minimums), and its name is free | `Joined` | *joined* | ends at once |
+//! | a wait ends, and only the further joins of a load balancer are missing | `Joined` | *joined* | ends at once |
+//! | it is a worker, and has no other node to wait for | `BeginPool` | *alone* | ends at once |
+//! | it is a worker, and the deciding wait ends without an [`Obstacle`] | `BeginPool` | *alone* | ends at once |
+//! | it isn't a worker, and any wait ends without an obstacle | `Alone` | *alone* | starts afresh |
+//! | it has no seeds, no running join and no minimums, and is a founder or has no obstacle | none: see [`Facts::has_no_pool`] | *alone*, at once if there is no obstacle | starts afresh |
 //!
-//! The node's *own wait* begins at its start, and runs for `ready_timeout`. It is prolonged until the node may serve.
-//! While it runs, it is a worker's only deciding wait, because any request handler may wait with a short timeout.
-//! A worker's last condition is always that it has read its host's map file a second time.
+//! Every other wait that ends reports *incomplete*. A worker's step also waits for the second read of its host's map file.
 //!
-//! A service may serve when it is alone, or no pool could ever begin. But any evidence of other members is an obstacle.
-//! If a node counted as alone because the pool refuses it, a rolling update would replace all copies that have the map.
+//! A node with seeds or minimums has its *own wait*, which runs for `ready_timeout` unless that is zero. An obstacle prolongs
+//! it by a second at a time. While it runs, it is a worker's only deciding wait, because any request handler may wait briefly.
+//!
+//! A node must be able to serve alone, or no pool could ever begin. So a silent seed is no obstacle, but any evidence of
+//! other members is one. If a node that the pool refuses counted as alone, a rolling update would replace all copies that
+//! have the map.
+//!
+//! The doubts of `parts/rejoin/outlook.rs` act only through the map: `parts/map/loaded.rs` says when they keep it incomplete.
 
 #[cfg(test)]
 mod tests;
 
 use crate::base::ids::TaskId;
 use crate::pool::context::Neighbourhood;
-use crate::pool::parts::map::{FileRead, MapProgress};
+use crate::pool::parts::map::{MapProgress, SecondRead};
 
 /// The state of a node that isn't ready for good.
 #[derive(Debug, Clone, Copy)]
@@ -38,7 +42,7 @@ pub(super) struct Facts {
     /// A seed or a neighbour may be another node, or its first attempt hasn't ended.
     pub(super) expects_others: bool,
     pub(super) is_founder: bool,
-    /// Another node has responded or is lost, and isn't known to have left.
+    /// A seed has responded and hasn't left since, or a node that isn't a founder has lost members.
     pub(super) has_met_others: bool,
     pub(super) has_peers: bool,
     pub(super) join: Join,
@@ -52,12 +56,12 @@ pub(super) struct Facts {
     pub(super) lacks_hosts: bool,
     pub(super) map: MapProgress,
     pub(super) lacks_room: bool,
-    pub(super) file: FileRead,
+    pub(super) file: SecondRead,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Join {
-    /// No join has brought the state of another member.
+    /// No join has brought the state of another member, or the node needs a further one.
     None,
     /// One has, but its members are still being checked or have all left, or the outlook withholds the map.
     Unsettled,
@@ -73,7 +77,8 @@ pub(super) enum Balancers {
 }
 
 /// Members don't tell a node that they refuse its name. It sees that in the states of its joins, which list the name at
-/// another address, and checks that address as they do. The claims of the node there don't count: they may refuse that one.
+/// another address, and checks that address as they do. That node's own claims don't count, because it may be the one
+/// that the members refuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Name {
     Free,
@@ -121,7 +126,7 @@ pub(super) enum Occasion {
 pub(super) enum Step {
     Wait,
     JoinAgain,
-    /// The node ends its load, and decides again.
+    /// The node ends its load if a ready member has supplied the map, and decides again without this step.
     EndLoad,
     /// The node begins the second read of its file, and decides again.
     ReadFile,
@@ -149,12 +154,16 @@ pub(super) fn decide(facts: &Facts, occasion: Occasion) -> Step {
 fn after_input(facts: &Facts) -> Step {
     if facts.is_worker && !facts.is_leaving {
         // With no neighbour left, the file is final, and can be read while the seeds are tried.
-        if facts.neighbours == Neighbourhood::Empty && facts.file == FileRead::Planned {
+        if facts.neighbours == Neighbourhood::Empty && facts.file == SecondRead::Planned {
             return Step::ReadFile;
         }
         // Until its program waits, a worker without seeds may still be given some.
         let has_begun = facts.has_seeds || facts.is_awaited;
-        if has_begun && !facts.expects_others && !facts.runs_join && facts.meets_demands() && facts.has_map()
+        if has_begun
+            && !facts.expects_others
+            && !facts.runs_join
+            && facts.has_minimums_and_name()
+            && facts.has_map()
         {
             return facts.after_file(Step::BeginPool, Step::Wait);
         }
@@ -172,10 +181,10 @@ fn after_input(facts: &Facts) -> Step {
 fn at_end_of_wait(facts: &Facts, id: TaskId) -> Step {
     // A seed behind NAT looks like a balancer. If it is distant, the further joins take seconds, and each prolongs the load.
     if facts.balancers != Balancers::None && facts.has_joined() {
-        if facts.map == MapProgress::Confirmed && facts.has_joined_only_balancers {
+        if facts.has_joined_only_balancers && !facts.has_map() {
             return Step::EndLoad;
         }
-        if facts.has_map() && facts.file != FileRead::Running {
+        if facts.has_map() && matches!(facts.file, SecondRead::Planned | SecondRead::Needless) {
             return facts.after_file(Step::Joined, Step::Wait);
         }
     }
@@ -194,14 +203,14 @@ impl Facts {
         self.has_seeds || self.runs_join
     }
 
-    fn meets_demands(&self) -> bool {
+    fn has_minimums_and_name(&self) -> bool {
         !self.lacks_hosts
             && matches!(self.min_members, MinMembers::Unset | MinMembers::Met)
             && self.name == Name::Free
     }
 
     fn has_joined(&self) -> bool {
-        self.join == Join::Settled && self.meets_demands()
+        self.join == Join::Settled && self.has_minimums_and_name()
     }
 
     fn has_map(&self) -> bool {
@@ -210,22 +219,24 @@ impl Facts {
 
     fn after_file(&self, serve: Step, meanwhile: Step) -> Step {
         match self.file {
-            FileRead::Planned => Step::ReadFile,
-            FileRead::Running => meanwhile,
-            FileRead::Done => serve,
+            SecondRead::Planned => Step::ReadFile,
+            SecondRead::Due | SecondRead::Running | SecondRead::Merging => meanwhile,
+            SecondRead::Needless => serve,
         }
     }
 
     /// Whether the node may serve without any wait.
     pub(super) fn has_no_pool(&self) -> bool {
-        let expects_members = self.min_members != MinMembers::Unset || self.lacks_hosts;
-        !expects_members && !self.is_joining() && (self.is_founder || self.obstacle().is_none())
+        // A founder never lacks hosts.
+        self.min_members == MinMembers::Unset
+            && !self.is_joining()
+            && (self.is_founder || self.obstacle().is_none())
     }
 
     pub(super) fn obstacle(&self) -> Option<Obstacle> {
-        let has_part =
-            matches!(self.map, MapProgress::Partial | MapProgress::Confirmed | MapProgress::Stranded);
+        let has_part = matches!(self.map, MapProgress::Partial | MapProgress::Stranded);
         let may_lose_map = self.neighbours == Neighbourhood::Silent && self.map != MapProgress::Unused;
+        // The first that applies is the one that operators see.
         Some(match self.refusal {
             _ if self.lacks_room => Obstacle::MapTooLarge,
             _ if self.name != Name::Free => Obstacle::NameConflict,

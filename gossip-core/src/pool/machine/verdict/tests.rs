@@ -16,12 +16,9 @@ fn any_facts(choose: &mut Choices) -> Facts {
     } else {
         &[Near::Empty]
     });
-    let map =
-        choose.of(&[Map::Unused, Map::Missing, Map::Partial, Map::Confirmed, Map::Stranded, Map::Loaded]);
-    let refusal = choose.of(match (neighbours, map) {
-        (Near::Refusing, Map::Unused | Map::Missing | Map::Partial | Map::Stranded | Map::Loaded) => {
-            &[None, Some(RefusedBy::Node), Some(RefusedBy::OtherApplication)]
-        }
+    let map = choose.of(&[Map::Unused, Map::Missing, Map::Partial, Map::Stranded, Map::Loaded]);
+    let refusal = choose.of(match neighbours {
+        Near::Refusing => &[None, Some(RefusedBy::Node), Some(RefusedBy::OtherApplication)],
         _ => &[None, Some(RefusedBy::Node)],
     });
     let lacks_hosts = choose.flag();
@@ -45,12 +42,7 @@ fn any_facts(choose: &mut Choices) -> Facts {
         (false, true, None),
         (false, true, Some(OWN)),
     ]);
-    let (balancers, has_joined_only_balancers) = choose.of(&[
-        (Balancers::None, false),
-        (Balancers::Due, false),
-        (Balancers::Due, true),
-        (Balancers::Done, true),
-    ]);
+    let balancers = choose.of(&[Balancers::None, Balancers::Due, Balancers::Done]);
     let has_file = is_worker && map != Map::Unused;
     Facts {
         is_worker,
@@ -59,13 +51,13 @@ fn any_facts(choose: &mut Choices) -> Facts {
         runs_join: choose.flag(),
         is_awaited,
         own_wait,
-        expects_others: neighbours != Near::Empty || refusal.is_some() || choose.flag(),
-        is_founder: choose.flag(),
-        has_met_others: has_peers || choose.flag(),
+        expects_others: neighbours != Near::Empty || choose.flag(),
+        is_founder: !lacks_hosts && choose.flag(),
+        has_met_others: choose.flag(),
         has_peers,
         join,
         balancers,
-        has_joined_only_balancers,
+        has_joined_only_balancers: balancers != Balancers::None && choose.flag(),
         neighbours,
         name: choose.of(&[Name::Free, Name::Checking, Name::InUse]),
         refusal,
@@ -74,9 +66,9 @@ fn any_facts(choose: &mut Choices) -> Facts {
         map,
         lacks_room: matches!(map, Map::Missing | Map::Partial | Map::Stranded) && choose.flag(),
         file: choose.of(if has_file {
-            &[FileRead::Planned, FileRead::Running, FileRead::Done]
+            &[SecondRead::Planned, SecondRead::Running, SecondRead::Needless]
         } else {
-            &[FileRead::Done]
+            &[SecondRead::Needless]
         }),
     }
 }
@@ -120,8 +112,8 @@ fn nothing_serves_while_a_minimum_is_unmet() {
 }
 
 #[test]
-fn nothing_serves_before_the_file_has_been_read() {
-    always(|facts, _, step| serves(step).then_some(facts.file == FileRead::Done));
+fn no_step_serves_before_the_file_has_been_read() {
+    always(|facts, _, step| serves(step).then_some(facts.file == SecondRead::Needless));
 }
 
 #[test]
@@ -135,14 +127,12 @@ fn a_node_has_joined_only_with_a_member_the_whole_map_and_its_name() {
 #[test]
 fn only_a_founder_serves_alone_despite_a_refusal_a_namesake_or_a_part_of_the_map() {
     always(|facts, _, step| {
-        let has_part =
-            matches!(facts.map, MapProgress::Partial | MapProgress::Confirmed | MapProgress::Stranded);
+        let has_part = matches!(facts.map, MapProgress::Partial | MapProgress::Stranded);
         let may_lose_map = facts.neighbours >= Neighbourhood::Silent && facts.map != MapProgress::Unused;
-        let has_evidence = facts.refusal.is_some()
-            || facts.name != Name::Free
-            || has_part
-            || facts.lacks_room
-            || may_lose_map;
+        // A worker that has resumed disregards the addresses that its program has joined.
+        let is_refused = facts.refusal.is_some() && facts.expects_others;
+        let has_evidence =
+            is_refused || facts.name != Name::Free || has_part || facts.lacks_room || may_lose_map;
         (has_evidence && !facts.is_founder)
             .then(|| !matches!(step, Step::BeginPool | Step::Alone(_)) && !facts.has_no_pool())
     });
@@ -181,8 +171,8 @@ fn a_wait_that_ends_gets_a_result_and_no_other_does() {
 #[test]
 fn a_step_that_decides_again_changes_the_fact_that_caused_it() {
     always(|facts, _, step| match step {
-        Step::ReadFile => Some(facts.file == FileRead::Planned),
-        Step::EndLoad => Some(facts.map == MapProgress::Confirmed),
+        Step::ReadFile => Some(facts.file == SecondRead::Planned),
+        Step::EndLoad => Some(facts.has_joined_only_balancers),
         _ => None,
     });
 }
@@ -201,7 +191,7 @@ fn a_node_that_has_everything_needs_no_wait_to_end() {
     always(|facts, occasion, step| {
         let has_everything = facts.join == Join::Settled
             && matches!(facts.min_members, MinMembers::Unset | MinMembers::Met)
-            && (facts.name, facts.map, facts.file) == (Name::Free, MapProgress::Loaded, FileRead::Done)
+            && (facts.name, facts.map, facts.file) == (Name::Free, MapProgress::Loaded, SecondRead::Needless)
             && facts.balancers != Balancers::Due;
         (has_everything && occasion == Occasion::Input).then(|| serves(step))
     });

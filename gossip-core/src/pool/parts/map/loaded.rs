@@ -14,7 +14,7 @@ pub(super) enum MapLoaded {
     /// It has all that some nodes have, but none of them was ready.
     Unconfirmed,
     Yes,
-    /// The last load has failed at this time, or the node has dropped entries until then.
+    /// Entries are missing since this time; see [`LoadEvent::Gap`].
     Partly(Time),
 }
 
@@ -26,7 +26,7 @@ pub(super) enum LoadEvent {
     Supplied,
     /// The load has ended, and its sources had only parts.
     OnlyParts,
-    /// The load has failed, or the map has room again after it has dropped entries.
+    /// The load has failed, or the map had to drop entries, and now has room to fetch them again.
     Gap,
     /// The node leaves during a load.
     Left,
@@ -42,9 +42,10 @@ pub(super) struct LoadFacts {
     pub(super) outlook: Outlook,
     pub(super) is_worker: bool,
     pub(super) is_loading: bool,
-    pub(super) has_peers: bool,
     /// A member has passed on doubts.
     pub(super) has_doubter: bool,
+    /// This fact and the next matter only for a node that has loaded nothing and expects no others.
+    pub(super) has_peers: bool,
     /// A wait for readiness is running.
     pub(super) is_awaited: bool,
 }

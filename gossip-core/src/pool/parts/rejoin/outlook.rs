@@ -1,8 +1,8 @@
 //! What the seeds and neighbours show about the rest of the pool. [`assess`] is a pure function; `evidence.rs` gathers its facts.
 //!
 //! A new node has *doubts* while there may be a pool that it hasn't reached. It stops waiting for a silent seed after
-//! [`SILENT_SEED_WAIT`], but no timeout ends the doubts that a refusal, a neighbour or `min_hosts` cause.
-//! A node that has found no other becomes a *founder*, and has no doubts from then on.
+//! [`SILENT_SEED_WAIT`], or a worker's shorter `ready_timeout`. No timeout ends the doubts that a refusal, a neighbour or
+//! `min_hosts` cause. A node that has found no other, and for which nothing waits, becomes a *founder*, which has no doubts.
 
 #[cfg(test)]
 mod tests;
@@ -75,9 +75,9 @@ pub(super) fn assess(previous: Assessment, facts: &SeedFacts) -> (Assessment, Ti
         || facts.neighbours != Neighbourhood::Empty
         || now < balanced_until;
 
-    let awaits_neighbours = facts.neighbours >= Neighbourhood::Silent;
+    let awaits_neighbours = matches!(facts.neighbours, Neighbourhood::Silent | Neighbourhood::Refusing);
     let withholds_map = facts.lacks_hosts || facts.neighbours == Neighbourhood::Refusing;
-    let is_held = facts.is_refused || facts.lacks_hosts || awaits_neighbours;
+    let has_lasting_doubts = facts.is_refused || facts.lacks_hosts || awaits_neighbours;
 
     let unknown_until = if lacks_addresses || facts.has_skipped_host {
         started + SILENT_SEED_WAIT
@@ -86,21 +86,22 @@ pub(super) fn assess(previous: Assessment, facts: &SeedFacts) -> (Assessment, Ti
     } else {
         Time::ZERO
     };
-    let silent_until = facts.silent_until.max(unknown_until).min(facts.deadline.unwrap_or(Time::FAR));
-    let doubts_end = silent_until.max(balanced_until);
+    let silence_ends = facts.silent_until.max(unknown_until).min(facts.deadline.unwrap_or(Time::FAR));
+    let doubts_end = silence_ends.max(balanced_until);
 
     let gives_up_at = if facts.was_reported_alone { started } else { started + SILENT_SEED_WAIT };
-    let gives_up = has_tried && now >= gives_up_at && !is_awaited && !is_held && !facts.knows_others;
+    let gives_up =
+        has_tried && now >= gives_up_at && !is_awaited && !has_lasting_doubts && !facts.knows_others;
     // A program that waits for the first time hasn't served yet, however long ago it started.
     let has_founded = gives_up || previous.has_founded && (facts.was_reported_alone || !is_awaited);
     let expects_pool =
         has_others || facts.has_configured_seeds || facts.began_with_neighbours || facts.lacks_hosts;
     let is_founder = has_founded || !expects_pool;
 
-    let is_settled = facts.is_ready_for_good || is_founder;
-    let doubts = if is_settled || !is_held && now >= doubts_end {
+    let is_sure = facts.is_ready_for_good || is_founder;
+    let doubts = if is_sure || !has_lasting_doubts && now >= doubts_end {
         Doubts::None
-    } else if is_worker && !is_held {
+    } else if is_worker && !has_lasting_doubts {
         Doubts::Shared
     } else {
         Doubts::Own
@@ -116,6 +117,6 @@ pub(super) fn assess(previous: Assessment, facts: &SeedFacts) -> (Assessment, Ti
         withholds_map,
         needs_witnesses,
     };
-    let changes = [doubts_end, balanced_until, gives_up_at].into_iter().filter(|at| *at > now && !is_settled);
+    let changes = [doubts_end, balanced_until, gives_up_at].into_iter().filter(|at| *at > now && !is_sure);
     (Assessment { outlook, has_founded }, changes.min().unwrap_or(Time::FAR))
 }

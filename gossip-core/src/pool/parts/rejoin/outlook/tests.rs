@@ -21,7 +21,7 @@ fn any_case(choose: &mut Choices) -> (Assessment, SeedFacts) {
     let facts = SeedFacts {
         is_worker,
         is_ready_for_good,
-        is_awaited: !is_ready_for_good && choose.flag(),
+        is_awaited: choose.flag(),
         was_reported_alone: choose.flag(),
         has_minimums,
         lacks_hosts: has_minimums && !is_ready_for_good && choose.flag(),
@@ -38,7 +38,7 @@ fn any_case(choose: &mut Choices) -> (Assessment, SeedFacts) {
         now: at(choose.of(&[101, 104, 108, 111, 113, 120])),
         started: at(100),
         silent_until: if has_other_seeds && choose.flag() { at(112) } else { Time::ZERO },
-        balanced_until: if has_other_seeds && choose.flag() { at(114) } else { Time::ZERO },
+        balanced_until: if choose.flag() { at(114) } else { Time::ZERO },
         deadline: (is_worker && choose.flag()).then(|| at(105)),
     };
     let (has_tried, has_founded) = choose.of(&[(false, false), (true, false), (true, true)]);
@@ -58,14 +58,14 @@ fn always(rule: impl Fn(Assessment, &SeedFacts, Assessment) -> Option<bool>) {
     assert!(applied > 0, "the rule never applies");
 }
 
-fn is_held(facts: &SeedFacts) -> bool {
+fn has_lasting_doubts(facts: &SeedFacts) -> bool {
     facts.is_refused || facts.lacks_hosts || facts.neighbours >= Neighbourhood::Silent
 }
 
 #[test]
 fn no_timeout_ends_the_doubts_about_a_refusal_a_neighbour_or_min_hosts() {
     always(|previous, facts, next| {
-        (is_held(facts) && !previous.has_founded && !facts.is_ready_for_good)
+        (has_lasting_doubts(facts) && !previous.has_founded && !facts.is_ready_for_good)
             .then_some(next.outlook.doubts == Doubts::Own && !next.outlook.is_founder)
     });
 }
@@ -73,7 +73,7 @@ fn no_timeout_ends_the_doubts_about_a_refusal_a_neighbour_or_min_hosts() {
 #[test]
 fn all_other_doubts_end() {
     always(|_, facts, next| {
-        (!is_held(facts) && facts.now == at(120)).then_some(next.outlook.doubts == Doubts::None)
+        (!has_lasting_doubts(facts) && facts.now == at(120)).then_some(next.outlook.doubts == Doubts::None)
     });
 }
 
