@@ -6,6 +6,7 @@
  * After SIGTERM it serves for 5 more seconds, or as many as its argument says. Allow it 30 s to stop. */
 #define _POSIX_C_SOURCE 200809L
 #include <err.h>
+#include <errno.h>
 #include <gossip/gossip.h>
 #include <pthread.h>
 #include <signal.h>
@@ -22,8 +23,9 @@ enum { THREADS = 256, CLIENT_SECONDS = 5, CALL_MS = 3000, LEAVE_MS = 5000, TEXT 
 static gossip_pool_t *prices, *views; /* views change often, so they get a pool without a map file */
 static gossip_listener_t *listener;
 static gossip_packets_t *packets;
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static int stopping; /* protected by `lock` */
+static int stopping, busy_threads; /* use them only through `add`, because C99 has no atomic_int */
+
+static int add(int *counter, int amount) { return __atomic_add_fetch(counter, amount, __ATOMIC_SEQ_CST); }
 
 static void on_log(void *log, const gossip_record_t *record)
 {
@@ -81,13 +83,10 @@ static void serve_http(int fd, const char *path)
 {
     char text[TEXT] = "", *metrics = strncmp(path, "metrics ", 8) == 0 ? malloc(METRICS) : NULL;
     int status;
-    pthread_mutex_lock(&lock);
-    const int is_stopping = stopping;
-    pthread_mutex_unlock(&lock);
     if (metrics)
         status = gossip_pool_host_metrics(prices, 1000, metrics, METRICS, NULL) == GOSSIP_OK ? 200 : 500;
     else if (strncmp(path, "readyz ", 7) == 0)
-        status = !is_stopping && is_ready(prices, text) && is_ready(views, text) ? 200 : 503;
+        status = !add(&stopping, 0) && is_ready(prices, text) && is_ready(views, text) ? 200 : 503;
     else
         status = answer(path, text);
     const char *body = metrics && status == 200 ? metrics : text;
@@ -97,20 +96,21 @@ static void serve_http(int fd, const char *path)
     free(metrics);
 }
 
-/* Serves one line, or one GET of HTTP. A slow client holds a thread for at most 10 s. Others wait if all are held. */
+/* Serves one line, or one GET of HTTP. A client has 5 s to send it, but only two reads if no other thread is free. */
 static void serve_client(int fd)
 {
-    const struct timeval patience = {.tv_sec = CLIENT_SECONDS};
+    const struct timeval per_read = {.tv_usec = 100000}, per_send = {.tv_sec = CLIENT_SECONDS};
     const time_t deadline = time(NULL) + CLIENT_SECONDS;
     char request[8192] = "", text[TEXT] = "";
-    size_t len = 0;
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-    while (!strstr(request, strncmp(request, "GET /", 5) == 0 ? "\r\n\r\n" : "\n")) {
-        const ssize_t got = recv(fd, request + len, sizeof request - 1 - len, 0);
-        if (got <= 0 || time(NULL) > deadline)
+    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &per_read, sizeof per_read);
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &per_send, sizeof per_send);
+    for (size_t len = 0, reads = 0; !strstr(request, strncmp(request, "GET /", 5) ? "\n" : "\r\n\r\n"); reads++) {
+        if (time(NULL) > deadline || (reads >= 2 && add(&busy_threads, 0) == THREADS - 1))
             return;
-        len += (size_t)got;
+        const ssize_t got = recv(fd, request + len, sizeof request - 1 - len, 0);
+        if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR))
+            return;
+        len += got > 0 ? (size_t)got : 0;
     }
     if (strncmp(request, "GET /", 5) == 0)
         serve_http(fd, request + 5);
@@ -122,7 +122,9 @@ static void *serve_tcp(void *unused)
 {
     gossip_fd_t fd;
     while (gossip_listener_accept(listener, -1, 0, &fd, NULL) == GOSSIP_OK) {
+        add(&busy_threads, 1);
         serve_client(fd);
+        add(&busy_threads, -1);
         close(fd);
     }
     return unused;
@@ -156,7 +158,6 @@ int main(int argc, char **argv)
     sigset_t stop;
     char why[TEXT];
     int number;
-
     signal(SIGPIPE, SIG_IGN);
     sigemptyset(&stop); /* block the signals before any thread starts */
     sigaddset(&stop, SIGTERM);
@@ -183,9 +184,7 @@ int main(int argc, char **argv)
 
     sigwait(&stop, &number);
     /* 1. Fail the probe, and keep serving until the load balancers have noticed. */
-    pthread_mutex_lock(&lock);
-    stopping = 1;
-    pthread_mutex_unlock(&lock);
+    add(&stopping, 1);
     if (is_ready(prices, why))
         sleep(argc > 1 ? (unsigned)atoi(argv[1]) : 5);
     /* 2. Finish the running requests, which can still use the pools. */
@@ -193,8 +192,9 @@ int main(int argc, char **argv)
     gossip_packets_close(packets);
     for (int i = 0; i < THREADS; i++)
         pthread_join(threads[i], NULL);
-    /* 3. Leave, which saves the map. */
-    if (gossip_leave(node, LEAVE_MS, &error) != GOSSIP_OK)
-        errx(1, "%s", gossip_error_message(error));
+    /* 3. Leave, which saves the map. Shut down even if that fails, so that the log is complete. */
+    const gossip_status_t status = gossip_leave(node, LEAVE_MS, &error);
     gossip_free(node);
+    if (status != GOSSIP_OK)
+        errx(1, "%s", gossip_error_message(error));
 }

@@ -205,6 +205,11 @@ fn the_daemon_stops_beside_a_stalled_client() {
 }
 
 #[test]
+fn the_daemon_answers_beside_many_stalled_clients() {
+    with_daemon(|daemon| daemon.answers_beside_many_stalled_clients());
+}
+
+#[test]
 fn the_daemon_stops_before_it_is_ready() {
     with_daemon(|daemon| daemon.stops_before_it_is_ready());
 }

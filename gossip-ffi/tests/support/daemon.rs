@@ -107,6 +107,22 @@ impl Program<'_> {
         assert_eq!(response(stalled), "");
     }
 
+    /// More clients stall than it has threads. The probe must not wait until their 5 s are over.
+    pub(crate) fn answers_beside_many_stalled_clients(&self) {
+        let daemon = self.start(&WorkerHost::new(), "0", &[]);
+        let addr = &daemon.logs("up: ");
+        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
+        let start = Instant::now();
+        let stalled: Vec<_> = (0..300).map(|_| send(addr, "GET /price/")).collect();
+
+        assert_eq!(http(addr, "/readyz").0, 200);
+
+        assert!(start.elapsed() < Duration::from_secs(4), "the probe took {:?}", start.elapsed());
+        drop(stalled);
+        daemon.gets_sigterm();
+        daemon.ends_with(0);
+    }
+
     /// It waits for a second host, which never starts.
     pub(crate) fn stops_before_it_is_ready(&self) {
         let (host, absent) = (WorkerHost::new(), WorkerHost::new());

@@ -111,6 +111,7 @@ impl Sanitizer {
         let daemon = Program { path, variables: &[self.options] };
         daemon.serves_and_stops_in_order();
         daemon.stops_beside_a_stalled_client();
+        daemon.answers_beside_many_stalled_clients();
         daemon.stops_before_it_is_ready();
         daemon.reports_mistakes();
     }
