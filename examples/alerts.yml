@@ -47,7 +47,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has lost members, which block a key rotation'
-          description: gossip members names them. If they will not return, run gossip forget.
+          description: gossip members names them. If they will not return, run gossip forget --app NAME HOST_IP.
       # A large map may be a minute old. If map_save_interval is above its default, add it to these 120 s. A restart
       # resets the age, so failed saves count too.
       - alert: GossipMapNotSaved
@@ -93,7 +93,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The probes of {{ $labels.instance }} fail'
-          description: This host is slow, or its network is bad. Run gossip doctor there.
+          description: This host is slow, or its network is bad. Run gossip doctor --app NAME OTHER_HOST:7946 there.
       - alert: GossipSuspected
         expr: sum without (worker) (rate(gossip_pool_refutations_total[3m])) > 0
         for: 10m
