@@ -128,7 +128,7 @@
 
 #define GOSSIP_VERSION_MAJOR 0
 #define GOSSIP_VERSION_MINOR 1
-#define GOSSIP_VERSION_PATCH 7
+#define GOSSIP_VERSION_PATCH 8
 
 /* Marks results that must be checked. */
 #if defined(__GNUC__)
