@@ -82,8 +82,13 @@ fn two_new_nodes_join_when_their_doubts_about_a_silent_seed_end() {
         let new = world.spawn(2, &node(&["service", SILENT]));
         world.set_dns("service", &new);
         let other = world.begin_task(new[1], Task::Ready, Some(LONG)).unwrap();
+        let begun = world.now();
 
-        assert_wait(world, new[0], LONG, Readiness::Joined, 10);
+        assert_eq!(wait(world, new[0], LONG), Readiness::Joined);
+
+        // Each has passed its doubts on to the other, where they take a few comparisons to fade.
+        let took = world.now().since(begun);
+        assert!((SECOND * 10..SECOND * 11).contains(&took), "the wait took {took:?}");
         world.run_until(SECOND / 2, |world| world.outcome(new[1], other).is_some());
         assert_eq!(world.outcome(new[1], other).and_then(Readiness::of), Some(Readiness::Joined));
     });
