@@ -115,8 +115,11 @@ fn the_programs_subscriber_gets_the_log_of_the_application_and_of_nodes_without_
         assert!(enough, "{parts:?} not {count} times in {:#?}", program.lines.lock().unwrap());
     };
 
-    // This node started before there was a subscriber.
-    early_pool.add_key(gossip_core::Key::new(&[7; 16]).unwrap()).unwrap();
+    // This node started before there was a subscriber. If its first turn is still running, that turn logs as before.
+    eventually(|| {
+        early_pool.add_key(gossip_core::Key::new(&[7; 16]).unwrap()).unwrap();
+        heard(&["keyring changed"]) > 0
+    });
     expect(&["keyring changed"], 1);
 
     let loud = started("loud", |_| {});

@@ -1,5 +1,7 @@
 //! Uses every feature of `examples/c/daemon.c`, as its clients and its operator would.
 
+#![allow(clippy::disallowed_methods, reason = "tests read the clock")]
+
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpStream, UdpSocket};
 use std::path::Path;
@@ -38,7 +40,7 @@ impl Program<'_> {
     /// Two copies serve, and one of them stops while it has a client.
     pub(crate) fn serves_and_stops_in_order(&self) {
         let host = WorkerHost::new();
-        let first = self.start(&host, "2", &[]);
+        let first = self.start(&host, "3", &[]);
         let addr = &first.logs("up: ");
         wait_until("it is ready", || http(addr, "/readyz").0 == 200);
         let second = self.start(&host, "0", &[]);
@@ -80,13 +82,22 @@ impl Program<'_> {
             items.iter().all(|item| view(addr, item) + 1 == view(other, item))
         });
 
-        let mut running = send(addr, "view ");
         first.gets_sigterm();
         wait_until("the probe fails", || http(addr, "/readyz").0 == 503);
-        assert_eq!(ask(addr, "price tea0\n"), "200 3.50\n");
-        wait_until("the listener is closed", || ask(addr, "price tea0\n").is_empty());
+        // A client has only 5 s for its request, so the test keeps the last one that the daemon has accepted.
+        let mut running = None;
+        wait_until("the listener is closed", || {
+            let client = send(addr, "view ");
+            let is_open = ask(addr, "price tea0\n") == "200 3.50\n";
+            if is_open {
+                running = Some(client);
+            }
+            !is_open
+        });
+        let mut running = running.expect("it serves after the probe has failed");
         running.write_all(b"tea0\n").expect("it reads");
-        assert!(response(running).starts_with("200 "));
+        let reply = response(running);
+        assert!(reply.starts_with("200 "), "{reply:?}");
         first.ends_with(0);
         while &second.logs("down: ") != addr {}
         assert_eq!(ask(other, "price tea0\n"), "200 3.50\n");

@@ -4,7 +4,7 @@ use std::net::UdpSocket;
 
 use gossip_core::wire::encode::encode_crashed;
 use gossip_core::wire::message::Dead;
-use gossip_interop::{Release, RustNode, bare, eventually, know, meet, memberlist_or_skip};
+use gossip_interop::{DEADLINE, Event, Release, RustNode, bare, eventually, know, meet, memberlist_or_skip};
 
 #[test]
 fn a_go_member_accepts_the_report_of_a_crash() {
@@ -25,6 +25,7 @@ fn a_go_member_accepts_the_report_of_a_crash() {
         encode_crashed(&dead, 7, &mut report);
         UdpSocket::bind("127.0.0.1:0").unwrap().send_to(&report, go.addr()).unwrap();
 
-        go.wait_gone("victim");
+        // The victim refutes the report, so the Go member may list it again a moment later.
+        go.expect(DEADLINE, |event| matches!(event, Event::Leave(member) if member.name == "victim"));
     }
 }
