@@ -123,9 +123,19 @@ def await_line(mistake: Mistake, workers: list[Process]) -> None:
 
 
 def mistakes_in_the_checklist(lab: Lab) -> None:
-    hosts = lab.make(2 * len(MISTAKES), GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
+    await_lines(lab, MISTAKES)
+
+
+def only_the_seed_ports_are_open(lab: Lab) -> None:
+    """The hosts keep suspecting each other, in an order that differs from pair to pair."""
+    mistakes = [mistake for mistake in MISTAKES if mistake.name == "only the seed port is open"]
+    await_lines(lab, mistakes * (30 if lab.is_full else 3))
+
+
+def await_lines(lab: Lab, mistakes: list[Mistake]) -> None:
+    hosts = lab.make(2 * len(mistakes), GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
     started = []
-    for mistake, wrong, right in zip(MISTAKES, hosts[::2], hosts[1::2], strict=True):
+    for mistake, wrong, right in zip(mistakes, hosts[::2], hosts[1::2], strict=True):
         on_both(variables(GOSSIP_SEEDS="{},{}"))(wrong, right)
         mistake.make(wrong, right)
         started.append((mistake, [wrong.worker(mistake.application), right.worker()]))
@@ -133,4 +143,4 @@ def mistakes_in_the_checklist(lab: Lab) -> None:
         await_line(mistake, workers)
 
 
-TRIALS = [mistakes_in_the_checklist]
+TRIALS = [mistakes_in_the_checklist, only_the_seed_ports_are_open]

@@ -78,8 +78,9 @@ impl BlockedPorts {
         let record = context.record_at(peer);
         let responded = on_seed_port.max(record.map(|record| record.last_heard()));
         let failing_since = ports.failing_since.entry(peer.port()).or_insert(now);
-        // The earlier failure was with another worker on that port, or during an outage that has ended.
-        if record.is_some_and(|record| record.since > *failing_since) {
+        // The earlier failure was with another worker on that port, or during an outage that has ended. A member that
+        // sends no datagrams keeps changing its state, which shows neither.
+        if record.is_some_and(|record| record.since.min(record.last_heard()) > *failing_since) {
             *failing_since = now;
         }
         if responded > Some(*failing_since + GRACE) {
