@@ -8,8 +8,8 @@ such a build calls some cold functions that all other builds inline.
 The functions that every node needs come first, and then those of requests. With --check it writes nothing, and fails if
 the list has gone stale.
 
-There are no further groups for the hottest functions. In the optimised build, seven such groups saved no more CPU time
-than an identical copy of the library did, and cost 0.5 MiB of idle memory.
+The hottest functions don't get groups of their own. In the optimised build, seven such groups cost 0.5 MiB of idle
+memory, and their saving of CPU time was within the noise of the measurement.
 """
 
 from __future__ import annotations
