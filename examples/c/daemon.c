@@ -19,7 +19,6 @@
 #include <unistd.h>
 
 enum { THREADS = 256, CLIENT_SECONDS = 5, CALL_MS = 3000, LEAVE_MS = 5000, TEXT = 512, METRICS = 4 << 20 };
-
 static gossip_pool_t *prices, *views; /* views change often, so they get a pool without a map file */
 static gossip_listener_t *listener;
 static gossip_packets_t *packets;
@@ -172,15 +171,16 @@ int main(int argc, char **argv)
         gossip_register_pool(node, second, NULL, &views, &error) ||
         gossip_pool_serve_with(views, "view", 1, count_view, views, NULL, &error) ||
         gossip_listen_tcp(node, &listener, &error) ||
-        gossip_packets(node, &packets, &error) ||
-        gossip_start(node, &error)) /* it doesn't wait: /readyz says when the pools are ready */
+        gossip_packets(node, &packets, &error))
         errx(1, "%s", gossip_error_message(error));
     gossip_config_free(config);
     gossip_pool_config_free(first);
     gossip_pool_config_free(second);
-    for (int i = 0; i < THREADS; i++)
+    for (int i = 0; i < THREADS; i++) /* before the node starts, or /readyz could succeed while threads are missing */
         if (pthread_create(&threads[i], NULL, i == 0 ? serve_udp : serve_tcp, NULL) != 0)
             errx(1, "cannot start a thread");
+    if (gossip_start(node, &error)) /* it doesn't wait: /readyz says when the pools are ready */
+        errx(1, "%s", gossip_error_message(error));
 
     sigwait(&stop, &number);
     /* 1. Fail the probe, and keep serving until the load balancers have noticed. */

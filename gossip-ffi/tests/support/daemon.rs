@@ -15,6 +15,9 @@ use crate::support::run;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
+/// As in `daemon.c`.
+const THREADS: usize = 256;
+
 /// The compiled example, and the variables of its sanitizer.
 pub(crate) struct Program<'a> {
     pub(crate) path: &'a Path,
@@ -122,6 +125,11 @@ impl Program<'_> {
     pub(crate) fn answers_beside_many_stalled_clients(&self) {
         let daemon = self.start(&WorkerHost::new(), "0", &[]);
         let addr = &daemon.logs("up: ");
+        // A node that has started can be ready at any moment, so the daemon must already have all its threads.
+        if cfg!(target_os = "linux") {
+            let threads = daemon.threads();
+            assert!(threads > THREADS, "the daemon started its node with only {threads} threads");
+        }
         wait_until("it is ready", || http(addr, "/readyz").0 == 200);
         let start = Instant::now();
         let stalled: Vec<_> = (0..300).map(|_| send(addr, "GET /price/")).collect();
@@ -181,6 +189,10 @@ impl Daemon {
                 return rest.to_owned();
             }
         }
+    }
+
+    fn threads(&self) -> usize {
+        fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("it runs").count()
     }
 
     fn gets_sigterm(&self) {
