@@ -14,6 +14,7 @@ pub enum Check {
     Contents,
     OnceAndInOrder,
     NoHistory,
+    NoSilentGap,
     LossIsReported,
     HealthyLosesNothing,
     HealthyRaisesNoAlarm,
@@ -28,13 +29,14 @@ pub enum Check {
     Simulator,
 }
 
-pub const CHECKS: [(Check, &str); 15] = [
+pub const CHECKS: [(Check, &str); 16] = [
     (
         Check::Contents,
         "a subscription gets only its subjects, as published, and nothing whose call has failed",
     ),
     (Check::OnceAndInOrder, "a publication arrives at most once, and in its publisher's order"),
     (Check::NoHistory, "a subscription skips what is older than itself"),
+    (Check::NoSilentGap, "between two publications of one node, a subscription gets all others, or *lost*"),
     (Check::LossIsReported, "a publication arrives, or *lost* does, unless its publisher ends out of reach"),
     (Check::HealthyLosesNothing, "a healthy pool loses nothing"),
     (Check::HealthyRaisesNoAlarm, "a healthy pool reports no loss"),
@@ -109,17 +111,26 @@ impl Findings {
         reading: &Reading,
         is_healthy: bool,
     ) -> BTreeMap<Key, usize> {
-        let (mut places, mut latest) = (BTreeMap::new(), BTreeMap::new());
+        let (mut places, mut latest, mut last_alarm) = (BTreeMap::new(), BTreeMap::new(), None);
         self.expect(Check::Contents, reading.damaged.is_none(), || format!("{:?}", reading.damaged));
         for (place, &(at, key)) in reading.events.iter().enumerate() {
             let what = || format!("at {at:?}, process {reader} reads {key:?}");
             if is_healthy {
                 self.expect(Check::HealthyRaisesNoAlarm, key.is_some(), what);
             }
-            let Some((publisher, index)) = key else { continue };
+            let Some((publisher, index)) = key else {
+                last_alarm = Some(place);
+                continue;
+            };
             let made = &run.processes[publisher].made[index];
             self.expect(Check::Contents, made.succeeded != Some(false), what);
-            self.expect(Check::OnceAndInOrder, latest.insert(publisher, index) < Some(index), what);
+            let previous = latest.insert(publisher, index);
+            self.expect(Check::OnceAndInOrder, previous < Some(index), what);
+            if let Some(previous) = previous.filter(|it| last_alarm < Some(places[&(publisher, *it)])) {
+                let mut between = run.processes[publisher].made.iter().take(index).skip(previous + 1);
+                let has_gap = between.any(|it| it.succeeded == Some(true) && reading.wants(it.subject));
+                self.expect(Check::NoSilentGap, !has_gap, what);
+            }
             if is_healthy {
                 self.expect(Check::NoHistory, made.ended + IN_TRANSIT > reading.called, what);
             }

@@ -13,6 +13,7 @@
 #[path = "../campaign/mod.rs"]
 mod campaign;
 mod checks;
+mod first_events;
 mod hints;
 mod process;
 mod queues;

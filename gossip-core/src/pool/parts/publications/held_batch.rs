@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -17,6 +18,8 @@ pub(super) struct HeldBatch {
     pub(super) batch: Batch,
     pub(super) records: Bytes,
     pub(super) arrived: Time,
+    /// The time of the latest publication in the publisher's earlier batches. It is set together with `shares`.
+    pub(super) previous_made: Time,
     /// It has waited for a reader, or for an earlier batch that did.
     pub(super) has_waited: bool,
     /// `None` until it is the oldest batch of its publisher.
@@ -42,6 +45,17 @@ impl HeldBatch {
         size_of::<Self>() + 2 * self.batch.head_len() + self.records.len()
     }
 
+    /// When a publication of this age was made. Ages omit the time in transit, so a publication in a quick batch can seem
+    /// older than one in the slow batch before it. A subscription that began between those times would have a gap.
+    pub(super) fn made(&self, age: Duration) -> Time {
+        (self.arrived - age).max(self.previous_made)
+    }
+
+    /// When its last record was made.
+    pub(super) fn latest_made(&self) -> Time {
+        self.batch.groups.last().map_or(self.previous_made, |group| self.made(group.age))
+    }
+
     /// Whether a node that wants the number `next` must reject it.
     pub(super) fn is_unusable(&self, filters: &SubjectIndex, next: u64) -> bool {
         let Some(omission) = self.batch.omission.filter(|it| it.count > 0) else { return false };
@@ -55,16 +69,20 @@ impl HeldBatch {
     pub(super) fn divide(&self, filters: &SubjectIndex, next: u64) -> Vec<Share> {
         let count = self.batch.count() as usize;
         let seen = next.saturating_sub(self.batch.first).min(count as u64) as usize;
+        // A filter that is newer than the hint isn't owed settled publications. The batch may omit some of
+        // those that it matches, so the others would leave it with a gap.
+        let settled = self.batch.omission.filter(|omission| omission.is_settled);
+        let version = settled.map_or(filters.version, |omission| omission.version);
         let (mut places, mut runs) = (Vec::with_capacity(count), Vec::new());
         let mut add_run = |subject, records: Range<usize>| {
             if !records.is_empty() {
-                runs.extend(filters.find(subject).map(|audience| (audience, records.clone())));
+                runs.extend(filters.find(subject, version).map(|audience| (audience, records.clone())));
             }
         };
         // Consecutive records often have the same subject, and then need one search.
         let (mut rest, mut subject, mut start) = (&*self.records, &[][..], seen);
         for group in &self.batch.groups {
-            let made = self.arrived - group.age;
+            let made = self.made(group.age);
             for _ in 0..group.count {
                 let (index, offset) = (places.len(), self.records.len() - rest.len());
                 let Some(record) = Record::read(&mut rest) else { break };

@@ -31,6 +31,8 @@ pub(super) struct Source {
     hint: HintAccount,
     /// The number of the next publication that this node hasn't seen.
     pub(super) next: u64,
+    /// The time of the latest publication that this node has seen, estimated from the ages in the batches.
+    pub(super) latest_made: Time,
     heard: Time,
     state: SourceState,
 }
@@ -63,6 +65,7 @@ impl Sources {
             name: name.clone(),
             hint: HintAccount::NEW,
             next: 1,
+            latest_made: Time::ZERO,
             heard: now,
             state: SourceState::Closed,
         };
@@ -88,9 +91,10 @@ impl Sources {
     }
 
     /// A batch that ends before the number `end` has been delivered. Returns the next number that this node wants.
-    pub(super) fn on_batch(&mut self, instance: u64, end: u64, is_last: bool) -> u64 {
+    pub(super) fn on_batch(&mut self, instance: u64, end: u64, latest_made: Time, is_last: bool) -> u64 {
         let Some(source) = self.by_instance.get_mut(&instance) else { return end };
         source.next = source.next.max(end);
+        source.latest_made = latest_made;
         if is_last {
             source.state = SourceState::Closed;
             source.hint = HintAccount::NEW;

@@ -11,7 +11,7 @@ pub(super) type AudienceId = SubscriptionId;
 #[derive(Debug, Default)]
 pub(super) struct SubjectIndex {
     /// The key is the length of the prefixes, or `None` for whole subjects.
-    tables: BTreeMap<Option<usize>, BTreeMap<Box<[u8]>, AudienceId>>,
+    tables: BTreeMap<Option<usize>, BTreeMap<Box<[u8]>, Filter>>,
     /// Counts the changes.
     pub(super) version: u64,
     /// A hint before this version may lack a filter.
@@ -21,6 +21,13 @@ pub(super) struct SubjectIndex {
     interest: Option<Interest>,
 }
 
+#[derive(Debug)]
+struct Filter {
+    audience: AudienceId,
+    /// The first version of the index that had this filter.
+    version: u64,
+}
+
 fn key_of(filter: &SubjectFilter) -> Option<usize> {
     filter.is_prefix.then_some(filter.text.len())
 }
@@ -28,8 +35,9 @@ fn key_of(filter: &SubjectFilter) -> Option<usize> {
 impl SubjectIndex {
     /// Returns the audience of the filter, which is `new` if it had none.
     pub(super) fn insert(&mut self, filter: &SubjectFilter, new: AudienceId) -> AudienceId {
-        let audience =
-            *self.tables.entry(key_of(filter)).or_default().entry(filter.text.clone()).or_insert(new);
+        let by_text = self.tables.entry(key_of(filter)).or_default();
+        let added = Filter { audience: new, version: self.version + 1 };
+        let audience = by_text.entry(filter.text.clone()).or_insert(added).audience;
         if audience == new {
             (self.version, self.interest, self.has_unannounced) = (self.version + 1, None, true);
             self.complete_from = self.version;
@@ -57,8 +65,12 @@ impl SubjectIndex {
         self.interest.get_or_insert_with(|| Interest::of(count, filters)).clone()
     }
 
-    pub(super) fn find(&self, subject: &[u8]) -> impl Iterator<Item = AudienceId> {
-        let tables = self.tables.range(..=Some(subject.len()));
-        tables.filter_map(|(len, by_text)| by_text.get(subject.get(..len.unwrap_or(subject.len()))?)).copied()
+    /// Returns the audiences of a subject, except those whose filters were added after `version`.
+    pub(super) fn find(&self, subject: &[u8], version: u64) -> impl Iterator<Item = AudienceId> {
+        self.tables
+            .range(..=Some(subject.len()))
+            .filter_map(|(len, by_text)| by_text.get(subject.get(..len.unwrap_or(subject.len()))?))
+            .filter(move |filter| filter.version <= version)
+            .map(|filter| filter.audience)
     }
 }

@@ -112,9 +112,16 @@ impl Subscriber {
         if self.first_call == FirstCall::NotMade {
             return Err(Refusal::UnknownTopic);
         }
-        let arrived = context.now();
-        let held =
-            HeldBatch { id, batch, records, arrived, has_waited: false, shares: None, is_rejected: false };
+        let held = HeldBatch {
+            id,
+            batch,
+            records,
+            arrived: context.now(),
+            previous_made: Time::ZERO,
+            has_waited: false,
+            shares: None,
+            is_rejected: false,
+        };
         let Batch { instance, sender, .. } = &held.batch;
         if self.held_size >= HELD_MAX || self.sources.insert(held.arrived, *instance, sender).is_none() {
             context.stats.publication_requests_refused += 1;
@@ -233,8 +240,10 @@ impl Subscriber {
         read: Read<'_>,
     ) {
         let Batch { instance, ref sender, first, age_before, .. } = held.batch;
-        let next = sources.insert(held.arrived, instance, sender).map_or(1, |source| source.next);
-        if next < first && subscriptions.report_loss(context, held.arrived - age_before, read) {
+        let source = sources.insert(held.arrived, instance, sender);
+        let (next, previous_made) = source.map_or((1, Time::ZERO), |it| (it.next, it.latest_made));
+        held.previous_made = previous_made;
+        if next < first && subscriptions.report_loss(context, held.made(age_before), read) {
             warn_limited!(
                 context.limiter, context.now(), "this node has missed publications",
                 hint: "check whether this node was paused, overloaded or cut off from that publisher",
@@ -251,12 +260,13 @@ impl Subscriber {
         let account = self.sources.hint(held.batch.instance);
         let hint = account.and_then(|it| it.on_batch(context.now(), &held, &mut self.subscriptions.index));
         let end = if held.is_rejected { held.batch.first } else { held.batch.end() };
+        let latest_made = if held.is_rejected { held.previous_made } else { held.latest_made() };
         let base = self.subscriptions.reserve(context.now(), held.batch.count());
         for share in held.shares.into_iter().flatten() {
             self.subscriptions.append(context, share, base, read);
         }
         let is_last = held.batch.is_last && !held.is_rejected;
-        let wanted = self.sources.on_batch(held.batch.instance, end, is_last);
+        let wanted = self.sources.on_batch(held.batch.instance, end, latest_made, is_last);
         let reply = Acknowledgement { was_held: held.has_waited, wanted, hint }.encode(context.instance());
         calls.outputs.push_back(HiddenOutput::Reply(held.id, reply));
     }
