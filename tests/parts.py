@@ -166,7 +166,8 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "workers", WORKERS, stage=1, lane="calm", seconds=60)
     # Its runs mostly wait.
     yield Job("compat", "campaign", CAMPAIGN, stage=1, seconds=110)
-    yield Job("c", "traffic", TRAFFIC, stage=1, seconds=20)
+    # Its trials expect empty logs, and a server warns if other jobs keep it from running.
+    yield Job("c", "traffic", TRAFFIC, stage=1, lane="calm", seconds=20)
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
     short = make("bench", "SHORT=1", "CASE=memory idle port headers publish rooms subscriptions workers mapredis")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")

@@ -64,7 +64,8 @@ def a_restarted_server_gets_the_port_from_scripts() -> None:
         server = Server("worker")
         wait_until("the server serves", partial(serves, server))
         server.stop()
-    assert [script.log() for script in scripts] == [""] * 3
+    logs = [script.log() for script in scripts]
+    assert logs == [""] * 3, logs
 
 
 def only_the_same_user_and_root_make_a_holder_give_way() -> None:
@@ -144,6 +145,8 @@ def a_frozen_server_keeps_the_port_closed_only_briefly() -> None:
     script = Server("worker", "nothing")
     wait_until("both wait", lambda: (tickets("ask"), tickets("wait")) == (1, 1))
     frozen.process.send_signal(signal.SIGSTOP)
+    # On a busy machine, its threads can run for a while after the signal, and would take the port.
+    os.waitpid(frozen.process.pid, os.WUNTRACED)
 
     first.process.kill()
 

@@ -58,7 +58,10 @@ def test_an_append_does_not_stat_its_journal(host: Host) -> None:
 def test_a_write_after_its_journal_was_taken_away_begins_another(host: Host) -> None:
     worker = host.resting_saver()
     worker.put("first")
-    host.journal_with(b"first").unlink()
+    # There are two if the saver has sealed the first one during that write.
+    assert (journals := host.journals())
+    for journal in journals:
+        journal.unlink(missing_ok=True)
 
     worker.die_after("pool.map.put('second', b'1')")
 
