@@ -7,16 +7,16 @@
 //! | it is a worker, and has no other node to wait for | `BeginPool` | *alone* | ends at once |
 //! | it is a worker, and the deciding wait ends without an [`Obstacle`] | `BeginPool` | *alone* | ends at once |
 //! | it isn't a worker, and any wait ends without an obstacle | `Alone` | *alone* | starts afresh |
-//! | it has no seeds, no running join and no minimums, and is a founder or has no obstacle | none: see [`Facts::has_no_pool`] | *alone*, at once if there is no obstacle | starts afresh |
+//! | it has no pool to join, as [`Facts::has_no_pool`] defines it | none | *alone*, at once if there is no obstacle | starts afresh |
 //!
 //! Every other wait that ends reports *incomplete*. A worker's step also waits for the second read of its host's map file.
 //!
 //! A node with seeds or minimums has its *own wait*, which runs for `ready_timeout` unless that is zero. An obstacle prolongs
 //! it by a second at a time. While it runs, it is a worker's only deciding wait, because any request handler may wait briefly.
 //!
-//! A node must be able to serve alone, or no pool could ever begin. So a silent seed is no obstacle, but any evidence of
-//! other members is one. If a node that the pool refuses counted as alone, a rolling update would replace all copies that
-//! have the map.
+//! The first node of a pool has to serve alone, although its seeds don't respond. So a silent seed doesn't count as an
+//! obstacle, but any evidence of other members does. If a node that the pool refuses counted as alone, a rolling update
+//! would replace all copies that have the map.
 //!
 //! The doubts of `parts/rejoin/outlook.rs` act only through the map: `parts/map/loaded.rs` says when they keep it incomplete.
 
