@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::base::ids::TaskId;
+use crate::base::name::NodeName;
 use crate::base::queue_map::QueueMap;
 use crate::base::time::Time;
 use crate::pool::api::action::Question;
@@ -135,4 +136,6 @@ pub(crate) struct Stream {
     /// Since when it has been idle, or waiting for the application to accept a message. It is [`Time::FAR`] while the
     /// next message is arriving.
     pub(crate) idle_since: Option<Time>,
+    /// The peer's name, once it has sent a message of the shared map on a connection that it opened.
+    pub(crate) map_sender: Option<NodeName>,
 }

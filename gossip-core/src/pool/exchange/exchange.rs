@@ -29,7 +29,7 @@ use crate::wire::watch::WatchResponse;
 /// rate, 32 messages at a time fit a link of 1 Mbit/s.
 const RATE_MIN: u64 = 4096;
 
-/// How often the progress of a response of the map is reported. Each report wakes the machine.
+/// How often the progress of a message of the map is reported. Each report wakes the machine.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
 
 /// This much padding fills a segment, unless the network has jumbo frames.
@@ -58,7 +58,7 @@ pub struct Exchange {
     gave_up: bool,
     /// The latest request was a message of the shared map.
     is_map: bool,
-    /// When the next part of a response of the shared map is worth reporting.
+    /// When the next part of a message of the shared map is worth reporting.
     progress_due: Time,
     /// When an outbound exchange began to connect.
     begun: Time,
@@ -328,7 +328,7 @@ impl Exchange {
             self.message_due = now + self.timeout;
             // Most messages arrive in one piece, and have their own news.
             if let Ok(None) = frame {
-                self.news.push_back(ExchangeNews::NextBegun);
+                self.report_progress(now);
             }
         } else if self.is_map
             || matches!(
@@ -563,10 +563,15 @@ impl Exchange {
     fn report_map_progress(&mut self, now: Time) {
         let is_response =
             matches!(self.stage, ExchangeStage::Awaiting(Expected::Ack { of: AckFor::Map, .. }));
-        if is_response && now >= self.progress_due {
-            self.progress_due = now + PROGRESS_INTERVAL;
-            self.news.push_back(ExchangeNews::NextBegun);
+        let is_request = self.is_map && matches!(self.stage, ExchangeStage::Reading);
+        if (is_response || is_request) && now >= self.progress_due {
+            self.report_progress(now);
         }
+    }
+
+    fn report_progress(&mut self, now: Time) {
+        self.progress_due = now + PROGRESS_INTERVAL;
+        self.news.push_back(ExchangeNews::NextBegun);
     }
 
     /// Sends the last message of the exchange.

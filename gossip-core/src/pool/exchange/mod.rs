@@ -42,7 +42,7 @@ pub mod traffic;
 
 pub use error::{Broken, ExchangeError, Refusal, Verdict};
 pub use exchange::Exchange;
-pub use news::{ExchangeInput, ExchangeNews, Opening, PaddingNews};
+pub use news::{ExchangeInput, ExchangeNews, MapRequest, Opening, PaddingNews};
 pub use stage::IDLE_TIMEOUT;
 #[doc(hidden)]
 pub use stage::IDLE_TIMEOUT as REST;

@@ -133,8 +133,8 @@ pub enum PaddingNews {
 pub enum ExchangeNews {
     /// A peer has begun a push/pull. The machine drops it if there are too many.
     PushPullBegun,
-    /// The connection was idle, and a part of the peer's next request has come. An outbound exchange reports the parts of a
-    /// response of the shared map in this way, so that a slow peer doesn't count as silent.
+    /// The connection was idle, and a part of the peer's next request has come. The further parts of a request of the shared
+    /// map, and the parts of its response, are reported in this way too, so that a slow peer doesn't count as silent.
     NextBegun,
     /// The peer's state. An inbound exchange now waits for [`Exchange::handle_answer`](super::Exchange::handle_answer).
     RemoteState(RemoteState),
@@ -161,7 +161,7 @@ pub enum ExchangeNews {
     /// The peer's response to a migration step. The exchange ends next.
     StepAnswered(Bytes),
     /// A message of the shared map. The exchange waits for [`Exchange::handle_reply`](super::Exchange::handle_reply).
-    MapAsked(Bytes),
+    MapAsked(MapRequest),
     /// The response to a message of the shared map. The connection is idle, and may be used again.
     MapAnswered(Bytes),
     /// The request of a comparison of broadcasts. The exchange waits for
@@ -196,4 +196,13 @@ pub enum ExchangeNews {
     Finished,
     /// The exchange has failed.
     Failed(ExchangeError),
+}
+
+/// A message of the shared map on a connection that the peer has opened.
+#[derive(Debug, Clone)]
+pub struct MapRequest {
+    /// The peer's name.
+    pub from: NodeName,
+    /// The encoded message.
+    pub message: Bytes,
 }

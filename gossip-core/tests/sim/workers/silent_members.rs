@@ -1,6 +1,8 @@
 //! How long new workers wait beside silent hosts and frozen workers, and what their maps have then.
 
+use bytes::Bytes;
 use gossip_core::pool::action::Outcome;
+use gossip_core::sim::fabric::Carrier;
 use gossip_core::sim::link::{Latency, Quality};
 
 use super::*;
@@ -102,6 +104,67 @@ fn a_worker_whose_ready_neighbour_was_cut_off_also_merges_the_other_hosts() {
         let new = world.spawn_workers(ip(1), 2, &saving(2));
 
         expect_ready_with(world, &new, "newer", SECOND * 3);
+    });
+}
+
+/// One link from `host` to all others, which carries 2 Mbit/s of TCP in the order in which it was written.
+fn slow_link(world: &mut World, host: HostId) -> RuleGuard {
+    let mut free_at = world.now();
+    world.rule(move |packet: &Packet<'_>| {
+        if packet.from != host || packet.carrier != Carrier::Stream {
+            return Verdict::Pass;
+        }
+        free_at = free_at.max(packet.sent) + Duration::from_micros(4 * packet.bytes.len() as u64);
+        Verdict::Deliver(free_at.since(packet.sent) + SECOND / 200)
+    })
+}
+
+/// Starts a worker beside a ready neighbour. The only source of `entries` values of 4 kB is behind a slow link. That
+/// source begins a comparison too, and its entries crowd out all its responses after the join.
+fn start_beside_a_starved_source(world: &mut World, entries: usize) -> (HostId, [RuleGuard; 2]) {
+    let config = PoolConfig { map_size: 16 << 20, map_file: "map".into(), ..seeded(2) };
+    let [_, source] = [1, 2].map(|host| {
+        start(world, host, 1, &PoolConfig { seeds: vec![ip(host).to_string()], ..config.clone() })[0]
+    });
+    for number in 0..entries {
+        world.put(source, &format!("large{number}"), &[0; 4000], Put::default()).unwrap();
+    }
+    world.run_for(SECOND * 2);
+    let rules = [slow_link(world, source), delay_all(world, SECOND / 200)];
+    let new = world.spawn_workers(ip(1), 1, &config)[0];
+    let mut has_answered_join = false;
+    world.intercept(move |write| {
+        let is_response = write.from == source && !write.is_outbound;
+        if is_response && std::mem::replace(&mut has_answered_join, true) {
+            Bytes::new()
+        } else {
+            write.bytes
+        }
+    });
+    (new, rules)
+}
+
+#[test]
+fn a_source_is_not_silent_while_it_sends_its_entries_on_its_own_connection() {
+    for (entries, limit) in [(100, SECOND * 4), (500, SECOND * 11)] {
+        for_each_seed(10, |world| {
+            let (new, _rules) = start_beside_a_starved_source(world, entries);
+
+            world.run_until(limit, |world| world.is_ready(new));
+
+            assert_eq!(world.machine(new).map().unwrap().len(), entries);
+        });
+    }
+}
+
+#[test]
+fn a_source_that_keeps_sending_but_never_responds_does_not_fail_the_load() {
+    for_each_seed(3, |world| {
+        let (new, _rules) = start_beside_a_starved_source(world, 2000);
+
+        world.run_until(SECOND * 13, |world| world.is_ready(new));
+
+        assert!((1..2000).contains(&world.machine(new).map().unwrap().len()));
     });
 }
 

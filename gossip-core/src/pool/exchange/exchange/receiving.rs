@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::{Exchange, encode_ack};
 use crate::base::time::Time;
 use crate::pool::exchange::error::{ExchangeError, Refusal};
-use crate::pool::exchange::news::{ExchangeNews, PaddingNews};
+use crate::pool::exchange::news::{ExchangeNews, MapRequest, PaddingNews};
 use crate::pool::exchange::stage::{
     AckFor, ExchangeStage, Expected, IDLE_TIMEOUT, PushPullKind, VERDICT_WAIT_MAX,
 };
@@ -73,7 +73,7 @@ impl Exchange {
             Frame::Map { message, ticket } => {
                 self.deadline = now + self.timeout;
                 self.stage = ExchangeStage::AwaitingVerdict { seq: ticket.seq() };
-                self.news.push_back(ExchangeNews::MapAsked(message));
+                self.news.push_back(ExchangeNews::MapAsked(MapRequest { from: ticket.from, message }));
             }
             Frame::Rows { message, ticket } => {
                 self.deadline = now + self.timeout;
