@@ -119,9 +119,13 @@ fn slow_link(world: &mut World, host: HostId) -> RuleGuard {
     })
 }
 
-/// Starts a worker beside a ready neighbour. The only source of `entries` values of 4 kB is behind a slow link. That
-/// source begins a comparison too, and its entries crowd out all its responses after the join.
-fn start_beside_a_starved_source(world: &mut World, entries: usize) -> (HostId, [RuleGuard; 2]) {
+/// Starts a worker that has a ready neighbour. The only source of `entries` values of 4 kB is behind a slow link. That
+/// source begins a comparison too, and its entries crowd out all but its first `responses`. The first answers the join.
+fn start_with_a_starved_source(
+    world: &mut World,
+    entries: usize,
+    responses: usize,
+) -> (HostId, [RuleGuard; 2]) {
     let config = PoolConfig { map_size: 16 << 20, map_file: "map".into(), ..seeded(2) };
     let [_, source] = [1, 2].map(|host| {
         start(world, host, 1, &PoolConfig { seeds: vec![ip(host).to_string()], ..config.clone() })[0]
@@ -132,14 +136,11 @@ fn start_beside_a_starved_source(world: &mut World, entries: usize) -> (HostId, 
     world.run_for(SECOND * 2);
     let rules = [slow_link(world, source), delay_all(world, SECOND / 200)];
     let new = world.spawn_workers(ip(1), 1, &config)[0];
-    let mut has_answered_join = false;
+    let mut sent = 0;
     world.intercept(move |write| {
         let is_response = write.from == source && !write.is_outbound;
-        if is_response && std::mem::replace(&mut has_answered_join, true) {
-            Bytes::new()
-        } else {
-            write.bytes
-        }
+        sent += usize::from(is_response);
+        if is_response && sent > responses { Bytes::new() } else { write.bytes }
     });
     (new, rules)
 }
@@ -148,7 +149,7 @@ fn start_beside_a_starved_source(world: &mut World, entries: usize) -> (HostId, 
 fn a_source_is_not_silent_while_it_sends_its_entries_on_its_own_connection() {
     for (entries, limit) in [(100, SECOND * 4), (500, SECOND * 11)] {
         for_each_seed(10, |world| {
-            let (new, _rules) = start_beside_a_starved_source(world, entries);
+            let (new, _rules) = start_with_a_starved_source(world, entries, 1);
 
             world.run_until(limit, |world| world.is_ready(new));
 
@@ -158,14 +159,16 @@ fn a_source_is_not_silent_while_it_sends_its_entries_on_its_own_connection() {
 }
 
 #[test]
-fn a_source_that_keeps_sending_but_never_responds_does_not_fail_the_load() {
-    for_each_seed(3, |world| {
-        let (new, _rules) = start_beside_a_starved_source(world, 2000);
+fn a_source_that_keeps_sending_but_stops_responding_does_not_fail_the_load() {
+    for responses in 1..=4 {
+        for_each_seed(3, |world| {
+            let (new, _rules) = start_with_a_starved_source(world, 2000, responses);
 
-        world.run_until(SECOND * 13, |world| world.is_ready(new));
+            world.run_until(READY_TIMEOUT + SECOND * 2, |world| world.is_ready(new));
 
-        assert!((1..2000).contains(&world.machine(new).map().unwrap().len()));
-    });
+            assert!(world.machine(new).map().unwrap().len() < 2000, "the source should still be sending");
+        });
+    }
 }
 
 /// Two outdated hosts are enough for `min_hosts`, but neither has a ready worker.
