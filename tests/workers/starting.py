@@ -80,12 +80,16 @@ def a_source_behind_a_slow_link(lab: Lab) -> None:
     near, far = lab.make(2, GOSSIP_MAP_FILE="shop.map")
     # Each host becomes ready by itself, and the ready worker doesn't look for the other host.
     [neighbour] = ready([near.worker(GOSSIP_SEEDS=near.address)], {})
+    [frozen] = ready([near.worker(GOSSIP_SEEDS=near.address)], {})
     [source] = ready([far.worker(GOSSIP_SEEDS=far.address)], {})
     neighbour.do("put flag on")
     entries = {f"large{number}": random.Random(number).randbytes(2000).hex() for number in range(300)}
     for key, value in entries.items():
         source.do(f"put {key} {value}")
     far.run("tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "2mbit", "burst", "16k", "latency", "100ms")
+    # A seed that answers the join only after the load has ended comes too late (docs/workers.md, "Limits"). A frozen
+    # worker keeps the load open, so that the source gets more than a few milliseconds.
+    frozen.freeze()
     begun = time.monotonic()
     found = near.worker().report()["map"]
     lab.figures.append(f"ready after {time.monotonic() - begun:.1f} s")
