@@ -272,7 +272,7 @@ test-upgrade: built
 
 # Checks the manual's guarantees in simulated deployments. It uses the build of the tests, which has the debug assertions.
 # The output stays in target/promises.txt or target/publications.txt. To measure a failure rate on fresh seeds, and write it
-# into bench/reliability.md: make promises SEEDS=10000 FIRST=random PUBLISH=1
+# into design/RELIABILITY.md: make promises SEEDS=10000 FIRST=random PUBLISH=1
 ifeq ($(FIRST),random)
 override FIRST := $(strip $(shell od -An -N4 -tu4 /dev/urandom))
 endif
@@ -307,7 +307,7 @@ MEMBERS ?= 3000
 test-scale:
 	GLIBC_TUNABLES=glibc.malloc.mmap_threshold=65536 GOSSIP_CROWD=$(MEMBERS) $(CARGO) test --release --locked -p gossip-core --test sim -- crowd::thousands crashes::thousands map::scale --include-ignored --nocapture
 
-# Requests beside a bad member and under overload, for bench/reliability.md. The timeouts and the sleeping handler decide
+# Requests beside a bad member and under overload, for design/RELIABILITY.md. The timeouts and the sleeping handler decide
 # its figures, so it uses the build of the tests.
 calls-table: built
 	$(PYPATH) $(PYTHON) bench/calls.py
@@ -317,11 +317,11 @@ calls-table: built
 overload-table: built
 	$(PYPATH):bench $(PYTHON) -m overload $(if $(PUBLISH),--publish) $(ROWS)
 
-# The experiments of the Lifeguard paper, for bench/reliability.md.
+# The experiments of the Lifeguard paper, for design/RELIABILITY.md.
 lifeguard:
 	CARGO=$(CARGO) $(PYTHON) bench/lifeguard.py
 
-# Writes the table of relayed broadcasts in bench/reliability.md. 3000 members take about 10 GB: make relay-table RELAY_NODES=3,300
+# Writes the table of relayed broadcasts in design/RELIABILITY.md. 3000 members take about 10 GB: make relay-table RELAY_NODES=3,300
 RELAY_NODES ?= 3,30,300,3000
 RELAY_LOSS ?= 0,0.05,0.2
 relay-table:

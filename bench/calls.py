@@ -1,6 +1,6 @@
 """`make calls-table`: measures requests between real processes beside a bad member, under bursts and under overload.
 
-It writes the table in bench/reliability.md, and takes about two minutes. With `--print`, it only prints the table.
+It writes the table in design/RELIABILITY.md, and takes about two minutes. With `--print`, it only prints the table.
 """
 
 import asyncio

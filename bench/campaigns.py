@@ -1,4 +1,4 @@
-"""Writes the result of `make promises` or `make publications` into bench/reliability.md, from the saved output.
+"""Writes the result of `make promises` or `make publications` into design/RELIABILITY.md, from the saved output.
 
 With PUBLISH=1, both commands do that themselves. A run that has failed is written too, and the page says so.
 """

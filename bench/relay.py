@@ -1,4 +1,4 @@
-"""`make relay-table`: writes the table of relayed broadcasts in bench/reliability.md."""
+"""`make relay-table`: writes the table of relayed broadcasts in design/RELIABILITY.md."""
 
 import sys
 

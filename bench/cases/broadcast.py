@@ -64,7 +64,7 @@ def explain(table: Table) -> None:
     )
     table.note(
         "No packets are lost here. This library repairs a loss in later gossip rounds, which takes hundreds of "
-        "milliseconds ([reliability.md](reliability.md#relayed-broadcasts)). One Go member in a pool turns relaying off."
+        "milliseconds ([RELIABILITY.md](../design/RELIABILITY.md#relayed-broadcasts)). One Go member in a pool turns relaying off."
     )
 
 

@@ -7,7 +7,7 @@ from .programs import ROOT, Broken
 README = ROOT / "README.md"
 PERFORMANCE = ROOT / "docs" / "performance.md"
 CAPACITY = ROOT / "bench" / "capacity.md"
-RELIABILITY = ROOT / "bench" / "reliability.md"
+RELIABILITY = ROOT / "design" / "RELIABILITY.md"
 FAULTS = ROOT / "bench" / "faults.md"
 END = "<!-- end -->"
 

@@ -1,4 +1,4 @@
-//! Reads and writes messages and the layers around them. `gossip-core/WIRE.md` has the details.
+//! Reads and writes messages and the layers around them. `design/WIRE.md` has the details.
 //!
 //! Wrong bytes are [`Refused`](error::Refused). Memory grows with the bytes that arrive, not with the
 //! lengths that a peer announces ([`limits`]).

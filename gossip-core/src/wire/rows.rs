@@ -1,4 +1,4 @@
-//! The request and the response of a comparison of broadcasts. `gossip-core/WIRE.md` has the format and the rules.
+//! The request and the response of a comparison of broadcasts. `design/WIRE.md` has the format and the rules.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

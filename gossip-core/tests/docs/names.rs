@@ -17,7 +17,7 @@ fn every_reason_and_every_queue_is_explained() {
     let loopback = vec![[127, 0, 0, 1].into()];
     let node = Gossip::new(Config { bind_addr: loopback, bind_port: 0, ..Config::default() }).unwrap();
     node.register_pool(PoolConfig::lan(1), None).unwrap();
-    let pages = read("docs/metrics.md") + &read("gossip-core/LIMITS.md");
+    let pages = read("docs/metrics.md") + &read("design/LIMITS.md");
 
     let mut seen = 0;
     for line in node.metrics().lines() {

@@ -38,7 +38,7 @@ fn is_foreign(name: &str, folder: &Path) -> bool {
 #[test]
 fn the_pages_of_all_folders_are_found() {
     let pages = pages();
-    for page in ["README.md", "docs/map.md", "gossip-core/LINKS.md", "gossip-core/tests/vectors/README.md"] {
+    for page in ["README.md", "docs/map.md", "design/LINKS.md", "gossip-core/tests/vectors/README.md"] {
         assert!(pages.iter().any(|found| found == page), "{page} is not in {pages:#?}");
     }
 }
@@ -139,10 +139,12 @@ fn links_work_in_the_installed_manual() {
 
 #[test]
 fn the_index_lists_every_page() {
-    let index = read("docs/README.md");
-    for file in pages().iter().filter(|file| *file != "docs/README.md") {
-        let Some(name) = file.strip_prefix("docs/") else { continue };
-        assert!(index.contains(&format!("]({name})")), "docs/README.md does not list {file}");
+    for folder in ["docs/", "design/"] {
+        let index = read(&format!("{folder}README.md"));
+        for file in pages() {
+            let Some(name) = file.strip_prefix(folder).filter(|name| *name != "README.md") else { continue };
+            assert!(index.contains(&format!("]({name})")), "{folder}README.md does not list {file}");
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The decision table of `gossip-core/WIRE.md`, row by row.
+//! The decision table of `design/WIRE.md`, row by row.
 
 use bytes::Bytes;
 use gossip_core::base::ids::PoolId;

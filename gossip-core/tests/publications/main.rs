@@ -29,7 +29,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use crate::checks::Check;
 
-/// The same share of late seeds as in `make promises`; see `bench/reliability.md`. Below 500 seeds, none may be late.
+/// The same share of late seeds as in `make promises`; see `design/RELIABILITY.md`. Below 500 seeds, none may be late.
 const LATE_IN_10_000: usize = 20;
 
 #[test]

@@ -1,4 +1,4 @@
-//! The experiments of the Lifeguard paper (arXiv 1707.00788), on the real machines: the tables of `bench/reliability.md`.
+//! The experiments of the Lifeguard paper (arXiv 1707.00788), on the real machines: the tables of `design/RELIABILITY.md`.
 //!
 //! ```text
 //! make lifeguard

@@ -1,4 +1,4 @@
-//! How well relayed broadcasts do, measured: the table of `bench/reliability.md`.
+//! How well relayed broadcasts do, measured: the table of `design/RELIABILITY.md`.
 //!
 //! ```text
 //! make relay-table

@@ -1,5 +1,5 @@
 //! The reports on metrics and on lost members. They share their topic and their rows with the
-//! [report on topics](super::topic_format), which older versions send instead. `gossip-core/LINKS.md` has the format.
+//! [report on topics](super::topic_format), which older versions send instead. `design/LINKS.md` has the format.
 
 // Only the runtime asks for these reports.
 #![cfg_attr(not(feature = "net"), allow(dead_code))]

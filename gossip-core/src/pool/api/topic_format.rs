@@ -1,4 +1,4 @@
-//! The request for a [`TopicReport`], and the bytes of its reply. `gossip-core/LINKS.md` has the format.
+//! The request for a [`TopicReport`], and the bytes of its reply. `design/LINKS.md` has the format.
 
 use std::time::Duration;
 

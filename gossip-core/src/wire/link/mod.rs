@@ -1,4 +1,4 @@
-//! The format of links, which carry reliable messages and requests. `gossip-core/LINKS.md` specifies it.
+//! The format of links, which carry reliable messages and requests. `design/LINKS.md` specifies it.
 //!
 //! ```text
 //!   caller                                   receiver

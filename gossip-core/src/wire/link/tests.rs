@@ -67,7 +67,7 @@ fn numbers(mut reader: LinkReader, chunks: &[&[u8]]) -> (Vec<u64>, bool) {
 
 #[test]
 fn frames_match_the_vectors_of_the_specification() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/LINKS.md")).unwrap();
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../design/LINKS.md")).unwrap();
     let mut written = Vec::new();
     for encrypts in [false, true] {
         let writer = |direction| LinkWriter::new(cipher(direction).filter(|_| encrypts), true);

@@ -1,6 +1,6 @@
 //! Relayed messages, digests and requests as bytes: user messages that begin with [`MARK`].
 //!
-//! `gossip-core/WIRE.md` has the format.
+//! `design/WIRE.md` has the format.
 
 use std::ops::Range;
 
