@@ -251,7 +251,7 @@ version:
 	$(MAKE) header
 
 # The tag or commit of the last release. tests/compat reads this line too.
-RELEASE ?= 464c9418
+RELEASE ?= 886b18a7
 
 # Compares the binary interface with that of RELEASE.
 abi:

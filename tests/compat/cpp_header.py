@@ -14,7 +14,7 @@ from layout import Layout, differences, layout
 
 HEADER = "include/gossip/gossip.hpp"
 # The releases since 0.1.1. The first two share an inline namespace, but have different layouts.
-MIXED = ("998e98fb", "9dabd25e", "dc78c123", "5cd2e329", "092b60b3", "81ca182f", RELEASE)
+MIXED = ("998e98fb", "9dabd25e", "dc78c123", "5cd2e329", "092b60b3", "81ca182f", "464c9418", RELEASE)
 VARIANTS = {"with_exceptions": "-fexceptions", "without_exceptions": "-fno-exceptions"}
 
 
