@@ -34,7 +34,8 @@ find_program(GOSSIP_CARGO NAMES "$ENV{CARGO}" cargo PATHS "$ENV{CARGO_HOME}/bin"
     DOC "The cargo that builds libgossip")
 
 if(NOT GOSSIP_CARGO)
-    message(FATAL_ERROR "cargo was not found: install Rust, or set GOSSIP_CARGO")
+    message(FATAL_ERROR "cargo was not found: install Rust, or set GOSSIP_CARGO. To install Rust, run:\n"
+        "  curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh")
 elseif(NOT GOSSIP_SHARED AND NOT GOSSIP_STATIC)
     message(FATAL_ERROR "GOSSIP_SHARED and GOSSIP_STATIC are both OFF: nothing is left to build")
 elseif(GOSSIP_OPTIMISE AND NOT GOSSIP_PROFILE STREQUAL release)

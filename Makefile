@@ -37,6 +37,10 @@ LINK    = -L"$(BUILD)/debug" -lgossip -Xlinker -rpath -Xlinker "$(ABSOLUTE_BUILD
 # The libraries and the examples. The examples depend on tests/support, so the tests use the same build of the core.
 TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 
+quoted = '$(subst ','\'',$(1))'
+# Names each missing tool of a build, with the command that installs it.
+NEEDS = $(foreach name,CARGO CC PYTHON,$(name)=$(call quoted,$($(name)))) sh tests/needs.sh
+
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
 .PHONY: wheel dist test-dist version former seeds promises publications planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
@@ -48,7 +52,6 @@ demo: demo-node
 # These use the demo's build: make run FILE=hello.c ARGS="ada 'two words'", or make gossip ARGS="demo --nodes 8".
 # Only the shell reads ARGS. Exporting it, or omitting $(value), would let make expand its dollar signs first.
 unexport FILE ARGS
-quoted = '$(subst ','\'',$(1))'
 QUOTED_FILE = $(call quoted,$(value FILE))
 RUN_SETTINGS = $(foreach name,CC CXX PYTHON $(PROGRAM_FLAGS),$(if $($(name)),$(name)=$(call quoted,$($(name)))))
 # The program replaces the shell, so that it gets the signals that make passes on.
@@ -86,10 +89,10 @@ More tests
   make soak              10,000 nodes in a row, without a leak
   make test-scale        a simulated pool of MEMBERS=3000
 
-A release
+A release; RELEASING.md has the steps
   make version           sets VERSION
   make dist              the packages, in target/dist
-  make test-release      all seeds and fresh ones, other versions of Python and memberlist, and the following:
+  make test-release      all seeds and fresh ones, other versions of Python and memberlist, and the following; it resumes:
   make test-platforms    the oldest Rust: ARM and musl under emulation, and compile checks for this machine and macOS
   make test-compat       programs and nodes of the former RELEASE; make abi compares only the binary interface
   make test-upgrade      rolling updates under load, also from the former RELEASE
@@ -131,9 +134,16 @@ demo-node: linkable
 linkable: built
 	@[ -L "$(BUILD)/debug/$(SONAME)" ] || ln -sf libgossip.so "$(BUILD)/debug/$(SONAME)"
 
+.PHONY: compilers
+compilers:
+	@$(NEEDS) cargo cc
+abi advisories bench bench-build bench-core dist docs faults function-order header licences lifeguard lint-rust loom miri planted \
+	promises publications relay-table soak test-extra test-scale version: compilers
+
 # It prints only to standard error, because standard output belongs to the program of make run.
 .PHONY: built
 built:
+	@$(NEEDS) cargo cc python
 	@[ -e "$(BUILD)/debug/libgossip.so" ] || echo "building the library for C, Python and Rust; this takes some minutes" >&2
 	@$(CARGO) build --locked $(TOGETHER)
 	@$(PYTHON) bindings/python/dev_build.py --quiet --locked >/dev/null
@@ -146,6 +156,7 @@ OPTIMISED = $(if $(filter-out 0 1,$(OPTIMISE)),$(error OPTIMISE must be 0 or 1),
 PREFIX        ?= /usr/local
 INSTALL_BUILD ?= $(BUILD)/cmake-release
 library:
+	@$(NEEDS) cmake cc
 	cmake -S . -B "$(INSTALL_BUILD)" -DCMAKE_INSTALL_PREFIX="$(PREFIX)" -DGOSSIP_TARGET_DIR="$(ABSOLUTE_BUILD)" \
 		-DGOSSIP_OPTIMISE=$(if $(OPTIMISED),ON,OFF) $(CMAKE_FLAGS)
 	cmake --build "$(INSTALL_BUILD)"
@@ -154,14 +165,16 @@ install: library
 	DESTDIR=$(DESTDIR) cmake --install "$(INSTALL_BUILD)"
 
 # tests/run.py builds everything once and runs the jobs of tests/parts.py in parallel.
-TESTS = PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
+# It replaces the shell, so that it notices when make is killed.
+TESTS = $(NEEDS) cargo cc python venv && exec env $(TEST_SETTINGS) PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
 TIERS = quick
 test:
 	@$(TESTS) $(TIERS:%=--tier %)
 
-# A missing tool fails it. Only some jobs: make test-release JOBS="miri planted"
+# It goes on where the last run stopped, unless AGAIN=1. A missing tool fails it. Only some jobs: make test-release JOBS="miri planted"
+test-release: TEST_SETTINGS = CI=true RELEASE=$(RELEASE)
 test-release:
-	@CI=true RELEASE=$(RELEASE) $(TESTS) --tier release $(JOBS)
+	@$(TESTS) --tier release $(if $(filter-out 0,$(AGAIN)),--again) $(JOBS)
 
 # One part of make test and .ci/run.
 test-core test-rust test-c test-install test-python test-interop test-demo test-bench:
@@ -219,6 +232,7 @@ WHEEL_BUILD     = $(MATURIN) build --out $(abspath $(BUILD))/wheels
 WHEEL_OPTIMISED = $(PYTHON) $(CURDIR)/packaging/optimise.py --wheel $(abspath $(BUILD))/wheels \
                   $(abspath $(BUILD))/optimised-wheel $(MATURIN) build
 wheel:
+	@MATURIN=$(call quoted,$(MATURIN)) $(NEEDS) cargo cc python venv maturin
 	rm -rf $(BUILD)/wheels
 	cd bindings/python && $(MATURIN) sdist --out $(abspath $(BUILD))/wheels
 	cd bindings/python && RUSTC_WRAPPER=$${RUSTC_WRAPPER-$$(find $(CURDIR)/.cargo/rustc -perm -u+x)} \
@@ -280,10 +294,10 @@ SAVED = "$(BUILD)/$@.txt"
 promises publications:
 	$(CARGO) test --locked -p gossip-core --test $@ --no-run
 	$(PYTHON) bench/campaigns.py --stamp > $(SAVED)
-	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --locked -p gossip-core --test $@ \
-		deployments -- --nocapture >> $(SAVED) 2>&1; status=$$?; \
-		cat $(SAVED); grep -E '^seeds |^worst delay|^(safety|eventually|timeliness): ' $(SAVED); \
-		$(if $(PUBLISH),$(PYTHON) bench/campaigns.py $(SAVED) &&) exit $$status
+	{ GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --locked -p gossip-core --test $@ \
+		deployments -- --nocapture 2>&1; echo $$? > $(SAVED).status; } | tee -a $(SAVED)
+	grep -E '^seeds |^worst delay|^(safety|eventually|timeliness): ' $(SAVED); \
+		$(if $(PUBLISH),$(PYTHON) bench/campaigns.py $(SAVED) &&) exit "$$(cat $(SAVED).status)"
 
 # Adds one bug at a time to a copy of the sources, and expects make promises to find it. Only some: make planted BUG=map
 planted:

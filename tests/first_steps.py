@@ -11,7 +11,7 @@ import tempfile
 from pathlib import Path
 
 from demo.terminal import run_first_program
-from jobs import ROOT
+from rig.paths import ROOT
 
 # A program, and the first command after it.
 STEP = re.compile(r"<!-- tested: \w+ -->\n```\w+\n(.*?)```.*?```sh\n(make run FILE=)(\S+)", re.DOTALL)

@@ -17,8 +17,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from counts import SKIPPED, Count
-from jobs import ROOT, TARGET
+from rig.paths import ROOT, TARGET
+from runner.counts import SKIPPED, Count
 
 WORK = TARGET / "ordinary"
 # The name has a space, and a letter that isn't ASCII.

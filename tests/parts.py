@@ -1,14 +1,21 @@
-"""The jobs of each tier. CONTRIBUTING.md says how a test gets its tier."""
+"""The jobs of each tier, in the order in which they start. CONTRIBUTING.md says how a test gets its tier."""
 
 from __future__ import annotations
 
 import os
 import shlex
+import sys
+import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from pathlib import Path
 
-from jobs import ROOT, TARGET, Job
-from programs import CARGO, PYTHON, WORKSPACE, Program
+from rig.paths import ROOT, TARGET
+from runner import programs as rust_programs
+from runner.jobs import Job, Priority
+from runner.programs import CARGO, WORKSPACE, Program
+
+PYTHON = os.environ.get("PYTHON", sys.executable)
 
 PARTS = {
     "core": "the Rust library: protocol, simulator, port, runtime",
@@ -23,17 +30,11 @@ PARTS = {
     "project": "linters, advisories, other platforms, an ordinary user, and this runner",
 }
 
-# The usual duration in seconds of the Rust programs and their jobs that take long.
-LONG = {
-    "interop": 200,
-    "tools": 150,
-    "runtime": 70,
-    "c_programs": 60,
-    "sim": 50,
-    "cpp_programs": 40,
-    "promises": 30,
-    "cpp_programs-slow": 400,
-}
+# What a job needs: the libraries for C and Python, the packages in target/venv, or all that cargo builds in target/debug.
+LIBRARY = ["library"]
+VENV = ["python-tools"]
+BOTH = [*LIBRARY, *VENV]
+ALL_PROGRAMS = ["all-test-programs"]
 
 # The programs that simulate, and the most seeds that .ci/run gives one of their tests. `make test-release` gives all.
 CI_SEEDS = {"sim": 1, "promises": 50, "links": 100, "publications": 50}
@@ -61,17 +62,59 @@ PORTABLE = {
     "table": [],
 }
 
-WORKERS = [PYTHON, "tests/workers/run.py", str(TARGET / "debug")]
-TRAFFIC = [PYTHON, "tests/traffic/run.py", str(TARGET / "debug")]
-CAMPAIGN = [PYTHON, "tests/workers/run_campaign.py", str(TARGET / "debug")]
+# The pages that a maintainer edits while the release tier runs. Of its jobs, only those that copy the checkout read them.
+NOTES = ("CHANGELOG.md", "CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md")
+# The files that the simulations don't read. A pattern also matches in subfolders.
+BESIDE_THE_CORE = (
+    *NOTES,
+    "README.md",
+    *(f"{folder}/*" for folder in ("docs", "design", "examples", "include", "cmake", "packaging", "bench/results")),
+    *(f"bindings/python/{folder}/*" for folder in ("src", "tests")),
+)
 
 
 def make(*words: str) -> list[str]:
     return ["make", "--no-print-directory", *words]
 
 
-def python(step: str) -> list[str]:
-    return ["sh", "tests/python.sh", step]
+def python(step: str, *words: str) -> list[str]:
+    return ["sh", "tests/python.sh", step, *words]
+
+
+def script(*words: str | Path) -> list[str | Path]:
+    """With `faulthandler`, a script that hangs says where it was."""
+    return [PYTHON, "-X", "faulthandler", *words]
+
+
+WORKERS = script("tests/workers/run.py", TARGET / "debug")
+TRAFFIC = script("tests/traffic/run.py", TARGET / "debug")
+CAMPAIGN = script("tests/workers/run_campaign.py", TARGET / "debug")
+
+
+def catalogue(tiers: Sequence[str], built: Sequence[str]) -> tuple[list[Job], dict[str, list[Job]]]:
+    """The builds, and the jobs of these tiers. Rust tests are missing until `built` names the build of their programs."""
+    programs = rust_programs.built("quick") if "test-programs" in built else []
+    others = rust_programs.built("all") if "all-test-programs" in built else []
+    others = [program for program in others if program not in programs]
+    jobs = {
+        "quick": list(map(with_prefix, quick(programs))),
+        "ci": list(ci(programs, others)),
+        "release": list(release([*programs, *others])),
+    }
+    if "ci" in tiers:
+        jobs["quick"] = not_repeated(jobs["quick"], jobs["ci"])
+    return list(builds(is_quick=set(tiers) == {"quick"})), {tier: jobs[tier] for tier in jobs if tier in tiers}
+
+
+def builds(is_quick: bool) -> Iterator[Job]:
+    yield Job("python", "python-tools", python("quick-tools" if is_quick else "tools"), is_build=True)
+    listing = script("-m", "runner.programs")
+    for job in (
+        Job("core", "library", make("linkable")),
+        Job("core", "test-programs", [*listing, "quick"], ROOT / "tests", after=LIBRARY),
+        Job("core", "all-test-programs", [*listing, "all"], ROOT / "tests", after=["test-programs"]),
+    ):
+        yield replace(job, priority=Priority.LOW, lane="cargo", is_build=True)
 
 
 def rust(program: Program, suffix: str = "", arguments: Sequence[str] = (), **variables: str) -> Job:
@@ -80,27 +123,26 @@ def rust(program: Program, suffix: str = "", arguments: Sequence[str] = (), **va
     # Tests with real sockets mostly wait, so their number doesn't depend on the cores.
     threads = {} if program.name in (*CI_SEEDS, "gossip_core", "protocol", "pair") else {"RUST_TEST_THREADS": "4"}
     environment = {"CARGO": CARGO, "GOSSIP_TEST_BUILT": "1", **threads, **variables}
-    seconds = LONG.get(program.name, 1)
-    job = Job(part, program.name + suffix, [program.path, *arguments], program.folder, environment, seconds)
+    # The simulator has no deadlines in real time, so it can use the time in which the other tests wait.
+    priority = Priority.IDLE if program.name in CI_SEEDS else Priority.NORMAL
+    command: list[str | Path] = [program.path, *arguments]
     # Two runs of one program would use the same files.
-    return replace(job, lane=program.name)
+    return Job(part, program.name + suffix, command, program.folder, environment, priority, lane=program.name)
 
 
 def ignored(program: Program, tier: str, suffix: str, **variables: str) -> Iterator[Job]:
-    if names := program.ignored(tier):
+    if names := program.ignored.get(tier):
         yield rust(program, suffix, ["--ignored", "--exact", *names], **variables)
 
 
 def quick(programs: Sequence[Program]) -> Iterator[Job]:
     """The jobs of `make test`."""
+    yield Job("python", "pytest", python("quick"), after=BOTH, lane="pytest")
+    yield Job("demo", "readme", make("--old-file=built", "demo", "readme"), after=LIBRARY)
     for program in programs:
         seeds = QUICK_SEEDS.get(program.name)
-        job = rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
-        # The simulator has no deadlines in real time, so it can use the time in which the other tests wait.
-        yield replace(job, command=["nice", "-n", "10", *job.command]) if program.name == "sim" else job
-    yield Job("python", "pytest", python("quick"), lane="pytest", seconds=100)
-    yield Job("demo", "readme", make("--old-file=built", "demo", "readme"), seconds=30)
-    yield Job("project", "runner", [PYTHON, "tests/test_runner.py"])
+        yield rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
+    yield Job("project", "runner", python("tests", "tests/runner"), after=VENV)
 
 
 def with_prefix(job: Job) -> Job:
@@ -108,137 +150,170 @@ def with_prefix(job: Job) -> Job:
     return replace(job, command=[*shlex.split(os.environ.get("GOSSIP_TEST_QUICK_PREFIX", "")), *job.command])
 
 
-def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
-    """What .ci/run adds to `make test`, which has run `programs` but not `others`."""
-    for program in others:
-        if program.name == "interop":
-            # Go peers would miss their deadlines beside the simulator and the compilers.
-            yield replace(rust(program), stage=1, lane="calm")
-        elif program.name == "valgrind":
-            # It uses all cores, and its programs could miss their deadlines beside other jobs.
-            yield replace(rust(program), stage=2)
-        elif program.name not in CI_SEEDS:
-            yield rust(program)
-    for program in (*programs, *others):
-        seeds = {"GOSSIP_SIM_SEEDS_AT_MOST": "1"} if program.name == "sim" else {}
-        for job in ignored(program, "ci", "-slow", **seeds):
-            yield replace(job, background=program.name in CI_SEEDS, seconds=LONG.get(job.name, job.seconds))
-        if most := CI_SEEDS.get(program.name):
-            yield replace(rust(program, "-seeds", GOSSIP_SIM_SEEDS_AT_MOST=str(most)), background=True)
-        if program.name in PORTABLE:
-            yield replace(rust(program, "-portable", PORTABLE[program.name], GOSSIP_TEST_PORTABLE="1"), seconds=1)
-    yield Job("python", "pytest-slow", python("slow"), lane="pytest", seconds=400)
-    yield Job("compat", "former-python", [PYTHON, "tests/compat/former.py", "python"], lane="pytest")
-    yield Job("compat", "former-c", [PYTHON, "tests/compat/former.py", "c"], seconds=30)
-    yield Job("compat", "cpp-header", [PYTHON, "tests/compat/cpp_header.py"], seconds=30)
-    yield Job("compat", "compat-checks", [PYTHON, "tests/compat/test_checks.py"])
-    yield Job("compat", "former-build", [PYTHON, "tests/compat/release_build.py"], seconds=100)
-    yield Job("demo", "make-run", [PYTHON, "tests/test_make_run.py"], seconds=10)
-    yield Job("install", "optimise-tools", [PYTHON, "tests/test_optimise.py", "Tools"])
-    yield Job("bench", "harness", [PYTHON, "bench/test_harness.py"])
-    rows = "ROWS='retried 1.5' 'late of 30 s, same' 'visible: 3x of 8'"
-    yield Job("bench", "overload", make("--old-file=built", "overload-table", rows))
-    # It also compiles the Go packages, which would otherwise delay the second stage.
-    yield Job("project", "lint", ["sh", "tests/lint.sh"], seconds=100)
-    for job in _builds():
-        yield replace(job, lane="cargo", seconds=100)
-    for step in ("types", "reference"):
-        yield Job("python", step, python(step), background=True)
+def not_repeated(quick_jobs: Sequence[Job], ci_jobs: Sequence[Job]) -> list[Job]:
+    """The seeds of a simulation in .ci/run include those of `make test`."""
+    names = {job.name for job in ci_jobs}
+    return [job for job in quick_jobs if f"{job.name}-seeds" not in names]
 
-    # The tests of the second stage mostly wait, which leaves CPU time for cargo. As a background job, it could hold its
-    # locks for minutes.
-    for job in _rust_checks():
-        yield replace(job, command=["nice", "-n", "19", *job.command], stage=1, seconds=100)
-    released = (ROOT / (os.environ.get("GOSSIP_RELEASED") or "../shared/released")).resolve()
-    if os.environ.get("GOSSIP_RELEASED") or released.exists():
-        script = ["sh", "tests/released.sh", str(released)]
-        yield Job("compat", "released-rust", [*script, "rust"], seconds=300)
-        yield Job("compat", "released", script, stage=1, seconds=300)
+
+def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
+    """What .ci/run adds to `make test`, which has run `programs` but not `others`.
+
+    The jobs that mostly wait, and those that they need, come first. The idle jobs use the CPU time in between.
+    """
+    yield Job("python", "pytest-slow", python("slow"), after=BOTH, lane="pytest")
+    yield Job("python", "package", python("package"), after=[*ALL_PROGRAMS, *VENV])
+    yield Job("compat", "former-build", script("tests/compat/release_build.py"), after=ALL_PROGRAMS)
+    yield from _with_cargo()
+    yield from _released()
+    yield from _trials()
+    yield from _rust_tests(programs, others)
+
+    yield Job("compat", "former-python", script("tests/compat/former.py", "python"), after=BOTH, lane="pytest")
+    yield Job("compat", "former-c", script("tests/compat/former.py", "c"), after=LIBRARY)
+    yield Job("compat", "cpp-header", script("tests/compat/cpp_header.py"), after=LIBRARY)
+    yield Job("compat", "compat-checks", script("tests/compat/test_checks.py"))
+    yield Job("demo", "make-run", script("tests/test_make_run.py"), after=LIBRARY)
+    yield Job("install", "optimise-tools", script("tests/test_optimise.py", "Tools"))
+    yield Job("bench", "harness", script("bench/test_harness.py"))
+    # It also compiles the Go packages, which `interop` and the benchmarks then find in Go's cache.
+    yield Job("project", "lint", ["sh", "tests/lint.sh"], priority=Priority.LOW, after=VENV)
+    yield from (replace(job, priority=Priority.IDLE) for job in _without_deadlines())
+    for program in others:
+        if program.name == "valgrind":
+            # It uses all cores, and its programs could miss their deadlines beside other jobs.
+            yield replace(rust(program), alone=True)
+
+
+def _with_cargo() -> Iterator[Job]:
+    """The jobs that use cargo's folder, where they would wait for each other's lock."""
+    without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
+    short = make("bench", "SHORT=1", "CASE=memory idle port publish rooms subscriptions workers mapredis")
+    for job in (
+        Job("demo", "first-steps", ["sh", "-ec", 'make built; exec "$0" tests/first_steps.py', PYTHON]),
+        Job("install", "installed", ["sh", "tests/install/run.sh"]),
+        Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"]),
+        Job("bench", "benchmarks", short, environment=without),
+        Job("bench", "faults", make("faults", "SHORT=1")),
+    ):
+        yield replace(job, after=ALL_PROGRAMS, lane="cargo")
+
+
+def _released() -> Iterator[Job]:
+    folder = (ROOT / (os.environ.get("GOSSIP_RELEASED") or "../shared/released")).resolve()
+    if os.environ.get("GOSSIP_RELEASED") or folder.exists():
+        command = ["sh", "tests/released.sh", str(folder)]
+        yield Job("compat", "released-rust", [*command, "rust"])
+        yield Job("compat", "released", command, after=["released-rust", "installed", "package"])
     else:
         yield Job("compat", "released", ["echo", "SKIPPED released: needs GOSSIP_RELEASED"], may_skip=True)
         # The released programs would have checked that the core builds without its features.
         bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
-        yield Job("core", "without-sockets", bare, stage=1, lane="cargo")
-    yield Job("c", "rollout", [PYTHON, "tests/rollout/run.py", TARGET / "debug"], stage=1, lane="calm", seconds=30)
-    yield Job("compat", "mixed-pool", [PYTHON, "tests/compat/mixed_pool.py"], stage=1, lane="calm", seconds=30)
-    yield Job("compat", "mixed-workers", [PYTHON, "tests/compat/mixed_workers.py"], stage=1, seconds=10)
-    # One of its trials needs the build of the last release.
-    yield Job("compat", "workers", WORKERS, stage=1, lane="calm", seconds=60)
-    # Its runs mostly wait.
-    yield Job("compat", "campaign", CAMPAIGN, stage=1, seconds=110)
-    # Its trials expect empty logs, and a server warns if other jobs keep it from running.
-    yield Job("c", "traffic", TRAFFIC, stage=1, lane="calm", seconds=20)
-    without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
-    short = make("bench", "SHORT=1", "CASE=memory idle port headers publish rooms subscriptions workers mapredis")
-    yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
-    yield Job("bench", "faults", make("faults", "SHORT=1"), stage=1, lane="bench")
+        yield Job("core", "without-sockets", bare, lane="cargo")
 
 
-def _builds() -> Iterator[Job]:
-    """The jobs that use cargo's folder, where they would wait for each other's lock."""
-    yield Job("demo", "first-steps", ["sh", "-ec", 'make built; exec "$0" tests/first_steps.py', PYTHON])
-    yield Job("install", "installed", ["sh", "tests/install/run.sh"])
-    yield Job("python", "package", python("package"))
-    yield Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"])
+def _trials() -> Iterator[Job]:
+    """Real processes, which mostly wait."""
+    with_release = [*BOTH, "former-build"]
+    for job in (
+        Job("c", "traffic", TRAFFIC, after=BOTH),
+        Job("c", "rollout", script("tests/rollout/run.py", TARGET / "debug"), after=BOTH),
+        Job("compat", "campaign", CAMPAIGN, after=with_release),
+        Job("compat", "workers", WORKERS, after=with_release),
+        Job("compat", "mixed-pool", script("tests/compat/mixed_pool.py"), after=with_release),
+        Job("compat", "mixed-workers", script("tests/compat/mixed_workers.py"), after=with_release),
+    ):
+        yield replace(job, priority=Priority.HIGH)
 
 
-def _rust_checks() -> Iterator[Job]:
+def _rust_tests(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
+    for program in others:
+        if program.name == "interop":
+            # Go peers would miss their deadlines beside the compilers.
+            yield replace(rust(program), priority=Priority.HIGH)
+    for program in (*programs, *others):
+        if program in others and program.name not in (*CI_SEEDS, "interop", "valgrind"):
+            yield rust(program)
+        seeds = {"GOSSIP_SIM_SEEDS_AT_MOST": "1"} if program.name == "sim" else {}
+        yield from ignored(program, "ci", "-slow", **seeds)
+        if most := CI_SEEDS.get(program.name):
+            yield rust(program, "-seeds", GOSSIP_SIM_SEEDS_AT_MOST=str(most))
+        if program.name in PORTABLE:
+            yield rust(program, "-portable", PORTABLE[program.name], GOSSIP_TEST_PORTABLE="1")
+
+
+def _without_deadlines() -> Iterator[Job]:
     yield Job("project", "clippy", make("lint-rust"), lane="cargo")
     documented = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "testing")]
     manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
     yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}, lane="cargo")
     # These share no dependency with the other builds, so they have their own folders.
     header = [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"]
-    yield Job("c", "gossip.h", [*header, f"--target-dir={TARGET}/header"], lane="apart")
-    yield Job("core", "loom", make("loom"), lane="apart")
-
-
-def together(quick_jobs: Sequence[Job], ci_jobs: Sequence[Job]) -> list[Job]:
-    """The first two tiers as one. The seeds of a simulation in .ci/run include those of `make test`."""
-    names = {job.name for job in ci_jobs}
-    return [*(job for job in quick_jobs if f"{job.name}-seeds" not in names), *ci_jobs]
+    yield Job("c", "gossip.h", [*header, f"--target-dir={TARGET}/header"])
+    yield Job("core", "loom", make("loom"))
+    for step in ("types", "reference"):
+        yield Job("python", step, python(step), after=BOTH)
+    rows = "ROWS='retried 1.5' 'late of 30 s, same' 'visible: 3x of 8'"
+    yield Job("bench", "overload", make("--old-file=built", "overload-table", rows), after=LIBRARY)
 
 
 def release(programs: Sequence[Program]) -> Iterator[Job]:
-    """What `make test-release` adds to .ci/run."""
-    for program in programs:
-        for job in ignored(program, "release", "-release"):
-            yield replace(job, stage=1, lane="alone")
-        if program.name in CI_SEEDS:
-            yield rust(program, "-all-seeds")
-        if program.name == "sim":
-            yield from ignored(program, "ci", "-slow-seeds")
-        if program.name == "interop":
-            yield replace(rust(program, "-versions", GOSSIP_ALL_RELEASES="1"), stage=1, lane="alone")
-    yield Job("python", "newest", python("newest"), seconds=100)
-    yield Job("python", "free-threaded", python("free-threaded"), lane="cargo")
-    kills = [PYTHON, "bindings/python/tests/process/killed_saves.py", "200"]
-    yield Job("python", "killed-saves", kills, environment={"PYTHONPATH": "bindings/python/src"}, seconds=20)
-    kills = [PYTHON, "bindings/python/tests/journal/killed_writers.py", "1000"]
-    yield Job("python", "killed-writers", kills, environment={"PYTHONPATH": "bindings/python/src"}, seconds=100)
-    yield Job("ffi", "languages", [PYTHON, "tests/ffi/ffi.py", TARGET / "debug/libgossip.so"], seconds=40)
-    yield Job("ffi", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"], lane="hosts")
-    yield Job("ffi", "brokers", [PYTHON, "tests/hosts/brokers.py", TARGET / "debug"], lane="hosts")
-    yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
-    yield Job("install", "optimise", [PYTHON, "tests/test_optimise.py", "Profiles"])
-    yield Job("install", "ctest", ["sh", "tests/install/run.sh", "programs"], lane="cargo")
-    yield Job("project", "advisories", make("advisories"), needs=["cargo-deny"])
-    # Each of these keeps all cores busy.
+    """What `make test-release` adds to .ci/run. A finding of an early job changes the inputs of all later ones."""
+    first = [*_fresh_seeds(), *_cheap(programs)]
+    for job in (*first, *(replace(job, alone=True) for job in _expensive(programs))):
+        copies_checkout = job.name in ("ordinary", "dist")
+        ignores = job.ignores or (() if copies_checkout else NOTES)
+        yield replace(job, after=[*ALL_PROGRAMS, *VENV], is_reusable=True, ignores=ignores)
+
+
+def _fresh_seeds() -> Iterator[Job]:
     for job in (
-        Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random"), environment=OPTIMISED),
-        Job("core", "fresh-publications", make("publications", "SEEDS=2000", "FIRST=random"), environment=OPTIMISED),
-        Job("project", "ordinary", [PYTHON, "tests/ordinary.py"], needs=["git", "ip", "setpriv"]),
-        Job("core", "planted", make("planted"), environment=OPTIMISED),
-        Job("bench", "overload-table", make("overload-table")),
-        Job("compat", "workers-full", [*WORKERS, "--full"]),
-        Job("compat", "fresh-campaign", [*CAMPAIGN, "--fresh", "40", "--at-once", "20"]),
-        Job("c", "traffic-tools", [*TRAFFIC, "--tools"]),
-        Job("compat", "former", make("test-compat")),
-        Job("compat", "upgrade", make("test-upgrade")),
-        Job("project", "platforms", [PYTHON, "tests/platforms.py"], may_skip=True),
-        Job("core", "extra", make("test-extra")),
-        Job("install", "dist", make("dist", "test-dist"), needs=["debootstrap", "systemd-nspawn"]),
-        Job("c", "miri", make("miri"), needs=["cargo-miri"]),
-        Job("core", "fuzzers", make("fuzz"), needs=["cargo-fuzz"]),
+        Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random")),
+        Job("core", "fresh-publications", make("publications", "SEEDS=2000", "FIRST=random")),
     ):
-        yield replace(job, stage=1, lane="alone")
+        yield replace(job, environment=OPTIMISED, priority=Priority.LOW, lane="campaigns", ignores=BESIDE_THE_CORE)
+
+
+def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
+    # The database of advisories is an input too, so a result lasts for one day.
+    today = {"TODAY": time.strftime("%Y-%m-%d")}
+    yield Job("project", "advisories", make("advisories"), environment=today, needs=["cargo-deny"])
+    yield Job("python", "newest", python("newest"))
+    package = {"PYTHONPATH": "bindings/python/src"}
+    kills = script("bindings/python/tests/process/killed_saves.py", "200")
+    yield Job("python", "killed-saves", kills, environment=package)
+    kills = script("bindings/python/tests/journal/killed_writers.py", "1000")
+    yield Job("python", "killed-writers", kills, environment=package)
+    yield Job("ffi", "languages", script("tests/ffi/ffi.py", TARGET / "debug/libgossip.so"))
+    yield Job("ffi", "hosts", script("tests/hosts/run.py", TARGET / "debug"), lane="hosts")
+    yield Job("ffi", "brokers", script("tests/hosts/brokers.py", TARGET / "debug"), lane="hosts")
+    yield Job("install", "optimise", script("tests/test_optimise.py", "Profiles"))
+    yield Job("python", "free-threaded", python("free-threaded"), lane="cargo")
+    yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
+    yield Job("install", "ctest", ["sh", "tests/install/run.sh", "programs"], lane="cargo")
+    for program in programs:
+        seeds = [rust(program, "-all-seeds")] if program.name in CI_SEEDS else []
+        if program.name == "sim":
+            seeds += ignored(program, "ci", "-slow-seeds")
+        yield from (replace(job, priority=Priority.LOW, ignores=BESIDE_THE_CORE) for job in seeds)
+
+
+def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
+    """Each of these keeps all cores busy, or has deadlines that it would miss beside such a job."""
+    yield Job("compat", "fresh-campaign", [*CAMPAIGN, "--fresh", "40", "--at-once", "20"])
+    yield Job("compat", "workers-full", [*WORKERS, "--full"])
+    yield Job("c", "traffic-tools", [*TRAFFIC, "--tools"])
+    for program in programs:
+        yield from (replace(job, priority=Priority.NORMAL) for job in ignored(program, "release", "-release"))
+        if program.name == "interop":
+            yield rust(program, "-versions", GOSSIP_ALL_RELEASES="1")
+    yield Job("bench", "overload-table", make("overload-table"))
+    yield Job("compat", "former", make("test-compat"))
+    yield Job("compat", "upgrade", make("test-upgrade"))
+    yield Job("c", "miri", make("miri"), needs=["cargo-miri"])
+    yield Job("core", "fuzzers", make("fuzz"), needs=["cargo-fuzz"])
+    yield Job("core", "planted", make("planted"), environment=OPTIMISED, ignores=BESIDE_THE_CORE)
+    yield Job("project", "ordinary", script("tests/ordinary.py"), needs=["git", "ip", "setpriv"])
+    yield Job("project", "platforms", script("tests/platforms.py"), may_skip=True)
+    yield Job("core", "extra", make("test-extra"))
+    yield Job("install", "dist", make("dist", "test-dist"), needs=["debootstrap", "systemd-nspawn"])

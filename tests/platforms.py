@@ -14,8 +14,8 @@ import shlex
 import shutil
 import sys
 import time
-from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterator, Sequence
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
@@ -25,9 +25,14 @@ sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "packaging"))
 import contents
 import emulator
 import toolchain
-from counts import SKIPPED, Count
-from jobs import ROOT, TARGET, Job, Result, forward_signals, run
-from programs import cargo
+from rig.paths import ROOT, TARGET
+from runner.counts import Count
+from runner.jobs import Job, Result
+from runner.keeper import Keeper, end_quietly_on_signals
+from runner.launch import Launcher
+from runner.programs import cargo
+from runner.schedule import Room
+from runner.session import run_all
 from toolchain import MACS, TARGETS, Target
 
 BUILD = TARGET / "platforms"
@@ -181,41 +186,39 @@ def test_linux(name: str, suites: list[str]) -> list[Result]:
         jobs += python_jobs(target, library)
     variables = {"PROPTEST_CASES": "8", "RUST_TEST_THREADS": "2"}
     if target.is_emulated:
-        variables |= {"GOSSIP_TEST_EMULATOR": "1", "QEMU_LD_PREFIX": str(emulator.root(target))}
+        # The deadlines assume native speed, so an emulated test gets a core for itself.
+        variables |= {
+            "RUST_TEST_THREADS": "1",
+            "GOSSIP_TEST_EMULATOR": "1",
+            "QEMU_LD_PREFIX": str(emulator.root(target)),
+        }
     elif target.is_musl:
         toolchain.need(f"/lib/ld-musl-{target.qemu}.so.1", "musl")
-    with patch.dict(os.environ, variables), ThreadPoolExecutor(os.cpu_count()) as pool:
-        return list(
-            pool.map(run_limited, [replace(job, name=f"{name}-{job.name}") for job in jobs if job.part in suites])
-        )
+    with patch.dict(os.environ, variables):
+        return run([replace(job, name=f"{name}-{job.name}") for job in jobs if job.part in suites])
 
 
-def run_limited(job: Job) -> Result:
-    """Runs a job with a time limit. Deadlines assume native speed, so a failed job gets a second, serial attempt."""
-    result = run(job, 600)
-    if result.status and "GOSSIP_TEST_EMULATOR" in os.environ:
-        print(f"{job.name} failed and is run again; see {result.log}", flush=True)
-        result = run(
-            replace(job, name=f"{job.name}-again", environment={**job.environment, "RUST_TEST_THREADS": "1"}), 600
-        )
-    return result
+def run(jobs: Sequence[Job]) -> list[Result]:
+    with closing(Keeper()) as keeper:
+        room = Room(with_deadlines=os.cpu_count() or 1, others=1)
+        return run_all(lambda _: jobs, Launcher(TARGET / "tests", keeper), room, lambda _: None)
 
 
-def check_native() -> Iterator[Result]:
+def check_native() -> Iterator[Job]:
     """Type-checks the whole workspace for this machine, and the core without its features."""
     variables = environment(f"{platform.machine()}-unknown-linux-gnu")
     for name, flags in (
         ("native", ["--workspace", "--all-targets", "--all-features"]),
         ("native-without-sockets", ["-p", "gossip-core", "--no-default-features"]),
     ):
-        yield run(Job("build", name, ["cargo", "check", "--locked", *flags], environment=variables), 3600)
+        yield Job("build", name, ["cargo", "check", "--locked", *flags], environment=variables, lane="cargo")
 
 
-def check_macos() -> Iterator[Result]:
+def check_macos() -> Iterator[Job]:
     """Type-checks the libraries for both processors."""
     for triple in MACS:
         command = ["cargo", "check", *PACKAGES, "--target", triple]
-        yield run(Job("build", triple, command, environment=environment(triple)), 3600)
+        yield Job("build", triple, command, environment=environment(triple), lane="cargo")
 
 
 def cell(results: list[Result]) -> str:
@@ -235,7 +238,7 @@ def main() -> int:
         parser.error(f"unknown platform {min(unknown)}; choose from {', '.join(PLATFORMS)}")
     emulator.enable(TARGETS[name] for name in options.platforms if name in TARGETS)
     os.chdir(ROOT)
-    forward_signals()
+    end_quietly_on_signals()
     for folder in (BUILD, TARGET / "tests"):
         folder.mkdir(parents=True, exist_ok=True)
     suites = [] if options.build_only else options.suite or list(SUITES)
@@ -247,13 +250,8 @@ def main() -> int:
     checks = {"native": check_native, "macos": check_macos}
     for name in options.platforms:
         begun = time.monotonic()
-        results = list(checks[name]()) if name in checks else test_linux(name, suites)
-        for result in results:
-            total += result.count
-            for line in SKIPPED.findall(result.text):
-                print(f"{name}: {line}")
-            if result.status:
-                print(f"\n--- {result.job.name} failed with status {result.status}\n{result.text}", flush=True)
+        results = run(list(checks[name]())) if name in checks else test_linux(name, suites)
+        total = sum((result.count for result in results), total)
         built = "FAILED" if any(result.status and result.job.part == "build" for result in results) else "ok"
         cells = [cell([result for result in results if result.job.part == suite]) for suite in SUITES]
         table.append([name, built, *cells, f"{time.monotonic() - begun:.0f} s"])

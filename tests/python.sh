@@ -1,5 +1,5 @@
 #!/bin/sh
-# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | newest | free-threaded | types | reference | package
+# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | newest | free-threaded | types | reference | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -59,16 +59,20 @@ run_pytest() {
         echo "pytest is missing; install Python's module venv, and run: sh tests/python.sh quick-tools" >&2
         exit 1
     fi
-    cd bindings/python
     # The path of a UNIX socket has at most 107 bytes (unix(7)), and pytest's own folder would add the user's name.
     export TMPDIR="${TMPDIR:-/tmp}"
     if [ -w /tmp ] && { [ ${#TMPDIR} -gt 16 ] || [ ! -w "$TMPDIR" ]; }; then
         TMPDIR=/tmp
     fi
     files=$(mktemp -d "$TMPDIR/gossip-XXXXXX")
-    # Most tests wait, so their number doesn't depend on the cores.
-    "$venv/bin/python" -m pytest -q -n 4 --dist worksteal --basetemp="$files" tests "$@"
+    "$venv/bin/python" -m pytest -q --basetemp="$files" "$@"
     rm -rf "$files"
+}
+
+test_binding() {
+    cd bindings/python
+    # Most tests wait, so their number doesn't depend on the cores.
+    run_pytest -n 4 --dist worksteal tests "$@"
 }
 
 case ${1:-} in
@@ -88,10 +92,15 @@ tools)
     done
     ;;
 quick)
-    run_pytest --quick="$target/quick-python-tests.txt"
+    test_binding --quick="$target/quick-python-tests.txt"
     ;;
 slow)
-    run_pytest --rest="$target/quick-python-tests.txt"
+    test_binding --rest="$target/quick-python-tests.txt"
+    ;;
+tests)
+    # The tests outside of the Python package. The further arguments are those of pytest.
+    shift
+    run_pytest "$@"
     ;;
 newest)
     # The tests that depend most on the interpreter, with the newest Python. The compiled part is the same file.
@@ -131,7 +140,7 @@ types)
         "$venv/bin/python" -m mypy --strict src
         MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
         (cd ../../bench && MYPYPATH=../bindings/python/src "$venv/bin/python" -m mypy --strict .)
-        (cd ../../tests && MYPYPATH=../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py compat/*.py)
+        (cd ../../tests && MYPYPATH=../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py runner compat/*.py)
         (cd ../../tests/workers && MYPYPATH=../../bench:../compat "$venv/bin/python" -m mypy --strict .)
         (cd ../../tests/traffic && MYPYPATH=../../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         (cd ../../packaging && "$venv/bin/python" -m mypy --strict .)

@@ -1,173 +1,163 @@
 #!/usr/bin/env python3
 """Builds everything once, and runs test programs side by side.
 
-    run.py                  the quick tier, as `make test` does
-    run.py --tier ci        what .ci/run adds to it
-    run.py python c         these parts of both tiers
-    run.py valgrind sim     these jobs, of any tier
+    run.py                            the quick tier, as `make test` does
+    run.py --tier ci                  what .ci/run adds to it
+    run.py python c                   these parts of both tiers
+    run.py valgrind sim               these jobs, of any tier
+    run.py --tier release --list      what the release tier still lacks
+    run.py --pauses --repeat 20 -- COMMAND...
+                                      any command, while random processes of it are paused; it builds nothing
 
-The output of each job is kept in target/tests. With CI=true, a skipped test fails the run.
+target/tests has the output of each job. Its folder `failed` keeps that of every failure, and record.jsonl all results.
+The release tier doesn't repeat a job whose inputs are unchanged. With CI=true, a skipped test fails the run.
 """
 
 from __future__ import annotations
 
 import argparse
+import fcntl
 import os
 import subprocess
 import sys
-import threading
-import time
 from collections.abc import Sequence
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import closing
+from pathlib import Path
 
 import parts
-from counts import SKIPPED, Count
-from environment import for_tests
-from jobs import LOGS, ROOT, Job, Result, forward_signals, run
-from programs import build_all, build_quick
+from rig.paths import ROOT, TARGET
+from runner.counts import Count
+from runner.inputs import Inputs
+from runner.jobs import Job, Outcome, Result
+from runner.keeper import Keeper, end_quietly_on_signals
+from runner.launch import Launcher
+from runner.record import Record
+from runner.schedule import Room
+from runner.selection import TIERS, Selection
+from runner.session import describe, run_all
+from runner.watchdog import PATIENCE
 
-# The tiers, and the seconds after which one of their jobs counts as hanging, even on a busy machine.
-TIERS = {"quick": 900, "ci": 2700, "release": 6 * 3600}
-
-
-class Runner:
-    """Runs jobs, and prints each result as soon as it is known."""
-
-    def __init__(self, total: int, at_a_time: int) -> None:
-        self.results: list[Result] = []
-        self._total = total
-        self._at_a_time = at_a_time
-        self._running: list[str] = []
-        self._begun = time.monotonic()
-        self._lock = threading.Lock()
-
-    def run(self, jobs: Sequence[Job], limit: float) -> None:
-        foreground = [job for job in jobs if not job.background]
-        background = [job for job in jobs if job.background]
-        unfinished: list[Future[None]] = []
-        # On a slow machine, a background job gets hardly any CPU time until the others have ended.
-        idle_limit = 2 * limit
-        with ThreadPoolExecutor(self._at_a_time) as pool, ThreadPoolExecutor(self._at_a_time) as idle:
-            for stage in sorted({job.stage for job in jobs}):
-                unfinished += [idle.submit(self._run_lane, lane, idle_limit) for lane in lanes(background, stage)]
-                self._wait([pool.submit(self._run_lane, lane, limit) for lane in lanes(foreground, stage)])
-            self._wait(unfinished)
-
-    def _wait(self, started: Sequence[Future[None]]) -> None:
-        while wait(started, timeout=30).not_done:
-            with self._lock:
-                seconds = time.monotonic() - self._begun
-                print(f"        running after {seconds:.0f} s: {', '.join(self._running)}", flush=True)
-        for lane in started:
-            lane.result()
-
-    def _run_lane(self, lane: Sequence[Job], limit: float) -> None:
-        for job in lane:
-            with self._lock:
-                self._running.append(job.name)
-            result = run(job, limit)
-            with self._lock:
-                self._running.remove(job.name)
-                self.results.append(result)
-                self._print(result)
-
-    def _print(self, result: Result) -> None:
-        job, tests = result.job, result.count
-        word = "FAILED" if tests.failed else "skips" if tests.skipped else "ok"
-        times = f"{result.seconds:4.0f} s, {result.processor:3.0f} s of CPU"
-        print(f"[{len(self.results):2}/{self._total}] {word:<6} {job.name:<34} {times}  {tests}")
-        if tests.failed:
-            print(f"\n--- {job.name} ended with status {result.status}; this is {result.log}\n{result.text}")
-        elif tests.skipped:
-            for line in sorted(set(SKIPPED.findall(result.text))):
-                print(f"        {line}")
-        sys.stdout.flush()
+LOGS = TARGET / "tests"
 
 
-def lanes(jobs: Sequence[Job], stage: int) -> list[list[Job]]:
-    """Groups the jobs of a stage. The longest lanes come first, so that none is left alone at the end."""
-    found: dict[str, list[Job]] = {}
-    for job in jobs:
-        if job.stage == stage:
-            found.setdefault(job.lane or job.name, []).append(job)
-    return sorted(found.values(), key=lambda lane: -sum(job.seconds for job in lane))
-
-
-def build(tiers: Sequence[str]) -> dict[str, list[Job]]:
-    """Builds what these tiers need while pip installs their tools, and returns their jobs."""
-    is_quick = set(tiers) == {"quick"}
-    print("building the libraries and their tests; the first time takes some minutes", flush=True)
-    with subprocess.Popen(parts.python("quick-tools" if is_quick else "tools"), env=for_tests(os.environ)):
-        programs = build_quick()
-        others = [] if is_quick else [program for program in build_all() if program not in programs]
-    jobs = {
-        "quick": map(parts.with_prefix, parts.quick(programs)),
-        "ci": parts.ci(programs, others),
-        "release": parts.release([*programs, *others]),
-    }
-    return {tier: list(jobs[tier]) for tier in TIERS if tier in tiers}
-
-
-def select(names: Sequence[str], tiers: Sequence[str]) -> dict[str, list[Job]]:
-    """The jobs that the command line asks for, by tier."""
-    if not names:
-        return build(tiers or ["quick"])
-    found = build(tiers or list(TIERS))
-    whole_parts = tiers or ["quick", "ci"]
-    for tier, jobs in found.items():
-        jobs[:] = [job for job in jobs if job.name in names or (job.part in names and tier in whole_parts)]
-    if unknown := set(names) - {name for jobs in found.values() for job in jobs for name in (job.name, job.part)}:
-        sys.exit(f"no job or part {', '.join(sorted(unknown))}; --list --tier TIER names the jobs of a tier")
-    return found
-
-
-def has_failed(result: Result) -> bool:
-    """In CI a skip is a failure, unless the job expects it or the processor lacks an instruction."""
-    is_strict = os.environ.get("CI") == "true" and not result.job.may_skip
-    excused = sum("this processor has no" in line for line in SKIPPED.findall(result.text))
-    return result.count.failed > 0 or (is_strict and result.count.skipped > excused)
-
-
-def arguments() -> argparse.Namespace:
+def arguments(words: Sequence[str]) -> argparse.Namespace:
     listed = "parts:\n" + "\n".join(f"  {part:<9} {what}" for part, what in parts.PARTS.items())
     parser = argparse.ArgumentParser(
         description=__doc__, epilog=listed, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("names", nargs="*", metavar="NAME", help="a part or a job")
     parser.add_argument("--tier", action="append", default=[], choices=TIERS, help="can be given several times")
-    parser.add_argument("--list", action="store_true", help="build, and list the jobs without running them")
-    # A container may get only some of the host's cores.
-    cores = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
-    parser.add_argument("--jobs", type=int, default=2 * cores + 2, help="programs at a time")
-    parser.add_argument("--timeout", type=float, help="seconds after which a job is killed")
-    return parser.parse_args()
+    parser.add_argument("--list", action="store_true", help="build, and list the jobs with their recorded results")
+    parser.add_argument("--again", action="store_true", help="ignore the results of earlier runs")
+    parser.add_argument("--pauses", action="store_true", help="stop a random process of each job now and then")
+    parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run N times, or until the first failure")
+    parser.add_argument("--jobs", type=int, default=Room.for_this_machine().with_deadlines, help="programs at a time")
+    parser.add_argument(
+        "--timeout", type=float, default=PATIENCE, help="the seconds of a job's own time without progress that end it"
+    )
+    end = words.index("--") if "--" in words else len(words)
+    options = parser.parse_intermixed_args(words[:end])
+    options.command = words[end + 1 :]
+    if min(options.repeat, options.jobs, options.timeout) <= 0:
+        parser.error("--repeat, --jobs and --timeout must be above 0")
+    if options.command and (options.names or options.tier or options.list):
+        parser.error("give either jobs or a command")
+    return options
+
+
+def lock_release_tier() -> int:
+    """Two runs would do the same jobs in the same folders. A killed run's keeper holds the lock until its jobs have ended."""
+    lock = os.open(LOGS / "release.lock", os.O_CREAT | os.O_RDWR, 0o666)
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        print("waiting until another run of the release tier has ended", flush=True)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+    return lock
+
+
+def run_command(options: argparse.Namespace, launcher: Launcher) -> bool:
+    job = Job("project", "command", options.command, Path.cwd(), has_pauses=options.pauses)
+    for number in range(1, options.repeat + 1):
+        result = launcher.run(job)
+        print(f"[{number:3}/{options.repeat}] {describe(result)}", flush=True)
+        if result.outcome != Outcome.PASSED:
+            return False
+    return True
+
+
+def list_jobs(selection: Selection, launcher: Launcher, room: Room) -> bool:
+    def builds(results: Sequence[Result]) -> list[Job]:
+        return [job for job in selection.plan(results) if job.is_build]
+
+    results = run_all(builds, launcher, room, selection.record.add)
+    for tier, jobs in selection.known.items():
+        for job in filter(selection.chosen.__contains__, jobs):
+            print(f"{tier:<8} {job.part:<8} {job.name:<34} {selection.record.state(job)}")
+    return all(result.status == 0 for result in results)
+
+
+def run_jobs(selection: Selection, launcher: Launcher, room: Room) -> bool:
+    record = selection.record
+    results = run_all(selection.plan, launcher, room, record.add)
+    failed = [result for result in results if result.outcome != Outcome.PASSED]
+    total = sum((result.count for result in results), Count())
+    ran = {result.job.name for result in results}
+    for job in selection.chosen:
+        if job.name not in ran and selection.is_settled(job) and (entry := record.current(job)):
+            print(f"not repeated: {job.name} has {entry.outcome} with the same inputs, at {entry.ended}")
+            total += entry.count
+
+    for result in failed:
+        print(f"{result.job.name}: {result.outcome}; its log is {result.log}")
+    if failed:
+        words = [*(f"--tier {tier}" for tier in selection.tiers), *(["--pauses"] if selection.has_pauses else [])]
+        words += [result.job.name for result in failed if not result.job.is_build] or selection.names
+        print("to repeat the jobs that failed: python3 tests/run.py", *words)
+    elif unknown := selection.unknown_names():
+        sys.exit(f"no job or part {', '.join(unknown)}; --list --tier TIER names the jobs of a tier")
+    if "release" in selection.tiers and not any(result.job.is_build for result in failed):
+        report_release(selection.known["release"], record)
+    print(total)
+    return not failed and not total.failed
+
+
+def report_release(jobs: Sequence[Job], record: Record) -> None:
+    for job in jobs:
+        for entry in record.failures(job):
+            print(f"{job.name} failed with today's inputs at {entry.ended}; its log is {entry.log}")
+    missing = [job for job in jobs if record.state(job) != Outcome.PASSED]
+    print(f"the release tier: {len(jobs) - len(missing)} of {len(jobs)} jobs have passed with today's inputs")
+    for state in sorted({record.state(job) for job in missing}):
+        print(f"    still missing, {state}:", *(job.name for job in missing if record.state(job) == state))
+    if any(record.state(job) == Outcome.FAILED for job in missing):
+        print("    a job that has failed runs again when its inputs change, or with: make test-release JOBS=NAME")
 
 
 def main() -> int:
-    options = arguments()
-    os.chdir(ROOT)
+    options = arguments(sys.argv[1:])
     # The jobs can't reach the job server of a make that has started this program.
     os.environ.pop("MAKEFLAGS", None)
-    forward_signals()
+    end_quietly_on_signals()
+    if not options.command and subprocess.call(
+        ["sh", ROOT / "tests/needs.sh", "make", "cargo", "cc", "python", "venv"]
+    ):
+        return 1
     LOGS.mkdir(parents=True, exist_ok=True)
+    locks = [lock_release_tier()] if "release" in options.tier and not options.list else []
 
-    selected = select(options.names, options.tier)
-    if options.list:
-        print("\n".join(f"{tier:<8} {job.part:<8} {job.name}" for tier, jobs in selected.items() for job in jobs))
-        return 0
-    rounds = dict(selected)
-    if "quick" in rounds and "ci" in rounds:
-        rounds["ci"] = parts.together(rounds.pop("quick"), rounds["ci"])
-    runner = Runner(sum(map(len, rounds.values())), options.jobs)
-    for tier, jobs in rounds.items():
-        runner.run(jobs, options.timeout or TIERS[tier])
-
-    failed = [result.job.name for result in runner.results if has_failed(result)]
-    if failed:
-        tiers = " ".join(f"--tier {tier}" for tier, jobs in selected.items() if jobs)
-        print(f"to repeat the jobs that failed: python3 tests/run.py {tiers} {' '.join(failed)}")
-    print(sum((result.count for result in runner.results), Count()))
-    return int(bool(failed))
+    with closing(Keeper(locks)) as keeper:
+        launcher = Launcher(LOGS, keeper, options.timeout)
+        if options.command:
+            return int(not run_command(options, launcher))
+        print("building the libraries and their tests; the first time takes some minutes", flush=True)
+        record = Record(LOGS / "record.jsonl", Inputs(ROOT))
+        may_reuse = not options.again and options.repeat == 1
+        selection = Selection(parts.catalogue, record, options.tier, options.names, may_reuse, options.pauses)
+        room = Room(options.jobs, Room.for_this_machine().others)
+        if options.list:
+            return int(not list_jobs(selection, launcher, room))
+        return int(not all(run_jobs(selection, launcher, room) for _ in range(options.repeat)))
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from demo.terminal import run_first_program
 from first_steps import FILES, STEP
-from jobs import ROOT, TARGET
+from rig.paths import ROOT, TARGET
 
 PATIENCE = 120
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 
 from history import RELEASE, ROOT, TARGET, extract, git, require
@@ -28,10 +29,12 @@ def copy_dependencies(build: Path) -> None:
                 continue
             copy = build / source.relative_to(TARGET)
             copy.parent.mkdir(parents=True, exist_ok=True)
-            if source.is_dir():
-                shutil.copytree(source, copy)
-            else:
-                shutil.copy2(source, copy)
+            # Clippy may be replacing its files in these folders. Cargo builds whatever the copy lacks.
+            with suppress(FileNotFoundError, shutil.Error):
+                if source.is_dir():
+                    shutil.copytree(source, copy)
+                else:
+                    shutil.copy2(source, copy)
 
 
 def built_release() -> Path:

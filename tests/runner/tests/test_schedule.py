@@ -1,0 +1,102 @@
+"""The order in which jobs start."""
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+import parts
+import pytest
+from rig.paths import ROOT
+
+from runner.jobs import Job, Priority, Result
+from runner.launch import Launcher
+from runner.programs import Program, tier_of
+from runner.schedule import Room, startable
+from runner.session import run_all
+
+ROOM = Room(with_deadlines=2, others=1)
+PROGRAMS = [
+    Program("interop", Path("true"), ROOT / "tests/interop"),
+    Program("valgrind", Path("true"), ROOT / "gossip-ffi"),
+    Program("sim", Path("true"), ROOT / "gossip-core", {"ci": ["slow"], "release": ["large"]}),
+]
+
+
+def rounds(jobs: Sequence[Job], room: Room = ROOM) -> list[list[str]]:
+    """The jobs that start together, if all take equally long."""
+    passed: dict[str, bool] = {}
+    found = []
+    while started := [job.name for job in startable(jobs, [], passed, room)]:
+        found.append(started)
+        passed |= dict.fromkeys(started, True)
+    return found
+
+
+def test_a_lane_keeps_its_order_even_if_its_first_job_has_to_wait() -> None:
+    lane = [Job("c", "first", [], lane="x", after=["build"]), Job("c", "second", [], lane="x")]
+    assert rounds([Job("c", "build", []), *lane, Job("c", "free", [])]) == [["build", "free"], ["first"], ["second"]]
+
+
+def test_a_job_that_needs_no_build_runs_during_it() -> None:
+    build = Job("c", "build", [], priority=Priority.LOW)
+    jobs = [build, Job("c", "test", [], after=["build"]), *(Job("c", name, []) for name in "abc")]
+    assert rounds(jobs) == [["build", "a", "b"], ["test", "c"]]
+
+
+def test_only_idle_jobs_run_beside_one_that_must_be_alone() -> None:
+    idle = [Job("c", name, [], priority=Priority.IDLE) for name in ("i", "j")]
+    jobs = [*idle, Job("c", "before", []), Job("c", "alone", [], alone=True), Job("c", "later", [])]
+    assert rounds(jobs) == [["i", "before"], ["j", "alone"], ["later"]]
+
+
+def test_a_failed_build_keeps_only_its_own_jobs_from_running(
+    launcher: Launcher, capsys: pytest.CaptureFixture[str]
+) -> None:
+    jobs = [
+        Job("c", "build", ["false"], is_build=True),
+        Job("c", "test", ["true"], after=["build"], lane="x"),
+        Job("c", "report", ["true"], after=["test"]),
+        Job("c", "lint", ["true"], lane="x"),
+    ]
+    results = run_all(lambda _: jobs, launcher, ROOM, lambda _: None)
+    assert [(result.job.name, result.status) for result in results] == [("build", 1), ("lint", 0)]
+    assert "not run: report, which needs test" in capsys.readouterr().out
+
+
+def test_the_jobs_that_a_build_reveals_are_run(launcher: Launcher) -> None:
+    def plan(results: Sequence[Result]) -> list[Job]:
+        return [Job("c", "build", ["true"], is_build=True), *([Job("c", "found", ["true"])] if results else [])]
+
+    assert [result.job.name for result in run_all(plan, launcher, ROOM, lambda _: None)] == ["build", "found"]
+
+
+def test_every_job_of_the_project_can_start_and_has_a_name_of_its_own() -> None:
+    jobs = [*parts.builds(is_quick=False), *parts.quick([]), *parts.ci([], PROGRAMS), *parts.release(PROGRAMS)]
+    assert sorted(name for names in rounds(jobs) for name in names) == sorted(job.name for job in jobs)
+
+
+def test_a_release_begins_with_the_fresh_seeds_and_ends_with_the_packages() -> None:
+    found = rounds([*parts.builds(is_quick=False), *parts.release(PROGRAMS)])
+    assert {"fresh-seeds", "advisories"} <= set(found[found.index(["all-test-programs"]) + 1])
+    assert found[-1] == ["dist"]
+
+
+def test_only_the_release_tier_reuses_results() -> None:
+    assert not any(job.is_reusable for job in (*parts.builds(False), *parts.quick(PROGRAMS), *parts.ci([], PROGRAMS)))
+
+
+def test_only_a_run_with_more_seeds_replaces_a_quick_job() -> None:
+    sim, port, *later = (Job("core", name, []) for name in ("sim", "port", "sim-seeds", "port-slow"))
+    assert parts.not_repeated([sim, port], later) == [port]
+
+
+def test_an_ignored_test_runs_in_ci_unless_it_names_a_target() -> None:
+    reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: make test-scale"]
+    assert [tier_of(reason) for reason in reasons] == ["ci", "ci", "ci", "release", None]
+
+
+def test_the_parallel_jobs_of_the_workflow_run_each_part_once() -> None:
+    (matrix,) = re.findall(r" parts:\n((?: +- .*\n)+)", (ROOT / ".github/workflows/ci.yml").read_text())
+    assert sorted(re.findall(r"\w+", matrix)) == sorted(
+        {job.part for job in (*parts.quick([]), *parts.ci([], PROGRAMS))}
+    )
