@@ -92,7 +92,7 @@ More tests
 A release; RELEASING.md has the steps
   make version           sets VERSION
   make dist              the packages, in target/dist
-  make test-release      all seeds and fresh ones, other versions of Python and memberlist, and the following; it resumes:
+  make test-release      can be resumed: all seeds and fresh ones, other versions of Python and memberlist, and the following:
   make test-platforms    the oldest Rust: ARM and musl under emulation, and compile checks for this machine and macOS
   make test-compat       programs and nodes of the former RELEASE; make abi compares only the binary interface
   make test-upgrade      rolling updates under load, also from the former RELEASE
@@ -171,8 +171,8 @@ TIERS = quick
 test:
 	@$(TESTS) $(TIERS:%=--tier %)
 
-# It goes on where the last run stopped, unless AGAIN=1. A missing tool fails it. Only some jobs: make test-release JOBS="miri planted"
-test-release: TEST_SETTINGS = CI=true RELEASE=$(RELEASE)
+# It resumes where the last run stopped, unless AGAIN=1. A missing tool fails it. Only some jobs: make test-release JOBS="miri planted"
+test-release: TEST_SETTINGS = RELEASE=$(RELEASE)
 test-release:
 	@$(TESTS) --tier release $(if $(filter-out 0,$(AGAIN)),--again) $(JOBS)
 

@@ -62,7 +62,7 @@ PORTABLE = {
     "table": [],
 }
 
-# The pages that a maintainer edits while the release tier runs. Of its jobs, only those that copy the checkout read them.
+# The pages that a maintainer edits while the release tier runs. Only the jobs that copy the checkout read them.
 NOTES = ("CHANGELOG.md", "CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md")
 # The files that the simulations don't read. A pattern also matches in subfolders.
 BESIDE_THE_CORE = (
@@ -101,8 +101,6 @@ def catalogue(tiers: Sequence[str], built: Sequence[str]) -> tuple[list[Job], di
         "ci": list(ci(programs, others)),
         "release": list(release([*programs, *others])),
     }
-    if "ci" in tiers:
-        jobs["quick"] = not_repeated(jobs["quick"], jobs["ci"])
     return list(builds(is_quick=set(tiers) == {"quick"})), {tier: jobs[tier] for tier in jobs if tier in tiers}
 
 
@@ -141,19 +139,15 @@ def quick(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("demo", "readme", make("--old-file=built", "demo", "readme"), after=LIBRARY)
     for program in programs:
         seeds = QUICK_SEEDS.get(program.name)
-        yield rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
+        job = rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
+        # The seeds of a simulation in .ci/run include these.
+        yield replace(job, included_in=f"{job.name}-seeds") if seeds else job
     yield Job("project", "runner", python("tests", "tests/runner"), after=VENV)
 
 
 def with_prefix(job: Job) -> Job:
     """Starts a job of `make test` through the command with which .ci/run imitates a login."""
     return replace(job, command=[*shlex.split(os.environ.get("GOSSIP_TEST_QUICK_PREFIX", "")), *job.command])
-
-
-def not_repeated(quick_jobs: Sequence[Job], ci_jobs: Sequence[Job]) -> list[Job]:
-    """The seeds of a simulation in .ci/run include those of `make test`."""
-    names = {job.name for job in ci_jobs}
-    return [job for job in quick_jobs if f"{job.name}-seeds" not in names]
 
 
 def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
@@ -258,7 +252,7 @@ def _without_deadlines() -> Iterator[Job]:
 
 
 def release(programs: Sequence[Program]) -> Iterator[Job]:
-    """What `make test-release` adds to .ci/run. A finding of an early job changes the inputs of all later ones."""
+    """What `make test-release` adds to .ci/run. The packages come last, because mending a bug would make them stale."""
     first = [*_fresh_seeds(), *_cheap(programs)]
     for job in (*first, *(replace(job, alone=True) for job in _expensive(programs))):
         copies_checkout = job.name in ("ordinary", "dist")

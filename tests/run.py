@@ -5,12 +5,11 @@
     run.py --tier ci                  what .ci/run adds to it
     run.py python c                   these parts of both tiers
     run.py valgrind sim               these jobs, of any tier
-    run.py --tier release --list      what the release tier still lacks
     run.py --pauses --repeat 20 -- COMMAND...
-                                      any command, while random processes of it are paused; it builds nothing
+                                      any command, while some of its processes are paused; it builds nothing
 
 target/tests has the output of each job. Its folder `failed` keeps that of every failure, and record.jsonl all results.
-The release tier doesn't repeat a job whose inputs are unchanged. With CI=true, a skipped test fails the run.
+`make test-release` doesn't repeat a job whose inputs are unchanged. With CI=true, a skipped test fails the run.
 """
 
 from __future__ import annotations
@@ -105,15 +104,13 @@ def run_jobs(selection: Selection, launcher: Launcher, room: Room) -> bool:
     ran = {result.job.name for result in results}
     for job in selection.chosen:
         if job.name not in ran and selection.is_settled(job) and (entry := record.current(job)):
-            print(f"not repeated: {job.name} has {entry.outcome} with the same inputs, at {entry.ended}")
+            print(f"not repeated: {job.name} {entry.outcome} at {entry.ended} with the same inputs")
             total += entry.count
 
     for result in failed:
         print(f"{result.job.name}: {result.outcome}; its log is {result.log}")
     if failed:
-        words = [*(f"--tier {tier}" for tier in selection.tiers), *(["--pauses"] if selection.has_pauses else [])]
-        words += [result.job.name for result in failed if not result.job.is_build] or selection.names
-        print("to repeat the jobs that failed: python3 tests/run.py", *words)
+        print(f"to repeat the jobs that failed: {command_that_repeats(failed, selection)}")
     elif unknown := selection.unknown_names():
         sys.exit(f"no job or part {', '.join(unknown)}; --list --tier TIER names the jobs of a tier")
     if "release" in selection.tiers and not any(result.job.is_build for result in failed):
@@ -122,12 +119,20 @@ def run_jobs(selection: Selection, launcher: Launcher, room: Room) -> bool:
     return not failed and not total.failed
 
 
+def command_that_repeats(failed: Sequence[Result], selection: Selection) -> str:
+    names = [result.job.name for result in failed if not result.job.is_build] or selection.names
+    words = [*(["--pauses"] if selection.has_pauses else []), *names]
+    if "release" in selection.tiers:
+        return f'make test-release JOBS="{" ".join(words)}"'
+    return " ".join(["python3 tests/run.py", *(f"--tier {tier}" for tier in selection.tiers), *words])
+
+
 def report_release(jobs: Sequence[Job], record: Record) -> None:
     for job in jobs:
         for entry in record.failures(job):
-            print(f"{job.name} failed with today's inputs at {entry.ended}; its log is {entry.log}")
+            print(f"{job.name} failed at {entry.ended} with the current inputs; its log is {entry.log}")
     missing = [job for job in jobs if record.state(job) != Outcome.PASSED]
-    print(f"the release tier: {len(jobs) - len(missing)} of {len(jobs)} jobs have passed with today's inputs")
+    print(f"the release tier: {len(jobs) - len(missing)} of {len(jobs)} jobs have passed with the current inputs")
     for state in sorted({record.state(job) for job in missing}):
         print(f"    still missing, {state}:", *(job.name for job in missing if record.state(job) == state))
     if any(record.state(job) == Outcome.FAILED for job in missing):
@@ -138,6 +143,9 @@ def main() -> int:
     options = arguments(sys.argv[1:])
     # The jobs can't reach the job server of a make that has started this program.
     os.environ.pop("MAKEFLAGS", None)
+    if "release" in options.tier:
+        # Otherwise the record would take a skipped job for one that has passed.
+        os.environ["CI"] = "true"
     end_quietly_on_signals()
     if not options.command and subprocess.call(
         ["sh", ROOT / "tests/needs.sh", "make", "cargo", "cc", "python", "venv"]

@@ -1,4 +1,4 @@
-"""Sums up everything that can affect a job's result in one digest."""
+"""Computes one digest of everything that can affect a job's result."""
 
 from __future__ import annotations
 
@@ -17,7 +17,11 @@ from runner.jobs import Job
 _VARIABLE = re.compile(r"(CARGO|RUST|MIRI|GO|CGO|PYTHON|PYO3|PROPTEST|BENCH|LD|UPDATE_).*|.*SAN_OPTIONS|CI|.*FLAGS")
 # These only choose the jobs.
 _CHOICES = ("JOBS", "AGAIN", "MAKEFLAGS", "MFLAGS", "TIERS")
-_VERSIONS = (["rustc", "-vV"], ["cc", "--version"], ["c++", "--version"], ["python3", "--version"], ["go", "version"])
+_VERSIONS = (
+    *([program, "--version"] for program in ("rustc", "cc", "c++", "clang", "python3")),
+    ["rustup", "run", "nightly", "rustc", "--version"],
+    ["go", "version"],
+)
 
 
 def _output(command: Sequence[str], folder: Path) -> str:
@@ -68,6 +72,6 @@ class Inputs:
         definition = (list(map(str, job.command)), str(job.folder), sorted(job.environment.items()), job.has_pauses)
         return hashlib.sha256(ascii((files, definition, self._machine)).encode()).hexdigest()[:20]
 
-    def have_changed(self, job: Job) -> bool:
-        """Whether one of the job's files was added, removed or written since the run began."""
-        return any(_is_input(name, job) for name, _ in self._files.items() ^ _files(self._root).items())
+    def changed(self, job: Job) -> list[str]:
+        """The job's files that were added, removed or written since the run began."""
+        return sorted({name for name, _ in self._files.items() ^ _files(self._root).items() if _is_input(name, job)})

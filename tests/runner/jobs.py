@@ -45,22 +45,24 @@ class Job:
     alone: bool = False
     # It only prepares other jobs, so it doesn't count as a test.
     is_build: bool = False
+    # It is left out if the job of this name runs.
+    included_in: str = ""
     # Without these programs, the job is skipped.
     needs: Sequence[str] = ()
     # Its skips are counted, but don't fail the run in CI.
     may_skip: bool = False
-    # A later run may reuse its result, while its inputs are unchanged.
+    # A later run of its tier may reuse its result, while its inputs are unchanged.
     is_reusable: bool = False
     # Patterns of files that can't affect its result. All other files of the checkout are its inputs.
     ignores: Sequence[str] = ()
-    # The runner pauses random processes of it.
+    # The runner pauses some of its processes, at random.
     has_pauses: bool = False
 
 
 class Outcome(enum.StrEnum):
     PASSED = "passed"
     FAILED = "failed"
-    # With CI=true, a test has lacked its tool.
+    # With CI=true, a test was skipped because its tool is missing.
     INCOMPLETE = "incomplete"
     # A signal from outside has ended the job, so it has no result.
     INTERRUPTED = "interrupted"

@@ -107,7 +107,7 @@ class Launcher:
 
 
 def _end_hanging(verdict: str, last_line: str, group: int, log: IO[str]) -> None:
-    """Adds to the log where the job was, and ends all of its processes. The verdict comes last, where a reader begins."""
+    """Adds to the log where the job was, and ends all of its processes. The verdict comes last, because people read a log from its end."""
     family = processes.family(group)
     try:
         summary = stacks.summary(family)

@@ -26,7 +26,7 @@ def pause_until(ended: threading.Event, group: int) -> int:
 
 
 def pause(process: Task, ended: threading.Event) -> bool:
-    """A process that its test has stopped stays so, whether the test does that before or during the pause."""
+    """A process that its test has stopped stays stopped, whether the test does that before or during the pause."""
     if _has_pending_stop(process) or _is_stopped(process):
         return False
     processes.send(signal.SIGSTOP, [process])

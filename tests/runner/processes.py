@@ -11,8 +11,10 @@ from pathlib import Path
 
 PROC = Path("/proc")
 _TICKS = os.sysconf("SC_CLK_TCK")
-# Compilers, linkers, and the programs that start them or download their sources.
-_BUILD_TOOL = re.compile(r"cargo|rustc|rustdoc|clippy-driver|cc1(plus)?|clang.*|(rust-)?lld|ld(\..+)?|go|compile|link")
+_COMPILERS = r"cargo|rustc|rustdoc|clippy-driver|cc1(plus)?|clang.*|(rust-)?lld|ld(\..+)?|go|compile|link"
+# apt downloads with the program `http`, and debootstrap with `wget`.
+_INSTALLERS = r"pip[\d.]*|npm.*|micromamba|rustup|apt-get|https?|wget|dpkg.*"
+_BUILD_TOOL = re.compile(f"{_COMPILERS}|{_INSTALLERS}")
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Remembers how each job has ended, so that a later run can go on where this one stopped."""
+"""Remembers how each job has ended, so that a later run can resume where this one stopped."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runner.counts import Count
 from runner.inputs import Inputs
-from runner.jobs import Job, Outcome, Result
+from runner.jobs import Job, Result
 
 
 @dataclass(frozen=True)
@@ -49,7 +49,9 @@ class Record:
 
     def add(self, result: Result) -> None:
         job = result.job
-        is_in_doubt = job.is_reusable and self._inputs.have_changed(job)
+        changed = self._inputs.changed(job) if job.is_reusable else []
+        if changed:
+            print(f"        the result of {job.name} won't count, because {changed[0]} has changed during the run")
         entry = Entry(
             job=job.name,
             outcome=result.outcome,
@@ -58,7 +60,7 @@ class Record:
             cpu_seconds=round(result.cpu_seconds, 1),
             silence=round(result.silence),
             **asdict(result.count),
-            inputs="" if is_in_doubt else self._inputs.digest(job),
+            inputs="" if changed else self._inputs.digest(job),
             log=str(result.log),
         )
         self._entries.append(entry)
@@ -68,13 +70,13 @@ class Record:
             file.write(start + json.dumps(asdict(entry)).encode() + b"\n")
 
     def current(self, job: Job) -> Entry | None:
-        """The job's latest result, if it has today's inputs."""
+        """The job's latest result, if it has the current inputs."""
         entries = [entry for entry in self._entries if entry.job == job.name]
         return entries[-1] if entries and self._is_current(entries[-1], job) else None
 
     def failures(self, job: Job) -> list[Entry]:
-        """All failures of the job with today's inputs. A later success doesn't explain them."""
-        failed = [entry for entry in self._entries if entry.job == job.name and entry.outcome == Outcome.FAILED]
+        """All failures of the job with the current inputs. A later success doesn't explain them."""
+        failed = [entry for entry in self._entries if entry.job == job.name and entry.failed]
         return [entry for entry in failed if self._is_current(entry, job)]
 
     def state(self, job: Job) -> str:

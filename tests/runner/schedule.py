@@ -1,4 +1,4 @@
-"""Decides which jobs may start. Of several that may, the first in the list does."""
+"""Decides which jobs may start. If several may start, the first in the list wins."""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ from runner.jobs import Job, Outcome, Result
 from runner.record import Record
 from runner.schedule import with_prerequisites
 
-# It returns the builds, and the jobs of these tiers as far as the builds with these names reveal them.
+# It returns the builds, and those jobs of the given tiers that are known after the named builds.
 Catalogue = Callable[[Sequence[str], Sequence[str]], tuple[Sequence[Job], Mapping[str, Sequence[Job]]]]
 
 TIERS = ("quick", "ci", "release")
@@ -38,6 +38,8 @@ class Selection:
         builds, found = self.catalogue(tiers, built)
         self.known = {tier: [replace(job, has_pauses=self.has_pauses) for job in found[tier]] for tier in found}
         self.chosen = [job for tier, jobs in self.known.items() for job in jobs if self._is_chosen(job, tier)]
+        names = {job.name for job in self.chosen}
+        self.chosen = [job for job in self.chosen if job.included_in not in names or job.name in self.names]
 
         ran = {result.job.name for result in results}
         wanted = [job for job in self.chosen if job.name in ran or not self.is_settled(job)]
@@ -48,8 +50,8 @@ class Selection:
         return with_prerequisites(wanted, [*builds, *self._all_known()])
 
     def is_settled(self, job: Job) -> bool:
-        """Whether the recorded result stands. A failure does too, unless the user asks for that very job again."""
-        entry = self.record.current(job) if job.is_reusable and self.may_reuse else None
+        """Whether the recorded result is reused. A failure is reused too, unless the user asks for that very job again."""
+        entry = self.record.current(job) if job.is_reusable and self.may_reuse and "release" in self.tiers else None
         if entry is None:
             return False
         return entry.outcome == Outcome.PASSED or (entry.outcome == Outcome.FAILED and job.name not in self.names)

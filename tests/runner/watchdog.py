@@ -1,6 +1,6 @@
 """Decides whether a job hangs.
 
-A job makes progress when it prints a new line. It hangs when it has had enough time of its own since then. The time in
+A job makes progress when it prints a new line. It hangs when it has used too much of its own time since then. The time in
 which it waits for a CPU isn't its own, so a job that gets no CPU time never hangs, and one that sleeps or spins does.
 """
 
@@ -15,7 +15,7 @@ from runner import processes
 
 # The default for a job's own time without progress, in seconds.
 PATIENCE = 600
-# A compiler prints nothing for many minutes, and a disk can be slow. So only this share of their time counts.
+# A compiler prints nothing for many minutes, and a download or a disk can be slow. So only this share of their time counts.
 SLOW_WORK = 0.1
 # A loop whose lines are always new ends here.
 LOG_BYTES_MAX = 256 << 20

@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -31,13 +32,13 @@ class Project:
         command = ["sh", "-c", f"echo {name} >>../ran; {script}"]
         self.jobs[name] = Job("core", name, command, self.root, is_reusable=True, ignores=["*.md"])
 
-    def run(self, *names: str, may_reuse: bool = True) -> list[str]:
+    def run(self, *names: str, may_reuse: bool = True, tiers: Sequence[str] = ("release",)) -> list[str]:
         """Returns the jobs that it has started."""
         ran = self.root.parent / "ran"
         ran.write_text("")
         record = Record(self.root.parent / "record", Inputs(self.root))
         jobs = {"release": list(self.jobs.values())}
-        selection = Selection(lambda *_: ([], jobs), record, ["release"], names, may_reuse)
+        selection = Selection(lambda *_: ([], jobs), record, tiers, names, may_reuse)
         self.is_green = run_jobs(selection, self.launcher, Room(1, 1))
         return ran.read_text().split()
 
@@ -58,10 +59,10 @@ def test_a_run_says_what_is_missing_and_the_next_one_does_only_that(
     project: Project, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert project.run("a") == ["a"]
-    assert "1 of 2 jobs have passed with today's inputs\n    still missing, not run: b\n" in capsys.readouterr().out
+    assert "1 of 2 jobs have passed with the current inputs\n    still missing, not run: b\n" in capsys.readouterr().out
     assert project.run() == ["b"]
     assert capsys.readouterr().out.endswith(
-        "2 of 2 jobs have passed with today's inputs\n2 passed, 0 failed, 0 skipped\n"
+        "2 of 2 jobs have passed with the current inputs\n2 passed, 0 failed, 0 skipped\n"
     )
     assert (project.run(), project.is_green) == ([], True)
     assert project.run(may_reuse=False) == ["a", "b"]
@@ -100,9 +101,12 @@ def test_a_job_whose_command_has_changed_is_repeated(project: Project) -> None:
     assert project.run() == ["b"]
 
 
-def test_a_result_is_in_doubt_if_a_file_was_written_during_the_run(project: Project) -> None:
+def test_a_result_is_in_doubt_if_a_file_was_written_during_the_run(
+    project: Project, capsys: pytest.CaptureFixture[str]
+) -> None:
     project.add("b", "echo edit >core.rs; : >core.rs; touch -t 200001010000 core.rs")
     project.run()
+    assert "the result of b won't count, because core.rs has changed" in capsys.readouterr().out
     assert project.run() == ["b"]
 
 
@@ -119,6 +123,11 @@ def test_a_job_of_another_tier_always_runs(project: Project) -> None:
     assert project.run() == ["a"]
 
 
+def test_a_job_that_is_named_without_its_tier_always_runs(project: Project) -> None:
+    project.run()
+    assert project.run("a", tiers=()) == ["a"]
+
+
 def test_a_failure_stands_until_the_user_names_its_job(project: Project, capsys: pytest.CaptureFixture[str]) -> None:
     project.add("b", "[ -e ../lucky ]")
     assert (project.run(), project.is_green) == (["a", "b"], False)
@@ -126,7 +135,7 @@ def test_a_failure_stands_until_the_user_names_its_job(project: Project, capsys:
     assert (project.run(), project.is_green) == ([], False)
     capsys.readouterr()
     assert (project.run("b"), project.is_green) == (["b"], True)
-    assert "b failed with today's inputs" in capsys.readouterr().out
+    assert "b failed at " in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("script", ["kill -KILL $$", "echo SKIPPED: needs a tool"])

@@ -8,10 +8,13 @@ import parts
 import pytest
 from rig.paths import ROOT
 
+from runner.inputs import Inputs
 from runner.jobs import Job, Priority, Result
 from runner.launch import Launcher
 from runner.programs import Program, tier_of
+from runner.record import Record
 from runner.schedule import Room, startable
+from runner.selection import Selection
 from runner.session import run_all
 
 ROOM = Room(with_deadlines=2, others=1)
@@ -85,9 +88,23 @@ def test_only_the_release_tier_reuses_results() -> None:
     assert not any(job.is_reusable for job in (*parts.builds(False), *parts.quick(PROGRAMS), *parts.ci([], PROGRAMS)))
 
 
-def test_only_a_run_with_more_seeds_replaces_a_quick_job() -> None:
-    sim, port, *later = (Job("core", name, []) for name in ("sim", "port", "sim-seeds", "port-slow"))
-    assert parts.not_repeated([sim, port], later) == [port]
+@pytest.mark.parametrize(
+    ("tiers", "names", "expected"),
+    [
+        ([], [], {"sim"}),
+        ([], ["sim"], {"sim"}),
+        ([], ["core"], {"sim-seeds", "sim-slow"}),
+        (["quick", "ci"], [], {"sim-seeds", "sim-slow"}),
+    ],
+)
+def test_only_a_run_with_more_seeds_replaces_a_quick_job(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, tiers: list[str], names: list[str], expected: set[str]
+) -> None:
+    monkeypatch.setattr("runner.programs.built", lambda _: PROGRAMS[2:])
+    monkeypatch.setattr("runner.inputs._VERSIONS", [])
+    selection = Selection(parts.catalogue, Record(tmp_path / "record", Inputs(tmp_path)), tiers, names)
+    jobs = selection.plan([Result(job, 0, tmp_path) for job in parts.builds(is_quick=False)])
+    assert {job.name for job in jobs if job.name.startswith("sim")} == expected
 
 
 def test_an_ignored_test_runs_in_ci_unless_it_names_a_target() -> None:
