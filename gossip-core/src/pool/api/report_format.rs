@@ -6,9 +6,9 @@
 
 use bytes::{Buf, BufMut};
 
-use crate::pool::api::request::MAX_REQUEST_LEN;
 use crate::pool::api::topic_format::{LOST_MEMBER, METRICS, field, put_field};
 use crate::swim::node::{Member, Node, State};
+use crate::wire::link::REQUEST_MAX;
 
 /// The longest text of one worker's metrics. A reply of 1 MiB could otherwise unfold to gigabytes.
 const TEXT_MAX: usize = 32 << 20;
@@ -73,7 +73,7 @@ pub(crate) fn encode_lost(members: impl Iterator<Item = (Member, bool)>) -> Vec<
         put_field(&mut row, member.addr().to_string().as_bytes());
         row.put_u64(member.incarnation.into());
         row.put_u8(has_crashed.into());
-        if out.len() + row.len() > MAX_REQUEST_LEN / 2 {
+        if out.len() + row.len() > REQUEST_MAX / 2 {
             break;
         }
         out.put_u8(LOST_MEMBER);
