@@ -27,6 +27,7 @@ use gossip_core::runtime::dial::dial;
 use gossip_core::runtime::gossip::Gossip;
 use gossip_core::runtime::pool::Pool;
 use gossip_core::swim::node::Member;
+use gossip_testing::{comes_true, eventually};
 use socket2::{Domain, Socket, Type};
 
 /// Long enough for anything on a busy machine.
@@ -231,18 +232,6 @@ fn resources() -> [usize; 2] {
     ["/proc/self/task", "/proc/self/fd"].map(|path| fs::read_dir(path).unwrap().count())
 }
 
-/// Waits until `condition` holds.
-#[track_caller]
-fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..3000 {
-        if condition() {
-            return;
-        }
-        thread::sleep(Duration::from_millis(10));
-    }
-    panic!("waited in vain: {what}; resources {:?}", resources());
-}
-
 #[test]
 fn the_owners_of_a_port_notice_nothing_of_many_attackers() {
     // Both ends of each connection are in this process, and hundreds can wait for a listener's thread.
@@ -282,10 +271,11 @@ fn the_owners_of_a_port_notice_nothing_of_many_attackers() {
         eventually("a message arrives", || owner.messages.load(SeqCst) > 0);
     }
     // Callback threads that have nothing to do stay for some seconds.
-    eventually("only what was there is there", || {
+    let is_at_peace = || {
         let [threads, descriptors] = resources();
         threads <= at_peace[0] + 8 && descriptors <= at_peace[1]
-    });
+    };
+    assert!(comes_true(is_at_peace), "{:?} instead of {at_peace:?}", resources());
 
     let stats = a.stats();
     assert!(stats.connections_accepted > 2000, "{stats:?}");
@@ -304,5 +294,5 @@ fn the_owners_of_a_port_notice_nothing_of_many_attackers() {
     b.shutdown(PATIENCE).unwrap();
     servers.into_iter().for_each(|server| server.join().unwrap());
     drop(udp);
-    eventually("nothing is left", || resources() == before);
+    assert!(comes_true(|| resources() == before), "{:?} instead of {before:?}", resources());
 }

@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{Host, is_closed, muxed, prefix, until};
+use crate::support::{Host, is_closed, muxed, prefix};
 use gossip_core::base::ids::PoolId;
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::net::tcp::listener::{ListenOptions, Listener};
+use gossip_testing::eventually;
 
 /// How often each owner comes and goes.
 const ROUNDS: u64 = 50;
@@ -26,7 +27,7 @@ fn come_and_go(host: &Host, name: &ListenerName, ready: &Barrier) -> Vec<Listene
             scope.spawn(|| while listener.accept(None).is_ok() {});
             if round == 0 {
                 ready.wait();
-                until("it is served", || listener.stats().accepted > 0);
+                eventually("it is served", || listener.stats().accepted > 0);
             }
             thread::sleep(Duration::from_micros(200 * (round % 7)));
             listener.close();
@@ -60,7 +61,7 @@ fn every_connection_is_served_or_turned_away_while_listeners_come_and_go() {
         let stats = host.port.stats();
         stats.connections_no_listener + stats.connections_listener_full
     };
-    until("all are counted", || served() + turned_away() == (firsts.len() * EACH) as u64);
+    eventually("all are counted", || served() + turned_away() == (firsts.len() * EACH) as u64);
     assert!(served() > 0 && turned_away() > 0);
     assert_eq!(host.port.listener_stats(), []);
 }
@@ -98,12 +99,12 @@ fn every_datagram_is_delivered_or_counted_while_pools_and_the_receiver_come_and_
             for datagram in [&b"\xFE\x01ping"[..], b"hello"] {
                 client.send(datagram).unwrap();
             }
-            until("both are read", || host.port.stats().packets_received == 2 * sent);
+            eventually("both are read", || host.port.stats().packets_received == 2 * sent);
         }
         over.store(true, SeqCst);
     });
 
-    until("all are counted", || {
+    eventually("all are counted", || {
         let stats = host.port.stats();
         stats.packets_unknown_pool + to_pools.load(SeqCst) == sent
             && stats.packets_no_receiver + to_receivers.load(SeqCst) == sent
@@ -127,7 +128,7 @@ fn a_datagram_that_is_sent_after_its_receiver_has_opened_reaches_it() {
         let packets = host.port.packets().unwrap();
         client.send(b"hello").unwrap();
 
-        until("it is routed", || packets.stats().accepted + strays() == 1);
+        eventually("it is routed", || packets.stats().accepted + strays() == 1);
         assert_eq!(strays(), 0);
         packets.close();
     }

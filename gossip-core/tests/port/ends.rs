@@ -5,13 +5,14 @@ use std::io::{ErrorKind, Read};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
-use crate::support::{Host, NEVER, accept, rest, take, until};
+use crate::support::{Host, NEVER, accept, rest, take};
 use bytes::Bytes;
 use gossip_core::base::ids::PoolId;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::net::error::WaitError;
 use gossip_core::net::port::PoolPort;
 use gossip_core::net::tcp::listener::Listener;
+use gossip_testing::eventually;
 
 /// A port with an owner of each kind, which looks at one connection at a time.
 struct Owners {
@@ -59,7 +60,7 @@ impl Owners {
         loop {
             let client = self.host.connect(first);
             tries += 1;
-            until("it is let in or turned away", || {
+            eventually("it is let in or turned away", || {
                 self.host.port.stats().connections_accepted - before.connections_accepted == tries
             });
             if turned_away() < tries {
@@ -94,7 +95,7 @@ fn a_connection_that_ends_undecided_goes_to_the_native_listener_with_its_bytes()
     }
     let client = owners.connect_alone(b"");
     client.shutdown(Shutdown::Write).unwrap();
-    until("the one without a byte is counted", || owners.host.port.stats().connections_ended_early == 1);
+    eventually("the one without a byte is counted", || owners.host.port.stats().connections_ended_early == 1);
     assert_eq!(owners.native.stats().pending, 0);
 }
 
@@ -104,7 +105,7 @@ fn a_connection_that_is_reset_undecided_has_no_owner() {
 
     for ((stage, first), number) in UNDECIDED.iter().zip(1..) {
         reset(owners.connect_alone(first));
-        until(stage, || owners.host.port.stats().connections_ended_early == number);
+        eventually(stage, || owners.host.port.stats().connections_ended_early == number);
     }
 
     owners.expect_nothing();
@@ -119,7 +120,7 @@ fn health_checks_have_no_owner() {
     // The port has one place, so the second check shows that the first has freed it.
     for number in 1..=2 {
         drop(owners.connect_alone(b""));
-        until("the check is counted", || owners.host.port.stats().connections_ended_early == number);
+        eventually("the check is counted", || owners.host.port.stats().connections_ended_early == number);
     }
 
     owners.expect_nothing();
@@ -135,7 +136,7 @@ fn a_connection_that_ends_in_the_backlog_is_accepted_and_reads_as_ended() {
         (&owners.native, b"GET", b"GET"),
     ] {
         let client = owners.connect_alone(first);
-        until("it waits", || listener.stats().pending == 1);
+        eventually("it waits", || listener.stats().pending == 1);
         client.shutdown(Shutdown::Write).unwrap();
         drop(client);
         assert_eq!(rest(&accept(listener)), left);
@@ -150,7 +151,7 @@ fn a_connection_that_is_reset_in_the_backlog_is_accepted_and_reads_as_reset() {
         [(&owners.muxed, &b"\x01\x02rest"[..]), (&owners.ssh, b"SSH-2"), (&owners.native, b"GET")]
     {
         let client = owners.connect_alone(first);
-        until("it waits", || listener.stats().pending == 1);
+        eventually("it waits", || listener.stats().pending == 1);
         reset(client);
         let error = accept(listener).read_to_end(&mut Vec::new()).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::ConnectionReset);
@@ -158,7 +159,7 @@ fn a_connection_that_is_reset_in_the_backlog_is_accepted_and_reads_as_reset() {
     }
     for (id, first) in [(7, &b"\xFE\x07push"[..]), (8, b"\xF4\x03dc1push")] {
         let client = owners.connect_alone(first);
-        until("it waits", || owners.host.port.pool_stats(PoolId(id)).unwrap().streams_received == 1);
+        eventually("it waits", || owners.host.port.pool_stats(PoolId(id)).unwrap().streams_received == 1);
         reset(client);
     }
     let (prefixed, labelled) = (&mut owners.prefixed, &mut owners.labelled);

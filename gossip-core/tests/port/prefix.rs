@@ -4,11 +4,12 @@ use std::io::Write;
 use std::net::Shutdown;
 use std::thread;
 
-use crate::support::{Host, NEVER, PATIENCE, SOON, accept, is_closed, muxed, prefix, rest, take, until};
+use crate::support::{Host, NEVER, PATIENCE, SOON, accept, is_closed, muxed, prefix, rest, take};
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::net::error::WaitError;
 use gossip_core::net::tcp::listener::ListenOptions;
 use gossip_core::net::wait::queue::QueueStats;
+use gossip_testing::eventually;
 
 #[test]
 fn each_protocol_gets_its_connections_with_all_their_bytes() {
@@ -115,7 +116,7 @@ fn listeners_may_come_and_go_while_connections_are_looked_at() {
     let native = host.native();
     let first = host.listen_prefix(b"SSH-");
     let mut waiting = host.connect(b"SS");
-    until("it is looked at", || host.port.stats().connections_accepted == 1);
+    eventually("it is looked at", || host.port.stats().connections_accepted == 1);
     let acceptor = first.clone();
     let acceptor = thread::spawn(move || acceptor.accept(None).map(drop));
 
@@ -151,7 +152,7 @@ fn each_listener_has_its_own_backlog_and_numbers() {
         .flat_map(|first| (0..5).map(|_| host.connect(first)))
         .collect();
     host.udp().send(b"hello").unwrap();
-    until("all have come", || {
+    eventually("all have come", || {
         let stats = host.port.listener_stats();
         stats.iter().map(|(_, stats)| stats.accepted + stats.dropped).sum::<u64>() == 15
             && packets.stats().accepted == 1
@@ -165,7 +166,7 @@ fn each_listener_has_its_own_backlog_and_numbers() {
         (prefix(b"SSH-"), stats(1, 4, 1, 1)),
     ];
     assert_eq!(host.port.listener_stats(), expected);
-    until("all are counted", || host.port.stats().connections_listener_full == 8);
+    eventually("all are counted", || host.port.stats().connections_listener_full == 8);
     assert_eq!(native.stats().rows(), [("accepted", 3), ("dropped", 2), ("pending", 2), ("limit", 3)]);
     assert_eq!(host.port.packet_stats(), Some(stats(1, 0, 1, 4096)));
     drop(packets);
@@ -182,13 +183,13 @@ fn the_backlog_of_a_listener_can_be_changed_while_it_listens() {
     });
     let native = host.native();
     let _first = host.connect(b"GET");
-    until("it waits", || native.stats().pending == 1);
+    eventually("it waits", || native.stats().pending == 1);
     assert!(is_closed(&host.connect(b"GET")), "there is room for one");
 
     native.set_backlog(2).unwrap();
 
     let _second = host.connect(b"GET");
-    until("both wait", || native.stats().pending == 2);
+    eventually("both wait", || native.stats().pending == 2);
     assert_eq!(native.stats().limit, 2);
     for impossible in [0, 65_537] {
         let text = format!("backlog is {impossible}, must be from 1 to 65536");

@@ -5,8 +5,7 @@ use std::net::IpAddr;
 use std::process::Command;
 
 use gossip_core::net::address::source::{source_towards, stable};
-
-use crate::support::until;
+use gossip_testing::eventually;
 
 const SETUP: &str = r#"
 ip link add near type veth peer name far
@@ -23,11 +22,11 @@ fn a_temporary_address_is_replaced_by_the_stable_one() {
     if env::var_os("GOSSIP_IN_NAMESPACE").is_some() {
         let fixed: IpAddr = "fd00::5".parse().unwrap();
         let source = || source_towards("[fd00::99]:1".parse().unwrap()).filter(|ip| *ip != fixed);
-        until("the temporary address is in use", || {
+        eventually("the temporary address is in use", || {
             source().is_some_and(|ip| ip.to_string().starts_with("fd00:"))
         });
 
-        until("the stable address replaces it", || source().map(stable) == Some(fixed));
+        eventually("the stable address replaces it", || source().map(stable) == Some(fixed));
         assert_eq!(stable(fixed), fixed);
     } else if Command::new("unshare")
         .args(["-n", "ip", "link"])

@@ -4,7 +4,6 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -169,16 +168,4 @@ pub(crate) fn is_closed(mut stream: &TcpStream) -> bool {
         Ok(_) => false,
         Err(error) => error.kind() == std::io::ErrorKind::ConnectionReset,
     }
-}
-
-/// Waits until `condition` holds.
-pub(crate) fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    const STEP: Duration = Duration::from_micros(250);
-    for _ in 0..PATIENCE.as_micros() / STEP.as_micros() {
-        if condition() {
-            return;
-        }
-        thread::sleep(STEP);
-    }
-    panic!("not in time: {what}");
 }

@@ -5,12 +5,13 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{Host, NEVER, PATIENCE, SOON, accept, is_closed, muxed, rest, take, until};
+use crate::support::{Host, NEVER, PATIENCE, SOON, accept, is_closed, muxed, rest, take};
 use bytes::Bytes;
 use gossip_core::base::ids::PoolId;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::net::error::WaitError;
 use gossip_core::net::tcp::listener::ListenOptions;
+use gossip_testing::eventually;
 
 #[test]
 fn each_owner_gets_its_connections_without_the_prefix_or_id() {
@@ -34,7 +35,7 @@ fn each_owner_gets_its_connections_without_the_prefix_or_id() {
     assert_eq!(&take(&host.stream(&mut bare)), b"\x06\x83pushpull");
     assert_eq!(&take(&accept(&muxed)), b"request");
     assert_eq!(&take(&accept(&native)), b"GET / HTTP/1.1");
-    until("it is counted", || host.port.pool_stats(PoolId(3)).unwrap().streams_received == 1);
+    eventually("it is counted", || host.port.pool_stats(PoolId(3)).unwrap().streams_received == 1);
 }
 
 #[test]
@@ -146,7 +147,7 @@ fn a_silent_client_is_closed_where_no_server_speaks_first() {
     let client = host.connect(b"");
 
     assert!(is_closed(&client));
-    until("silence is counted", || host.port.stats().connections_silent == 1);
+    eventually("silence is counted", || host.port.stats().connections_silent == 1);
 }
 
 #[test]
@@ -176,7 +177,7 @@ fn t1_a_port_scan_is_closed_quietly() {
 
     drop(host.connect(b""));
 
-    until("the scan is counted", || host.port.stats().connections_ended_early == 1);
+    eventually("the scan is counted", || host.port.stats().connections_ended_early == 1);
     assert_eq!(native.stats().accepted, 0);
 }
 
@@ -188,7 +189,7 @@ fn strays_are_closed_and_counted() {
     assert!(is_closed(&host.connect(b"\xFE\x02push")));
     assert!(is_closed(&host.connect(b"GET")));
 
-    until("the strays are counted", || {
+    eventually("the strays are counted", || {
         let stats = host.port.stats();
         (stats.connections_unknown_pool, stats.connections_no_listener) == (1, 1)
     });
@@ -202,7 +203,7 @@ fn a_listener_without_accepts_stalls_no_other() {
     let mut pool = host.pool(1);
 
     let clients: Vec<_> = (0..5).map(|_| host.connect(b"\x01\x02")).collect();
-    until("the backlog is full", || stalled.stats().dropped == 3);
+    eventually("the backlog is full", || stalled.stats().dropped == 3);
     let _others = [host.connect(b"\x01\x03hello"), host.connect(b"\xFE\x01push")];
 
     assert_eq!(&take(&accept(&muxed)), b"hello");
@@ -221,10 +222,10 @@ fn silent_clients_do_not_displace_one_that_sends() {
     });
     let native = host.native();
     let silent = [host.connect(b""), host.connect(b"")];
-    until("both wait to be accepted", || native.stats().pending == 2);
+    eventually("both wait to be accepted", || native.stats().pending == 2);
 
     let _speaks = [host.connect(b"GET 1"), host.connect(b"GET 2")];
-    until("both have their places", || native.stats().dropped == 2);
+    eventually("both have their places", || native.stats().dropped == 2);
 
     let mut said = [take::<5>(&accept(&native)), take(&accept(&native))];
     said.sort_unstable();
@@ -244,7 +245,7 @@ fn a_pool_that_takes_no_connections_stalls_no_other() {
     let mut clients = Vec::new();
     for count in 1..=18 {
         clients.push(host.connect(b"\xFE\x01push"));
-        until("it is classified", || {
+        eventually("it is classified", || {
             let stats = host.port.pool_stats(PoolId(1)).unwrap();
             stats.streams_received + stats.streams_dropped == count
         });
@@ -266,12 +267,12 @@ fn connections_being_looked_at_are_limited() {
     let _awaits_a_second_byte = host.listen(0x0102);
     let mut first = host.connect(b"\x01");
     let _second = host.connect(b"");
-    until("both are inside", || host.port.stats().connections_accepted == 2);
+    eventually("both are inside", || host.port.stats().connections_accepted == 2);
     assert!(is_closed(&host.connect(b"")), "the third is closed");
 
     first.write_all(b"ET").unwrap();
     assert_eq!(&take(&accept(&native)), b"\x01ET");
-    until("there is room again", || {
+    eventually("there is room again", || {
         let _client = host.connect(b"GET");
         native.accept(Some(Duration::from_millis(100))).is_ok()
     });
@@ -288,7 +289,7 @@ fn one_source_has_every_place_that_others_do_not_need() {
     });
     let native = host.native();
     let mut clients: Vec<_> = (0..40).map(|_| host.connect(b"")).collect();
-    until("all are inside", || host.port.stats().connections_accepted == 40);
+    eventually("all are inside", || host.port.stats().connections_accepted == 40);
 
     // Another address of this host gets a place anyway, which the first address loses.
     let other = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
@@ -297,7 +298,7 @@ fn one_source_has_every_place_that_others_do_not_need() {
 
     // The system decides in which order silent connections come.
     clients.iter().for_each(|client| client.set_nonblocking(true).unwrap());
-    until("one has lost its place", || clients.iter().any(is_closed));
+    eventually("one has lost its place", || clients.iter().any(is_closed));
     clients.retain(|client| !is_closed(client));
     clients.iter().for_each(|client| client.set_nonblocking(false).unwrap());
     assert_eq!((clients.len(), host.port.stats().connections_over_source_limit), (39, 1));
@@ -316,7 +317,7 @@ fn closing_a_listener_wakes_blocked_threads_and_closes_pending_connections() {
         waiting.into_iter().map(|l| thread::spawn(move || l.accept(None).map(drop))).collect();
     let other = host.listen(0x0103);
     let client = host.connect(b"\x01\x03");
-    until("it waits to be accepted", || other.stats().pending == 1);
+    eventually("it waits to be accepted", || other.stats().pending == 1);
 
     listener.close();
     other.close();

@@ -5,13 +5,14 @@ use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{Host, PATIENCE, until};
+use crate::support::{Host, PATIENCE};
 use bytes::Bytes;
 use gossip_core::base::ids::PoolId;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::net::error::{NetError, WaitError};
 use gossip_core::net::port::PortConfig;
 use gossip_core::net::udp::packets::Packets;
+use gossip_testing::eventually;
 
 /// The bytes of the next datagram.
 fn next(packets: &Packets) -> Vec<u8> {
@@ -169,7 +170,7 @@ fn a_full_receiver_drops_and_counts_while_pools_go_on() {
 
     assert_eq!(*host.datagram(&mut pool).bytes, *b"ping");
     // What comes for the application together is handed over together, after what is the pools'.
-    until("six are dropped", || host.port.stats().packets_receiver_full == 6);
+    eventually("six are dropped", || host.port.stats().packets_receiver_full == 6);
     assert_eq!((packets.stats().pending, packets.stats().dropped), (4, 6));
 }
 
@@ -185,19 +186,19 @@ fn the_longest_queues_can_be_full() {
             client.send(datagram).unwrap();
             // No more than the system keeps.
             if sent % 100 == 0 || sent > LONG {
-                until("they are read", || host.port.stats().packets_received == before + sent);
+                eventually("they are read", || host.port.stats().packets_received == before + sent);
             }
         }
     };
 
     send(b"hello");
-    until("ten are too many", || host.port.stats().packets_receiver_full == 10);
+    eventually("ten are too many", || host.port.stats().packets_receiver_full == 10);
     assert_eq!(packets.stats().pending, 6000);
     packets.close();
     let _stalled = host.pool(1);
     send(b"\xFE\x01ping");
 
-    until("ten are too many again", || host.port.stats().packets_pool_full == 10);
+    eventually("ten are too many again", || host.port.stats().packets_pool_full == 10);
     assert_eq!(host.port.stats().packets_no_buffer, 0);
 }
 
@@ -212,7 +213,7 @@ fn the_largest_datagrams_for_a_stalled_owner_leave_buffers_for_the_rest() {
     // 32 slots each, 8192 in all: more than could be held at once.
     for sent in 1..=300 {
         client.send(&large).unwrap();
-        until("it is read", || host.port.stats().packets_received == sent);
+        eventually("it is read", || host.port.stats().packets_received == sent);
     }
     client.send(b"\xFE\x02ping").unwrap();
 
@@ -230,7 +231,7 @@ fn strays_are_dropped_and_counted() {
     client.send(b"\xFE\x07ping").unwrap();
     client.send(b"hello").unwrap();
 
-    until("the strays are counted", || {
+    eventually("the strays are counted", || {
         let stats = host.port.stats();
         (stats.packets_unknown_pool, stats.packets_no_receiver) == (1, 1)
     });
@@ -253,7 +254,7 @@ fn garbage_of_every_length_is_accounted_for() {
             *second = *random.choice([1, 0x82, *second].iter()).unwrap();
         }
         client.send(&datagram).unwrap();
-        until("it is accounted for", || {
+        eventually("it is accounted for", || {
             while pool.packets.try_recv().or_else(|| bare.packets.try_recv()).is_some() {
                 to_pools += 1;
             }
@@ -263,7 +264,7 @@ fn garbage_of_every_length_is_accounted_for() {
             to_pools + to_application + host.port.stats().packets_unknown_pool == count as u64 + 1
         });
     }
-    until("all have come", || to_application == packets.stats().accepted);
+    eventually("all have come", || to_application == packets.stats().accepted);
 
     let stats = host.port.stats();
     assert!(to_pools > 100 && to_application > 100 && stats.packets_unknown_pool > 100);
@@ -382,7 +383,7 @@ fn a_removed_pool_gets_no_more_and_its_id_is_free() {
     let mut old = host.pool(1);
     host.port.remove_pool(PoolId(1));
     host.udp().send(b"\xFE\x01late").unwrap();
-    until("it is a stray", || host.port.stats().packets_unknown_pool == 1);
+    eventually("it is a stray", || host.port.stats().packets_unknown_pool == 1);
 
     assert!(host.runtime.block_on(old.packets.recv()).is_none() && old.streams.blocking_recv().is_none());
     let mut new = host.pool(1);

@@ -14,8 +14,9 @@ use std::time::Duration;
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::net::tcp::listener::{ListenOptions, Listener};
 use gossip_core::{Config, Gossip, PoolConfig};
+use gossip_testing::eventually;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use support::{Host, accept, muxed, take, until};
+use support::{Host, accept, muxed, take};
 
 const FILES: usize = 1024;
 
@@ -39,7 +40,7 @@ fn burst(host: &Host, listener: &Listener, first: &[u8], clients: RangeInclusive
         host.connect(first);
         // A client that found the kernel's backlog full would wait for a second.
         if number % 100 == 0 || number == *clients.end() {
-            until("all are routed", || {
+            eventually("all are routed", || {
                 let stats = listener.stats();
                 stats.dropped + stats.pending as u64 == number
             });
@@ -55,7 +56,7 @@ fn expect_a_free_quarter() {
     let slack = if is_counted { 4 } else { FILES / 8 };
     // Opening files to count the free ones would make the port close more.
     let free = || std::fs::read_dir("/dev/fd").map_or(0, |open| FILES + 1 - open.count());
-    until("a quarter of the file descriptors is free", || free() >= FILES / 4 - slack);
+    eventually("a quarter of the file descriptors is free", || free() >= FILES / 4 - slack);
 }
 
 #[test]
@@ -117,7 +118,7 @@ fn stalled_listeners_of_several_nodes_leave_a_quarter_free_and_keep_128_each() {
     let pending = listeners.each_ref().map(|(_, _, listener)| listener.stats().pending);
     assert!(pending.iter().all(|count| *count >= 128), "{pending:?}");
     assert!(pending.iter().sum::<usize>() > 550, "they use the other three quarters: {pending:?}");
-    until("each port counts what its own listeners have lost", || {
+    eventually("each port counts what its own listeners have lost", || {
         let lost = |pair: &[(&Host, u16, Listener)]| pair[0].2.stats().dropped + pair[1].2.stats().dropped;
         listeners.chunks(2).all(|pair| pair[0].0.port.stats().connections_listener_full == lost(pair))
     });
@@ -154,7 +155,7 @@ fn a_listener_has_room_for_128_while_the_program_uses_most_file_descriptors() {
     files.truncate(files.len() - 200);
 
     burst(&host, &native, b"GET", 1..=150);
-    until("the surplus is closed", || native.stats().pending == 128);
+    eventually("the surplus is closed", || native.stats().pending == 128);
 
     drop(files);
     burst(&host, &native, b"GET", 151..=300);

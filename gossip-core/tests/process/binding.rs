@@ -20,7 +20,8 @@ use gossip_core::net::port::{Port, PortConfig};
 use gossip_core::net::tcp::dial::dial;
 use gossip_core::net::tcp::listener::ListenOptions;
 use gossip_core::net::wait::clock::TimeSource;
-use support::{Host, PATIENCE, accept, is_closed, listener_id, muxed, take, ticking, until};
+use gossip_testing::eventually;
+use support::{Host, PATIENCE, accept, is_closed, listener_id, muxed, take, ticking};
 
 #[test]
 fn a_closed_port_is_free_to_be_bound_again() {
@@ -90,7 +91,7 @@ fn a_dropped_port_is_closed() {
     drop(port);
 
     assert_eq!(native.accept(Some(PATIENCE)).map(drop), Err(WaitError::Closed));
-    until("the port is free", || TcpListener::bind(addr).is_ok());
+    eventually("the port is free", || TcpListener::bind(addr).is_ok());
 }
 
 #[test]

@@ -26,6 +26,7 @@ use gossip_core::wire::layers::Wire;
 use gossip_core::wire::limits::{STREAMS_HELD_MAX, USER_STATE_MAX};
 use gossip_core::wire::nonce::Nonces;
 use gossip_core::{Config, Delegate, Gossip, Member, Pool, PoolConfig, PoolId};
+use gossip_testing::eventually;
 
 /// Long enough for anything on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -122,17 +123,6 @@ fn throw(bomb: &[u8], to: SocketAddr) {
     if stream.write_all(bomb).is_ok() {
         let _ = stream.read_to_end(&mut Vec::new());
     }
-}
-
-#[track_caller]
-fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..PATIENCE.as_millis() / 10 {
-        if condition() {
-            return;
-        }
-        thread::sleep(Duration::from_millis(10));
-    }
-    panic!("waited in vain: {what}");
 }
 
 /// A datagram of many empty messages for pool 1.

@@ -9,7 +9,9 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
-use support::{Host, accept, connect, is_closed, until};
+use gossip_testing::eventually;
+
+use support::{Host, accept, connect, is_closed};
 
 /// Its first line of output is its address. Each line of input changes its state.
 const CHILD: &str = "GOSSIP_TEST_STARVED_CHILD";
@@ -35,7 +37,7 @@ fn a_process_out_of_descriptors_turns_peers_away_and_recovers() {
 
     child.stdin.take().unwrap().write_all(b"recover\n").unwrap();
     says.find(|line| line.contains("counted")).expect("the child counts who was turned away");
-    until("it serves again", || {
+    eventually("it serves again", || {
         let mut client = connect(addr, b"GET");
         client.read(&mut [0; 2]).is_ok_and(|len| len == 2)
     });
@@ -49,7 +51,7 @@ fn starved_child() {
     println!("address {}", host.addr());
 
     std::io::stdin().read_line(&mut String::new()).unwrap();
-    until("it is counted", || host.port.stats().connections_no_descriptor == 1);
+    eventually("it is counted", || host.port.stats().connections_no_descriptor == 1);
     println!("counted");
     drop(hoard);
 

@@ -13,6 +13,7 @@ use std::thread::{self, sleep};
 use std::time::Duration;
 
 use gossip_core::{Config, Gossip, Pool, PoolConfig, State};
+use gossip_testing::eventually;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const TEST: &str = "a_paused_node_does_not_suspect_its_peers";
@@ -35,17 +36,6 @@ fn node(name: &str) -> (Gossip, Pool) {
     let pool = gossip.register_pool(config, None).unwrap();
     gossip.start().unwrap();
     (gossip, pool)
-}
-
-#[track_caller]
-fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..6000 {
-        if condition() {
-            return;
-        }
-        sleep(Duration::from_millis(5));
-    }
-    panic!("waited in vain: {what}");
 }
 
 /// So long a process with little cpu time runs, and so long it does not.

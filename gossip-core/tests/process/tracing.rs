@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt::{Debug, Write};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
-use std::thread::{ThreadId, current, sleep};
+use std::thread::{ThreadId, current};
 use std::time::Duration;
 
 use gossip_core::{Config, Delegate, Gossip, LogLevel, Member, PoolConfig};
+use gossip_testing::{comes_true, eventually};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Metadata, Subscriber, span};
 
@@ -88,16 +89,6 @@ fn started(name: &str, before: impl FnOnce(&Gossip)) -> Gossip {
     gossip
 }
 
-fn eventually(condition: impl Fn() -> bool) -> bool {
-    for _ in 0..PATIENCE.as_millis() / 5 {
-        if condition() {
-            return true;
-        }
-        sleep(Duration::from_millis(5));
-    }
-    false
-}
-
 #[test]
 fn the_programs_subscriber_gets_the_log_of_the_application_and_of_nodes_without_a_sink() {
     let program = Arc::new(Program::default());
@@ -111,12 +102,12 @@ fn the_programs_subscriber_gets_the_log_of_the_application_and_of_nodes_without_
         lines.iter().filter(|line| parts.iter().all(|part| line.contains(part))).count()
     };
     let expect = |parts: &[&str], count: usize| {
-        let enough = eventually(|| heard(parts) >= count);
+        let enough = comes_true(|| heard(parts) >= count);
         assert!(enough, "{parts:?} not {count} times in {:#?}", program.lines.lock().unwrap());
     };
 
     // This node started before there was a subscriber. If its first turn is still running, that turn logs as before.
-    eventually(|| {
+    eventually("the early node logs to the subscriber", || {
         early_pool.add_key(gossip_core::Key::new(&[7; 16]).unwrap()).unwrap();
         heard(&["keyring changed"]) > 0
     });
@@ -140,7 +131,7 @@ fn the_programs_subscriber_gets_the_log_of_the_application_and_of_nodes_without_
     // What waits for a sink when it is taken away is dropped.
     for part in ["node started", "pool started pool=7", "leaving pool=7"] {
         let told = || kept.lock().unwrap().iter().any(|record: &String| record.contains(part));
-        assert!(eventually(told), "no {part:?} in {:#?}", kept.lock().unwrap());
+        assert!(comes_true(told), "no {part:?} in {:#?}", kept.lock().unwrap());
     }
     quiet.set_log(LogLevel::Trace, None).unwrap();
     pool.join(&[loud.local_addr().to_string()], PATIENCE).unwrap();

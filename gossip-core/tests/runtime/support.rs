@@ -2,7 +2,6 @@
 
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::sync::{Arc, Mutex};
-use std::thread::sleep;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,6 +14,8 @@ use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::gossip::Gossip;
 use gossip_core::runtime::pool::Pool;
 use gossip_core::swim::node::{Member, Node};
+use gossip_testing::comes_true;
+pub(crate) use gossip_testing::eventually;
 
 /// Long enough for anything on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
@@ -154,19 +155,6 @@ pub(crate) fn is_pinged_over_tcp(
     silent.accept().is_ok()
 }
 
-/// Waits until `condition` holds.
-#[track_caller]
-pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    const STEP: Duration = Duration::from_millis(5);
-    for _ in 0..PATIENCE.as_millis() / STEP.as_millis() {
-        if condition() {
-            return;
-        }
-        sleep(STEP);
-    }
-    panic!("waited in vain: {what}");
-}
-
 /// A delegate that records its events, one line each.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
@@ -191,14 +179,7 @@ impl Recorder {
     /// Waits until this line has been recorded.
     #[track_caller]
     pub(crate) fn expect(&self, line: &str) {
-        const STEP: Duration = Duration::from_millis(5);
-        for _ in 0..PATIENCE.as_millis() / STEP.as_millis() {
-            if self.count(line) > 0 {
-                return;
-            }
-            sleep(STEP);
-        }
-        panic!("was never told {line:?}, but {:?}", self.lines());
+        assert!(comes_true(|| self.count(line) > 0), "was never told {line:?}, but {:?}", self.lines());
     }
 
     fn write(&self, line: String) {

@@ -10,6 +10,8 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use gossip_testing::eventually;
+
 use crate::support::chatter::WorkerHost;
 use crate::support::run;
 
@@ -45,11 +47,11 @@ impl Program<'_> {
         let host = WorkerHost::new();
         let first = self.start(&host, "3", &[]);
         let addr = &first.logs("up: ");
-        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
+        eventually("it is ready", || http(addr, "/readyz").0 == 200);
         let second = self.start(&host, "0", &[]);
         let other = &second.logs("up: ");
         assert_eq!(&first.logs("up: "), other);
-        wait_until("the second is ready", || http(other, "/readyz").0 == 200);
+        eventually("the second is ready", || http(other, "/readyz").0 == 200);
 
         let items: Vec<_> = (0..20).map(|number| format!("tea{number}")).collect();
         let script = gossip_core::connect("shop", &[("bind_port", "0"), ("seeds", addr)], DEADLINE).unwrap();
@@ -59,7 +61,7 @@ impl Program<'_> {
         script.disconnect(DEADLINE).unwrap();
         let has_prices =
             |addr| items.iter().all(|item| ask(addr, &format!("price {item}\n")) == "200 3.50\n");
-        wait_until("both have the prices", || has_prices(addr) && has_prices(other));
+        eventually("both have the prices", || has_prices(addr) && has_prices(other));
 
         let silent = connect(addr);
         let slow: Vec<_> = (0..50).map(|_| send(addr, "GET /price/")).collect();
@@ -81,15 +83,15 @@ impl Program<'_> {
 
         // The second pool leads both copies to one owner.
         let view = |addr, item: &str| http(addr, &format!("/view/{item}")).1.parse::<u32>().expect("a count");
-        wait_until("both count together", || {
+        eventually("both count together", || {
             items.iter().all(|item| view(addr, item) + 1 == view(other, item))
         });
 
         first.gets_sigterm();
-        wait_until("the probe fails", || http(addr, "/readyz").0 == 503);
+        eventually("the probe fails", || http(addr, "/readyz").0 == 503);
         // A client has only 5 s for its request, so the test keeps the last one that the daemon has accepted.
         let mut running = None;
-        wait_until("the listener is closed", || {
+        eventually("the listener is closed", || {
             let client = send(addr, "view ");
             let is_open = ask(addr, "price tea0\n") == "200 3.50\n";
             if is_open {
@@ -113,7 +115,7 @@ impl Program<'_> {
         let daemon = self.start(&WorkerHost::new(), "0", &[]);
         let addr = &daemon.logs("up: ");
         let stalled = send(addr, "price ");
-        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
+        eventually("it is ready", || http(addr, "/readyz").0 == 200);
 
         daemon.gets_sigterm();
 
@@ -130,7 +132,7 @@ impl Program<'_> {
             let threads = daemon.threads();
             assert!(threads > THREADS, "the daemon started its node with only {threads} threads");
         }
-        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
+        eventually("it is ready", || http(addr, "/readyz").0 == 200);
         let start = Instant::now();
         let stalled: Vec<_> = (0..300).map(|_| send(addr, "GET /price/")).collect();
 
@@ -200,7 +202,7 @@ impl Daemon {
     }
 
     fn ends_with(mut self, code: i32) {
-        wait_until("it has ended", || self.child.try_wait().expect("it is a child").is_some());
+        eventually("it has ended", || self.child.try_wait().expect("it is a child").is_some());
         let log: Vec<_> = self.log.iter().collect();
         assert_eq!(self.child.wait().expect("it has ended").code(), Some(code), "{log:#?}");
     }
@@ -209,14 +211,6 @@ impl Daemon {
 impl Drop for Daemon {
     fn drop(&mut self) {
         let _ = self.child.kill();
-    }
-}
-
-fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    let end = Instant::now() + DEADLINE;
-    while !condition() {
-        assert!(Instant::now() < end, "timed out waiting until {what}");
-        thread::sleep(Duration::from_millis(20));
     }
 }
 

@@ -28,10 +28,10 @@ mod program;
 mod rust_node;
 mod serve;
 
-use std::thread;
 use std::time::Duration;
 
 pub use event::{Event, Member};
+pub use gossip_testing::eventually;
 pub use launch::Launch;
 pub use node::{Node, know, meet, talk};
 pub use peer::Peer;
@@ -42,20 +42,5 @@ pub use rust_node::RustNode as Ours;
 pub use rust_node::{RustNode, bare, key, keyring, labelled, own_address, pool, prefixed};
 pub use serve::{http_get, say, serve_echo, serve_http};
 
-/// The limit of every wait. It is long enough for a busy machine, and only a failing test reaches it.
+/// The limit of every wait for an event. It is long enough for a busy machine, and only a failing test reaches it.
 pub const DEADLINE: Duration = Duration::from_secs(30);
-
-/// The interval at which conditions without an event are polled.
-const PAUSE: Duration = Duration::from_millis(10);
-
-/// Waits for a condition that has no event, such as one inside a Rust node, and panics after [`DEADLINE`].
-#[track_caller]
-pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..DEADLINE.as_millis() / PAUSE.as_millis() {
-        if condition() {
-            return;
-        }
-        thread::sleep(PAUSE);
-    }
-    panic!("not within {DEADLINE:?}: {what}");
-}

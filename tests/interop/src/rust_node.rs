@@ -2,15 +2,15 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
 use std::time::Duration;
 
 use gossip_core::{
     Asks, Config, Delivery, Error, Event, Events, Framing, Gossip, Key, Keyring, Member, Notice, Pool,
     PoolConfig, State,
 };
+use gossip_testing::comes_true;
 
-use crate::{DEADLINE, PAUSE, eventually};
+use crate::{DEADLINE, eventually};
 
 /// One pool of a Rust node, and its events. Clones share the pool.
 #[derive(Clone)]
@@ -305,13 +305,13 @@ impl RustNode {
     /// Waits for a notice and removes it, so that the next call finds another one.
     #[track_caller]
     pub fn expect(&self, what: &str, mut matches: impl FnMut(&Notice) -> bool) -> Notice {
-        for _ in 0..DEADLINE.as_millis() / PAUSE.as_millis() {
-            if let Some(notice) = self.told.find(&mut matches) {
-                return notice;
-            }
-            thread::sleep(PAUSE);
-        }
-        panic!("{}: no {what}{}", self.name(), self.tell());
+        let mut found = None;
+        let has_come = comes_true(|| {
+            found = self.told.find(&mut matches);
+            found.is_some()
+        });
+        assert!(has_come, "{}: no {what}{}", self.name(), self.tell());
+        found.expect("it has come")
     }
 
     fn tell(&self) -> String {

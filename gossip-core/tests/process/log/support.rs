@@ -2,11 +2,11 @@
 
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
-use std::thread::sleep;
 use std::time::Duration;
 
 use gossip_core::wire::keyring::Key;
 use gossip_core::{Config, Delegate, Gossip, LogLevel, LogSink, Pool, PoolConfig, Record, UserMessage};
+pub(crate) use gossip_testing::eventually;
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -43,17 +43,6 @@ impl Kept {
         assert!(record.fields.contains("hint="), "what to do? {record}");
         record
     }
-}
-
-#[track_caller]
-pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..PATIENCE.as_millis() / 5 {
-        if condition() {
-            return;
-        }
-        sleep(Duration::from_millis(5));
-    }
-    panic!("waited in vain: {what}");
 }
 
 pub(crate) fn loopback(name: &str) -> Config {
