@@ -328,8 +328,10 @@ fn the_loss_of_a_given_address_is_logged() {
 
 #[test]
 fn a_shutdown_does_not_wait_for_a_silent_name_server() {
+    // The system's resolver waits for 150 s, which is the most that resolv.conf(5) allows.
     let setup = "card eth0 10.0.0.5/24; ip neigh add 10.0.0.53 lladdr 02:00:00:00:00:01 dev eth0 nud permanent; \
-                 conf=$(mktemp); echo nameserver 10.0.0.53 > $conf; mount --bind $conf /etc/resolv.conf; rm $conf";
+                 conf=$(mktemp); echo nameserver 10.0.0.53 > $conf; \
+                 echo options timeout:30 attempts:5 >> $conf; mount --bind $conf /etc/resolv.conf; rm $conf";
     on_a_host("a_shutdown_does_not_wait_for_a_silent_name_server", setup, || {
         let asks = || {
             let tasks = fs::read_dir("/proc/self/task").unwrap();
@@ -343,9 +345,9 @@ fn a_shutdown_does_not_wait_for_a_silent_name_server() {
         eventually("the name is being looked up", asks);
 
         let begun = Instant::now();
-        gossip.shutdown(PATIENCE).unwrap();
+        gossip.shutdown(Duration::from_secs(3600)).unwrap();
 
-        assert!(begun.elapsed() < Duration::from_secs(3), "{:?}", begun.elapsed());
+        assert!(begun.elapsed() < PATIENCE, "{:?}", begun.elapsed());
         assert!(asks(), "the system's resolver has answered, so this shows nothing");
     });
 }

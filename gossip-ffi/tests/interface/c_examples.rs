@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use gossip_core::{Config, ConnectSettings, Framing, Gossip, PoolConfig, Readiness};
 
-use crate::daemon::Program;
+use crate::daemon::{Program, patient_source};
 use crate::support::chatter::{Chatter, WorkerHost, check_rejoin_example, the_registry_works};
 use crate::support::compile::compile_c;
 use crate::support::{has, root, run};
@@ -189,14 +189,22 @@ fn the_c_in_the_guides_runs() {
 }
 
 fn with_daemon(check: impl FnOnce(&Program<'_>)) {
+    with_source("examples/c/daemon.c", check);
+}
+
+fn with_patient_daemon(check: impl FnOnce(&Program<'_>)) {
+    with_source(patient_source().to_str().expect("the path is text"), check);
+}
+
+fn with_source(source: &str, check: impl FnOnce(&Program<'_>)) {
     if has("cc", "the daemon") {
-        check(&Program { path: &compile_c("examples/c/daemon.c"), variables: &[] });
+        check(&Program { path: &compile_c(source), variables: &[] });
     }
 }
 
 #[test]
 fn the_daemon_serves_and_stops_in_order() {
-    with_daemon(|daemon| daemon.serves_and_stops_in_order());
+    with_patient_daemon(|daemon| daemon.serves_and_stops_in_order());
 }
 
 #[test]
@@ -206,7 +214,7 @@ fn the_daemon_stops_beside_a_stalled_client() {
 
 #[test]
 fn the_daemon_answers_beside_many_stalled_clients() {
-    with_daemon(|daemon| daemon.answers_beside_many_stalled_clients());
+    with_patient_daemon(|daemon| daemon.answers_beside_many_stalled_clients());
 }
 
 #[test]

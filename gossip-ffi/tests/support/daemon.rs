@@ -4,8 +4,9 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpStream, UdpSocket};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -13,12 +14,28 @@ use std::{fs, thread};
 use gossip_testing::eventually;
 
 use crate::support::chatter::WorkerHost;
-use crate::support::run;
+use crate::support::{root, run};
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
 /// As in `daemon.c`.
 const THREADS: usize = 256;
+
+/// A copy of the example that gives a client an hour for its request instead of 5 s, so that no pause of the test
+/// can use up that time.
+pub(crate) fn patient_source() -> &'static Path {
+    static SOURCE: OnceLock<PathBuf> = OnceLock::new();
+    SOURCE.get_or_init(|| {
+        let example = fs::read_to_string(root().join("examples/c/daemon.c")).expect("the example is there");
+        let patient = example.replace("CLIENT_SECONDS = 5,", "CLIENT_SECONDS = 3600,");
+        assert!(patient != example, "the example no longer sets CLIENT_SECONDS to 5");
+        // Each test program has its own copy, because they run at the same time.
+        let name = concat!(env!("CARGO_CRATE_NAME"), "_patient_daemon.c");
+        let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        fs::write(&source, patient).expect("the folder takes a file");
+        source
+    })
+}
 
 /// The compiled example, and the variables of its sanitizer.
 pub(crate) struct Program<'a> {
@@ -42,7 +59,7 @@ impl Program<'_> {
         Daemon { child, log }
     }
 
-    /// Two copies serve, and one of them stops while it has a client.
+    /// Two copies serve, and one of them stops while it has a client. It needs the [`patient_source`].
     pub(crate) fn serves_and_stops_in_order(&self) {
         let host = WorkerHost::new();
         let first = self.start(&host, "3", &[]);
@@ -89,7 +106,7 @@ impl Program<'_> {
 
         first.gets_sigterm();
         eventually("the probe fails", || http(addr, "/readyz").0 == 503);
-        // A client has only 5 s for its request, so the test keeps the last one that the daemon has accepted.
+        // The test keeps the last client that the daemon has accepted.
         let mut running = None;
         eventually("the listener is closed", || {
             let client = send(addr, "view ");
@@ -123,7 +140,8 @@ impl Program<'_> {
         assert_eq!(response(stalled), "");
     }
 
-    /// More clients stall than it has threads. The probe must not wait until their 5 s are over.
+    /// More clients stall than it has threads. The probe must not wait until their time is over. It needs the
+    /// [`patient_source`], with which such a probe gets no response.
     pub(crate) fn answers_beside_many_stalled_clients(&self) {
         let daemon = self.start(&WorkerHost::new(), "0", &[]);
         let addr = &daemon.logs("up: ");
@@ -133,12 +151,10 @@ impl Program<'_> {
             assert!(threads > THREADS, "the daemon started its node with only {threads} threads");
         }
         eventually("it is ready", || http(addr, "/readyz").0 == 200);
-        let start = Instant::now();
         let stalled: Vec<_> = (0..300).map(|_| send(addr, "GET /price/")).collect();
 
         assert_eq!(http(addr, "/readyz").0, 200);
 
-        assert!(start.elapsed() < Duration::from_secs(4), "the probe took {:?}", start.elapsed());
         drop(stalled);
         daemon.gets_sigterm();
         daemon.ends_with(0);

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::daemon::Program;
+use crate::daemon::{Program, patient_source};
 use crate::support::compile::compile_stale;
 use crate::support::{has, include_dir, library_dir, root};
 
@@ -109,11 +109,15 @@ impl Sanitizer {
         let path = &self.program(&source);
         compile_stale(&mut self.compile(&source), path);
         let daemon = Program { path, variables: &[self.options] };
-        daemon.serves_and_stops_in_order();
         daemon.stops_beside_a_stalled_client();
-        daemon.answers_beside_many_stalled_clients();
         daemon.stops_before_it_is_ready();
         daemon.reports_mistakes();
+
+        let path = &self.program(patient_source());
+        compile_stale(&mut self.compile(patient_source()), path);
+        let patient = Program { path, variables: &[self.options] };
+        patient.serves_and_stops_in_order();
+        patient.answers_beside_many_stalled_clients();
     }
 
     fn finds_nothing(&self) {
