@@ -54,6 +54,9 @@
 //!
 //! `GOSSIP_SIM_SEEDS=1000` runs every scenario with the seeds below 1000, `GOSSIP_SIM_FIRST=5000` with those from 5000 on.
 //!
+//! `GOSSIP_SIM_LOG=debug`, or another level, prints the library's log with the simulated time and the host. It doesn't
+//! change the run. Use it with `GOSSIP_SEED` and `--nocapture`.
+//!
 //! # Structure
 //!
 //! ```text
@@ -71,6 +74,7 @@ pub mod bounds;
 mod checks;
 pub mod guest;
 pub mod host;
+mod log;
 mod network;
 pub mod protection;
 mod random;

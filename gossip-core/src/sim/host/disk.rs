@@ -7,6 +7,7 @@ use crate::pool::machine::Machine;
 use crate::pool::machine::last_host::MarkChange;
 use crate::pool::machine::map_file::{MapSnapshot, RestoredMap};
 use crate::sim::host::Host;
+use crate::sim::log;
 use crate::sim::network::event_queue::HostReply;
 use crate::sim::network::fabric::Fabric;
 
@@ -111,6 +112,7 @@ impl Host {
 
     /// The one attempt of a shutdown.
     pub(crate) fn save_at_end(&mut self, now: Time) {
+        let _log = log::print(&self.identity.name, now);
         let clock = self.clock(now);
         if let Some(snapshot) = self.machine_mut().and_then(|machine| machine.last_map_save(now, clock)) {
             let _ = self.disk.write(now, &snapshot);

@@ -40,6 +40,7 @@ use crate::sim::checks::summary::Summary;
 pub use crate::sim::host::disk::Disk;
 use crate::sim::host::disk::HostDisk;
 use crate::sim::host::publications::SimQueues;
+use crate::sim::log;
 use crate::sim::network::event_queue::{HostInput, HostReply, SeedAttempt};
 use crate::sim::network::fabric::Fabric;
 pub use crate::sim::network::ports::HostId;
@@ -186,6 +187,7 @@ impl Host {
 
     /// Starts the process, with a new machine and a new application.
     pub(crate) fn start(&mut self, fabric: &mut Fabric) {
+        let _log = log::print(&self.identity.name, fabric.now);
         self.life += 1;
         self.started = fabric.now;
         if let Err(error) = fabric.ports.open(self.addr(), self.id, &self.pool) {
@@ -257,6 +259,7 @@ impl Host {
 
     /// Handles the inputs that arrived during the pause, and then fires the timers that are due.
     pub(crate) fn resume(&mut self, fabric: &mut Fabric) {
+        let _log = log::print(&self.identity.name, fabric.now);
         let Some(mut held) = self.held.take() else { return };
         self.timer = None;
         // The pause doesn't count as the time of an exchange or a command.
@@ -284,6 +287,7 @@ impl Host {
         fabric: &mut Fabric,
         run: impl FnOnce(&mut PoolCore, Time) -> T,
     ) -> T {
+        let _log = log::print(&self.identity.name, fabric.now);
         let Some(core) = &mut self.core else { panic!("{} is down", self.identity.name) };
         let result = run(core, fabric.now);
         self.drain(fabric);
@@ -297,6 +301,7 @@ impl Host {
         timeout: Option<Duration>,
         run: impl FnOnce(&mut PoolCore, Time) -> Result<TaskId, E>,
     ) -> Result<TaskId, E> {
+        let _log = log::print(&self.identity.name, fabric.now);
         let Some(core) = &mut self.core else { panic!("{} is down", self.identity.name) };
         let begun = run(core, fabric.now);
         if let Ok(task) = begun
@@ -310,6 +315,7 @@ impl Host {
 
     /// Handles an input, or queues it if the host is paused.
     pub(crate) fn handle(&mut self, fabric: &mut Fabric, input: HostInput) {
+        let _log = log::print(&self.identity.name, fabric.now);
         if let HostInput::Piece { stream, piece: Piece::Open, .. } = input {
             // The kernel accepts connections even while the process is paused.
             return if self.is_up() { fabric.accept(stream, self.life) } else { fabric.refuse(stream) };
@@ -467,6 +473,7 @@ impl Host {
 
     /// Changes the labels for the application. The error is the reason for a refusal.
     pub(crate) fn relabel(&mut self, fabric: &mut Fabric, labels: Labels) -> Result<(), String> {
+        let _log = log::print(&self.identity.name, fabric.now);
         let result = self.set_labels(fabric, labels);
         self.drain(fabric);
         result
