@@ -12,7 +12,7 @@ use std::sync::OnceLock;
 
 use support::chatter::{Chatter, WorkerHost, check_rejoin_example};
 use support::compile::compile_stale;
-use support::{has, has_header, include_dir, library_dir, programs, root, run};
+use support::{has, has_header, include_dir, library_dir, programs, progress_of_programs, root, run};
 
 /// Where programs are put: apart from those in C.
 fn program_dir() -> &'static Path {
@@ -91,7 +91,10 @@ fn every_program_passes_as_cpp20_with_clang() {
     if !has("clang++", "C++20") {
         return;
     }
-    for name in programs("cpp") {
+    let names = programs("cpp");
+    let progress = progress_of_programs(names.len());
+    for name in names {
+        progress.begin(&name);
         let flags = [&["-std=c++20"][..], if name == "plain" { &PLAIN } else { &[] }].concat();
         run(&mut Command::new(compile(
             "clang++",
@@ -240,7 +243,10 @@ fn the_sanitizers_find_nothing() {
     assert!(!Command::new(wrong).output().expect("it starts").status.success());
 
     let header = precompile("sanitizers.hpp", &SANITIZERS);
-    for name in programs("cpp") {
+    let names = programs("cpp");
+    let progress = progress_of_programs(names.len());
+    for name in names {
+        progress.begin(&name);
         let mut flags = SANITIZERS.to_vec();
         match name.as_str() {
             "plain" => flags.extend(PLAIN),

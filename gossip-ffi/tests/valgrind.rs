@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, fs, thread};
 
 use support::compile::compile_c;
-use support::{has, programs, root};
+use support::{has, programs, progress_of_programs, root};
 
 const LEFT_OUT: [&str; 6] = [
     // These count allocations, memory or threads, and would see those of valgrind.
@@ -106,10 +106,12 @@ fn valgrind_finds_nothing_in_the_c_programs() {
         names = programs("c");
         names.retain(|name| !LEFT_OUT.contains(&name.as_str()));
     }
+    let progress = progress_of_programs(names.len());
     let next = AtomicUsize::new(0);
     let work = || {
         let mut failures = Vec::new();
         while let Some(name) = names.get(next.fetch_add(1, Ordering::Relaxed)) {
+            progress.begin(name);
             failures.extend(check(&format!("tests/c/{name}.c"), LEAVE_MEMORY.contains(&name.as_str())).err());
         }
         failures

@@ -1,12 +1,14 @@
-//! What the tests of all packages share: waiting for a condition, and skipping a test, which Rust's test harness can't
-//! do once the test has started.
+//! What the tests of all packages share: waiting for a condition, reporting progress, and skipping a test, which Rust's
+//! test harness can't do once the test has started.
 
+mod progress;
 mod waiting;
 
 use std::io::{Write, stderr};
 use std::net::{Ipv6Addr, UdpSocket};
 use std::{env, thread};
 
+pub use progress::Progress;
 pub use waiting::{comes_true, eventually};
 
 /// Reports that the calling test can't run without the tool or the privilege `missing`. The caller then returns.

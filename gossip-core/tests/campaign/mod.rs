@@ -4,6 +4,9 @@
 //! `GOSSIP_SIM_LOG=debug` adds the library's log to a replay.
 //! `GOSSIP_SIM_STOP_AFTER` ends the campaign once so many seeds have failed.
 
+#[path = "../../../tests/support/progress.rs"]
+mod progress;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::process::Command;
@@ -12,6 +15,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{env, thread};
 
 use gossip_core::sim::seed::seeds;
+
+use self::progress::Progress;
 
 /// Enough seeds for every check to be armed.
 const SEEDS: u64 = 400;
@@ -50,12 +55,14 @@ pub fn run<Check: Ord + Debug + Send>(
     let next = AtomicU64::new(seeds.start);
     let armed = checks.map(|check| (check, (0, 0))).collect();
     let summary = Mutex::new(Summary { seeds: 0, failed: BTreeSet::new(), armed, broken: BTreeMap::new() });
+    let progress = Progress::new(seeds.end - seeds.start, "seeds");
     let work = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= seeds.end || summary.lock().unwrap().failed.len() >= enough {
                 return;
             }
+            progress.begin(format_args!("seed {seed}"));
             let outcome = play(seed, seeds.end - seeds.start == 1);
             summary.lock().unwrap().add(seed, outcome);
         }

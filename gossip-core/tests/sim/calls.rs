@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use gossip_core::pool::core::Task;
-use gossip_core::sim::{BroadcastId, HostId, World, for_each_seed};
+use gossip_core::sim::{BroadcastId, HostId, World};
 use gossip_core::{CommandError, ExchangeError, Outcome, PoolConfig, State, Step};
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 

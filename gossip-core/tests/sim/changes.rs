@@ -5,8 +5,9 @@ use std::time::Duration;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
+
+use crate::for_each_seed;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -9,11 +9,11 @@ use gossip_core::pool::migration::{Migration, MigrationOptions, Step};
 use gossip_core::sim::app::{Habit, Script};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Bursts, Quality};
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::wire::keyring::{Key, Keyring};
 use gossip_core::{Framing, Time};
 
+use crate::for_each_seed;
 use crate::outbox::Outbox;
 
 /// Two minutes of faults.

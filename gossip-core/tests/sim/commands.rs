@@ -7,9 +7,8 @@ use bytes::Bytes;
 use gossip_core::pool::action::Outcome;
 use gossip_core::pool::config::{BroadcastMode, PoolConfig};
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
-use gossip_core::sim::seed::for_each_seed;
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 

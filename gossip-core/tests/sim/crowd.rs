@@ -11,6 +11,7 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::bounds;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
+use gossip_testing::Progress;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -31,7 +32,9 @@ fn memory() -> u64 {
 fn settle(world: &mut World, what: &str, nodes: &[HostId]) {
     let (begun, start) = (spent(), world.now());
     let limit = bounds::agreement(world.tuning(nodes[0]), nodes.len());
+    let progress = Progress::new(limit.as_secs(), "simulated seconds at most");
     while !world.agreed() {
+        progress.begin(format_args!("{what:?}"));
         assert!(world.now().since(start) < limit, "{what}: {}", world.describe());
         world.run_for(SECOND);
     }

@@ -11,10 +11,11 @@ use gossip_core::pool::error::CommandError;
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 use gossip_core::wire::keyring::{Key, Keyring};
+
+use crate::for_each_seed;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -6,13 +6,12 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::bounds;
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::host::HostId;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::diagnosis::evidence::{ProbeEnd, StreamPing};
 use gossip_core::swim::diagnosis::explanation::{Explanation, PathState};
 use gossip_core::swim::node::State;
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const MINUTE: Duration = Duration::from_secs(60);
 

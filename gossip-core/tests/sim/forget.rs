@@ -7,11 +7,10 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -9,11 +9,10 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::app::{Connectivity, News};
 use gossip_core::sim::fabric::{Packet, Verdict};
 use gossip_core::sim::host::HostId;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);

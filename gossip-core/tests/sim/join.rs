@@ -11,12 +11,11 @@ use gossip_core::pool::action::Outcome;
 use gossip_core::pool::config::{BroadcastMode, PoolConfig};
 use gossip_core::pool::exchange::ExchangeError;
 use gossip_core::sim::app::{Habit, Script};
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 use gossip_core::wire::keyring::{Key, Keyring};
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);

@@ -45,9 +45,25 @@ mod slow;
 mod takeover;
 mod workers;
 
+use std::cell::Cell;
+
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::host::HostId;
+use gossip_core::sim::seed;
 use gossip_core::sim::world::World;
+use gossip_testing::Progress;
+
+/// [`seed::for_each_seed`], which also reports the progress of a long test.
+#[track_caller]
+pub(crate) fn for_each_seed(count: u64, scenario: impl Fn(&mut World)) {
+    let seeds = seed::seeds(count);
+    let progress = Progress::new(seeds.end - seeds.start, "seeds");
+    let next = Cell::new(seeds.start);
+    seed::for_each_seed(count, |world| {
+        progress.begin(format_args!("seed {}", next.replace(next.get() + 1)));
+        scenario(world);
+    });
+}
 
 /// A pool whose members know each other.
 pub(crate) fn cluster(world: &mut World, count: usize, config: &PoolConfig) -> Vec<HostId> {

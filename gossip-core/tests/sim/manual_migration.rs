@@ -9,11 +9,10 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::error::CommandError;
 use gossip_core::pool::machine::Machine;
 use gossip_core::sim::host::HostId;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::wire::keyring::{Key, Keyring};
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);

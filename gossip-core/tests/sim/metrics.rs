@@ -7,9 +7,10 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::stats::Stats;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::wire::keyring::{Key, Keyring};
+
+use crate::for_each_seed;
 
 const SECOND: Duration = Duration::from_secs(1);
 const ONE_WAY: Duration = Duration::from_millis(3);

@@ -15,10 +15,11 @@ use gossip_core::pool::migration::{
 };
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 use gossip_core::wire::keyring::{Key, Keyring};
+
+use crate::for_each_seed;
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);

@@ -9,11 +9,12 @@ use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 use gossip_core::wire::encode::{encode_alive, encode_dead, encode_suspect};
 use gossip_core::wire::message::{Alive, Dead, Suspect};
+
+use crate::for_each_seed;
 
 const SECOND: Duration = Duration::from_secs(1);
 

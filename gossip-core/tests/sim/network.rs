@@ -8,11 +8,10 @@ use gossip_core::sim::bounds;
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Bursts, Latency, Quality};
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::swim::node::State;
 use gossip_core::wire::keyring::{Key, Keyring};
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -5,12 +5,11 @@ use std::time::Duration;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 
 use crate::chaos::starve;
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -12,9 +12,10 @@ use std::time::Duration;
 use gossip_core::pool::core::Task;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::{CommandError, Key, Keyring, Outcome, PoolConfig, Put, Readiness, TaskId};
+
+use crate::for_each_seed;
 
 const SECOND: Duration = Duration::from_secs(1);
 const DEADLINE: Duration = Duration::from_secs(30);

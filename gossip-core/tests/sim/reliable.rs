@@ -13,9 +13,10 @@ use gossip_core::sim::app::Script;
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::wire::keyring::Key;
+
+use crate::for_each_seed;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -9,13 +9,13 @@ use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::{Habit, News, Script};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 use gossip_core::wire::encode::encode_alive;
 use gossip_core::wire::message::Alive;
+use gossip_testing::Progress;
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -457,8 +457,10 @@ fn a_member_that_only_others_reach_is_not_reported_as_restarted() {
 fn nine_in_ten_restarts_take_under_six_seconds_although_three_in_ten_packets_are_lost() {
     let mut config = PoolConfig::lan(1);
     config.seeds = (1..=3).map(|last| format!("10.0.0.{last}:7946")).collect();
+    let progress = Progress::new(200, "seeds");
     let mut times: Vec<_> = (0..200)
         .map(|seed| {
+            progress.begin(format_args!("seed {seed}"));
             let mut world = World::new(seed);
             let nodes = world.spawn(20, &config);
             world.run_until(60 * SECOND, |world| world.converged());

@@ -13,10 +13,10 @@ mod to_all;
 use std::time::Duration;
 
 use gossip_core::pool::core::Task;
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{BroadcastMode, MAX_ANNOUNCED_TOPICS, PoolConfig};
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const TOPIC: &str = "sessions";

@@ -14,13 +14,12 @@ use gossip_core::sim::bounds;
 use gossip_core::sim::fabric::{Packet, Verdict};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 use gossip_core::wire::encode::encode_alive;
 use gossip_core::wire::message::Alive;
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);

@@ -10,6 +10,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
+use std::time::Duration;
+
+use gossip_testing::Progress;
 
 /// The root of the repository.
 pub(crate) fn root() -> &'static Path {
@@ -32,6 +35,11 @@ pub(crate) fn programs(language: &str) -> Vec<String> {
     assert!(!names.is_empty(), "tests/{language} has no programs");
     names.sort();
     names
+}
+
+/// Prints a line for each of `count` programs that one test runs.
+pub(crate) fn progress_of_programs(count: usize) -> Progress {
+    Progress::with_interval(count as u64, "programs", Duration::ZERO)
 }
 
 /// Whether `tool` is there; without it, what it would have shown is skipped in sight of all.

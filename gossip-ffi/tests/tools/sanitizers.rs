@@ -12,7 +12,7 @@ use std::process::{Command, Output};
 
 use crate::daemon::{Program, patient_source};
 use crate::support::compile::compile_stale;
-use crate::support::{has, include_dir, library_dir, root};
+use crate::support::{has, include_dir, library_dir, programs, progress_of_programs, root};
 
 /// Programs that end threads and processes in the middle of their work, and so leave memory behind.
 const LEAVE_MEMORY: [&str; 3] = ["cancel", "exits", "forks"];
@@ -124,16 +124,24 @@ impl Sanitizer {
         if !self.works() {
             return;
         }
+        let mut names = programs("c");
+        names.retain(|name| !self.beyond.contains(&name.as_str()));
+        let progress = progress_of_programs(names.len() + 1);
+        progress.begin("daemon");
         self.finds_nothing_in_the_daemon();
-        for entry in fs::read_dir(root().join("tests/c")).expect("tests/c is there") {
-            let source = entry.expect("the folder reads").path();
-            let beyond = self.beyond.iter().any(|name| source.file_stem().is_some_and(|stem| stem == *name));
-            if source.extension().is_some_and(|extension| extension == "c") && !beyond {
-                compile_stale(&mut self.compile(&source), &self.program(&source));
-                let ended = self.run(&source);
-                let told = String::from_utf8_lossy(&ended.stderr);
-                assert!(ended.status.success(), "{} by {}:\n{told}", source.display(), self.name);
-            }
+        for name in names {
+            progress.begin(&name);
+            let source = root().join(format!("tests/c/{name}.c"));
+            compile_stale(&mut self.compile(&source), &self.program(&source));
+            let ended = self.run(&source);
+            let told = String::from_utf8_lossy(&ended.stderr);
+            assert!(
+                ended.status.success(),
+                "{} by {}:
+{told}",
+                source.display(),
+                self.name
+            );
         }
     }
 }

@@ -9,9 +9,10 @@ use gossip_core::sim::app::News;
 use gossip_core::sim::fabric::{Packet, Verdict};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
+
+use crate::for_each_seed;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use gossip_core::sim::host::HostId;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::{PoolConfig, State};
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);

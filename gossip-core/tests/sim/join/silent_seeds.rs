@@ -6,10 +6,9 @@ use gossip_core::pool::action::Outcome;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::app::{Habit, Script};
 use gossip_core::sim::host::HostId;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const SECOND: Duration = Duration::from_secs(1);
 

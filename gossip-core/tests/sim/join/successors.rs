@@ -2,13 +2,12 @@
 
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::machine::Received;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::swim::node::State;
 use gossip_core::wire::encode::encode;
 use gossip_core::wire::message::{Dead, Message};
 
 use super::SECOND;
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 #[test]
 fn a_join_brings_the_members_that_have_left_and_restarted() {

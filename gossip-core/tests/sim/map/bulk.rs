@@ -1,9 +1,9 @@
 //! Many entries at once: bursts of writes, and the copy of a large map.
 
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 
 use super::*;
+use crate::for_each_seed;
 
 fn all_hold(world: &World, nodes: &[HostId], count: usize) -> bool {
     nodes.iter().all(|&node| map(world, node).len() == count)

@@ -6,11 +6,11 @@ use std::time::SystemTime;
 
 use gossip_core::sim::Disk;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::{Key, Keyring, State};
 
 use super::*;
 use crate::chaos::{pick, plan_any_fault};
+use crate::for_each_seed;
 use crate::outbox::Outbox;
 
 /// Writes and faults begin within this time. Faults and times to live last for up to half of it.

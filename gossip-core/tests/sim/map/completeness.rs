@@ -2,9 +2,8 @@
 
 use std::net::SocketAddr;
 
-use gossip_core::sim::seed::for_each_seed;
-
 use super::*;
+use crate::for_each_seed;
 
 fn with_seeds() -> PoolConfig {
     PoolConfig { seeds: vec!["seeds".to_owned()], ..config() }

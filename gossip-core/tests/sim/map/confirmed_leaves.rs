@@ -1,9 +1,9 @@
 //! A leave that succeeds says whether a member that stays has confirmed the node's data.
 
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 
 use super::*;
+use crate::for_each_seed;
 
 /// Writes to the map, or broadcasts.
 const PRODUCERS: [fn(&mut World, HostId); 2] =

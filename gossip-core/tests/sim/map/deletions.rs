@@ -1,9 +1,9 @@
 //! Deleted entries need little memory, and don't return.
 
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::{CommandError, State};
 
 use super::*;
+use crate::for_each_seed;
 
 const SIZE: usize = 200_000;
 const MINUTE: Duration = Duration::from_secs(60);

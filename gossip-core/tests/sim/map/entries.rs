@@ -1,10 +1,10 @@
 //! Writes, deletions, times to live, own entries and limits.
 
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::{BroadcastMode, CommandError, MAP_VALUE_MAX, State};
 
 use super::*;
+use crate::for_each_seed;
 
 fn living(seconds: u32) -> Put {
     Put { own: false, ttl: Some(SECOND * seconds) }

@@ -1,10 +1,10 @@
 //! When a map with a file is saved, and what a restored node does. [`histories`](super::histories) has whole clusters.
 
 use gossip_core::sim::Disk;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::{Readiness, State};
 
 use super::*;
+use crate::for_each_seed;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -1,8 +1,7 @@
 //! How soon other members can read the writes of a web service.
 
-use gossip_core::sim::seed::for_each_seed;
-
 use super::*;
+use crate::for_each_seed;
 
 const DELAY: Duration = Duration::from_millis(3);
 

@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossip_core::sim::fabric::RuleGuard;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::{State, Time};
 
 use super::*;
+use crate::for_each_seed;
 
 const MINUTE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(24 * 3600);

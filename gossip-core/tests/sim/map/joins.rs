@@ -7,11 +7,11 @@ use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::pool::machine::{Identity, Machine};
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::swim::node::State;
 use gossip_core::wire::nonce::Nonces;
 
 use super::*;
+use crate::for_each_seed;
 
 #[test]
 fn a_successful_join_has_everything_that_was_written_a_second_before() {

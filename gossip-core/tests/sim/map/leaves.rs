@@ -2,9 +2,9 @@
 
 use gossip_core::State;
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::seed::for_each_seed;
 
 use super::*;
+use crate::for_each_seed;
 
 fn leave_within(world: &mut World, node: HostId, timeout: Duration) -> TaskId {
     world.task(node, |machine, now| machine.leave(now, Some(timeout)))

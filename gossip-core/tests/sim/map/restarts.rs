@@ -1,8 +1,7 @@
 //! Which old deletions a node with a file downloads when it starts.
 
-use gossip_core::sim::seed::for_each_seed;
-
 use super::*;
+use crate::for_each_seed;
 
 /// Writes and deletes entries, and waits until their tombstones are retired.
 fn churn(world: &mut World, node: HostId, prefix: &str, count: usize) {

@@ -1,9 +1,9 @@
 //! Many members, many entries, many joins. `make test-scale` runs these at full size.
 
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::seed::for_each_seed;
 
 use super::*;
+use crate::for_each_seed;
 
 fn size(quick: usize, full: usize) -> usize {
     if std::env::var_os("GOSSIP_CROWD").is_some() { full } else { quick }

@@ -1,9 +1,9 @@
 //! A comparison ends, although new keys keep appearing after the last one that it has received.
 
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::seed::for_each_seed;
 
 use super::*;
+use crate::for_each_seed;
 
 /// Writes 30 messages a second from now on, with ascending keys.
 fn send_messages(world: &mut World, node: HostId, number: usize) {

@@ -1,10 +1,10 @@
 //! A node that writes and leaves before its first join has ended.
 
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::{Key, Keyring};
 
 use super::confirmed_leaves::leave;
 use super::*;
+use crate::for_each_seed;
 
 /// A node that has just started and written a flag.
 fn script(world: &mut World, seed: HostId, config: PoolConfig) -> HostId {

@@ -2,6 +2,7 @@
 
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::seed::seeds;
+use gossip_testing::Progress;
 
 use super::*;
 
@@ -36,9 +37,11 @@ fn after_a_partition_of_any_length_each_member_has_the_broadcast_or_the_event() 
     use Sender::*;
     // 40 seeds cover every length from 1 to 600 s.
     for seed in seeds(1) {
-        for seconds in (1..=600)
-            .filter(|seconds| u64::from(seconds - 1) % 40 == seed % 40 || (58..=62).contains(seconds))
-        {
+        let lengths = (1..=600)
+            .filter(|seconds| u64::from(seconds - 1) % 40 == seed % 40 || (58..=62).contains(seconds));
+        let progress = Progress::new(lengths.clone().count() as u64, "partitions");
+        for seconds in lengths {
+            progress.begin(format_args!("{seconds} s in seed {seed}"));
             for (fate, apart) in
                 [(Stays, 1), (Stays, 2), (IsKilled, 2), (Restarts, 2), (Leaves, 2), (LeavesAfterwards, 1)]
             {
@@ -341,7 +344,9 @@ fn a_new_sender_every_second_keeps_traffic_and_rows_bounded() {
     let world = &mut World::new(seeds(1).start);
     let nodes = cluster(world, 2, &PoolConfig { max_members: 4096, ..PoolConfig::lan(1) });
 
+    let progress = Progress::new(seconds, "simulated seconds");
     for second in 1..=seconds {
+        progress.begin(format_args!("sender {second}"));
         hear_from_ended_sender(world, nodes[second as usize % 2], second);
         world.run_for(SECOND);
     }

@@ -3,12 +3,11 @@
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
-use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 
 use super::{SECOND, after_a_restart, pass_on, restarts};
-use crate::cluster;
+use crate::{cluster, for_each_seed};
 
 const DEAD: News = News::Left(State::Dead);
 

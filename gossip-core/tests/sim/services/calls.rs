@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use gossip_core::pool::api::request::{Rejection, RequestError};
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Refusal, RequestEnd, TaskId, owners};
 
 use super::{SECOND, TOPIC, seeded, service};
+use crate::for_each_seed;
 
 /// Runs until the call has ended. Meanwhile each of `servers` responds with the result of `handler`.
 pub(super) fn finish_with(

@@ -2,11 +2,12 @@
 
 use gossip_core::pool::api::request::{Rejection, RequestError};
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Refusal};
 
 use super::calls::{begin, finish, finish_with, is_from, order};
 use super::{SECOND, TOPIC, service, service_with};
+use crate::for_each_seed;
 
 #[test]
 fn only_a_sticky_key_stays_with_an_overloaded_owner() {

@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use gossip_core::pool::api::request::RequestError;
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Refusal};
 
 use super::calls::{begin, finish, is_from, order};
 use super::{SECOND, TOPIC, lists, seeded, service};
+use crate::for_each_seed;
 
 /// The ways to start a node with a seed.
 const STARTS: [fn(&mut World, HostId) -> HostId; 3] = [

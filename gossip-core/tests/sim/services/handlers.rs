@@ -1,11 +1,12 @@
 //! A leave waits for a handler that the library runs, even if its caller has given up.
 
 use gossip_core::pool::api::request::RequestId;
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{Outcome, PoolConfig, Put};
 
 use super::calls::{begin, finish, is_from};
 use super::{SECOND, TOPIC, service_with};
+use crate::for_each_seed;
 
 fn set_busy(world: &mut World, host: HostId, is_busy: bool) {
     world.command(host, |machine, _| machine.set_host_busy(is_busy));

@@ -2,11 +2,12 @@
 
 use gossip_core::pool::api::request::{Callee, RequestError, RequestId};
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{CommandError, Outcome, PoolConfig, Put, Refusal, State, TaskId};
 
 use super::calls::{begin, finish, is_from};
 use super::{SECOND, TOPIC, service, service_with};
+use crate::for_each_seed;
 
 /// The first of three members serves the topic, and begins a leave of 4 s while a handler runs.
 fn leave_beside_a_handler(world: &mut World) -> (Vec<HostId>, RequestId, TaskId) {

@@ -1,11 +1,12 @@
 //! First calls when a packet is lost, or a seed refuses the node.
 
 use gossip_core::pool::api::request::RequestError;
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{Key, Keyring, PoolConfig, Refusal, RequestEnd};
 
 use super::calls::{begin, finish, is_from, order};
 use super::{SECOND, TOPIC, seeded, service, service_with};
+use crate::for_each_seed;
 
 /// Asks all servers. They don't respond, so the results come after the timeout.
 fn ask_all(world: &mut World, client: HostId) -> Vec<RequestEnd> {

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use gossip_core::pool::core::Task;
 use gossip_core::sim::link::Quality;
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Put, Readiness};
 
 use super::{SECOND, TOPIC, all_list, lists, seeded};
+use crate::for_each_seed;
 
 fn wait_ready(world: &mut World, host: HostId) -> Readiness {
     let task = world.begin_task(host, Task::Ready, Some(15 * SECOND)).unwrap();

@@ -1,11 +1,12 @@
 //! Records that have passed through a Go node or a node of version 0.1.1, which drop the topics.
 
 use gossip_core::pool::machine::Received;
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::wire::encode::encode_alive;
 use gossip_core::wire::message::{Alive, feature};
 
 use super::{SECOND, TOPIC, lists, service};
+use crate::for_each_seed;
 
 #[derive(Clone, Copy)]
 enum Forwarder {

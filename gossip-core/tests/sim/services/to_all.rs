@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::pool::api::request::{Callee, RequestError};
-use gossip_core::sim::{HostId, World, for_each_seed};
+use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Refusal, RequestEnd, TaskId};
 
 use super::{SECOND, TOPIC, lists, seeded, service};
+use crate::for_each_seed;
 
 /// Runs until the request has ended. Meanwhile each of `servers` replies with its name.
 fn finish(world: &mut World, caller: HostId, task: TaskId, servers: &[HostId]) -> Vec<RequestEnd> {
