@@ -2,12 +2,11 @@
 """Measures the Python package: its import, member lists, messages and connections.
 
     make bench-python
-    binding.py [--short] [--json]     after bindings/python/dev_build.py --release
+    binding.py [--short]     after bindings/python/dev_build.py --release
 
 Compare only the lines of one run, or runs on one quiet machine.
 """
 
-import json
 import os
 import socket
 import subprocess
@@ -20,24 +19,20 @@ from statistics import median
 from tempfile import TemporaryDirectory
 from time import perf_counter, process_time
 
-sys.path.insert(0, os.environ.get("BENCH_PACKAGE") or str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
 
 import gossip
 from gossip._events import event
 
 SHORT = "--short" in sys.argv
-# `make bench` reads the JSON, and repeats the whole program.
-ROUNDS = 3 if SHORT or "--json" in sys.argv else 7
+ROUNDS = 3 if SHORT else 7
 CONNECTIONS = 200 if SHORT else 1_000
 MESSAGES = 5_000 if SHORT else 100_000
 MEMBERS = 1_000
 
 
-def line(name: str, figure: float, unit: str, beside: str = "", **more: float) -> None:
-    """Prints one result. `more` appears only in JSON."""
-    if "--json" in sys.argv:
-        print(json.dumps({"figure": name, "value": figure, **{key.replace("_", " "): more[key] for key in more}}))
-        return
+def line(name: str, figure: float, unit: str, beside: str = "") -> None:
+    """Prints one result."""
     print(f"{name:<58} {figure:>12,.2f} {unit:<12} {beside}", flush=True)
 
 
@@ -79,7 +74,7 @@ def bench_import() -> None:
     # The first round compiles.
     own, beside, shared = (median(row) for row in zip(*rounds[1:], strict=True))
     text = f"goal < 30; {shared:.2f} for the standard library; import asyncio {beside:.2f}"
-    line("import gossip", own, "ms", text, of_asyncio=own / beside)
+    line("import gossip", own, "ms", text)
 
 
 # Sends a bundle of datagrams for each byte of its input.
@@ -198,7 +193,7 @@ def bench_accept() -> None:
         wall, work = (median(one[i] / other[i] for one, other in zip(own, theirs, strict=True)) for i in (0, 1))
         beside = f"{wall:.2f} of a socket by the clock, {work:.2f} by processor time"
         rate = median(rate for rate, _ in own)
-        line("connections through a Listener", rate, "1/s", beside, of_a_socket=wall, by_processor_time=work)
+        line("connections through a Listener", rate, "1/s", beside)
 
 
 def alive(number: int, incarnation: int, port: int) -> bytes:

@@ -23,7 +23,6 @@ from cases import CASES, HEADLINES, chats
 from cases.broadcast import delays
 from cases.join import storm
 from cases.publishers import BOARD_BYTES, Group, Load, check_unsaturated
-from cases.sustained import limit
 from faults import table as fault_table
 from harness import builds, document, pages, plot, store
 from harness.machine import Machine
@@ -81,10 +80,6 @@ class Rounds(unittest.TestCase):
         table = Table("case", "about")
         table.add("rate", rate(), samples, "rate", "a")
         self.assertEqual((table.rows[0].ours, table.rows[0].why, table.rows[0].failed), ([1, 1], "a: no build", True))
-
-    def test_the_search_for_a_limit_goes_on_until_a_rate_fails(self) -> None:
-        self.assertEqual(limit(lambda tried: tried < 400, 100, 10_000), 338)
-        self.assertEqual(limit(lambda tried: tried < 50, 100, 10_000), 0)
 
     def test_a_join_that_does_not_finish_has_no_cpu_time(self) -> None:
         node = Mock(**{"cpu.return_value": 0, "ask.return_value": {"members": 0}})
@@ -276,12 +271,6 @@ class Differences(unittest.TestCase):
             ([1, 1, 1], [2, 3, 20], "3 × faster"),
         ):
             self.assertEqual(self.row(own, theirs).comparison(), expected, (own, theirs))
-
-    def test_one_step_of_a_search_is_no_difference(self) -> None:
-        words = [
-            Row("rate", rate(), [own] * 3, "peer", [1200] * 3, resolution=1.55).comparison() for own in (1800, 2700)
-        ]
-        self.assertEqual(words, ["the same", "2.25 × faster"])
 
     def test_a_time_limit_is_no_figure(self) -> None:
         for late in ([20.0], [3.0, 20, 20], [3.0, 4, 20, 20]):

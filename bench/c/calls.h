@@ -1,7 +1,7 @@
 /* What messages.c and requests.c share: two nodes, and a kept TCP connection.
  *
- * The mode is `tcp` for the connection. For two nodes it is `default`, `key`, or `delayed` when the program runs under
- * delay.c. measure.h describes the rest of the command line.
+ * The mode is `tcp` for the connection. For two nodes it is `default` or `key`.
+ * measure.h describes the rest of the command line.
  */
 #include "measure.h"
 #include "ok.h"
@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define MODES "tcp|default|key|delayed"
+#define MODES "tcp|default|key"
 
 enum { BATCH = 64 };
 
@@ -31,8 +31,7 @@ static gossip_pool_t *start_node(const char *name, const gossip_delegate_t *dele
 
     OK(gossip_config_new(&config));
     OK(gossip_config_set(config, "name", name, &err));
-    OK(gossip_config_set(config, "bind_addr", mode_is("delayed") ? "192.0.2.1" : "127.0.0.1", &err));
-    OK(gossip_config_set(config, "advertise_addr", mode_is("delayed") ? "192.0.2.2" : "", &err));
+    OK(gossip_config_set(config, "bind_addr", "127.0.0.1", &err));
     OK(gossip_config_set(config, "bind_port", "0", &err));
     OK(gossip_new(config, &node, &err));
     gossip_config_free(config);

@@ -7,12 +7,8 @@ from harness.case import Options
 from harness.tables import Table
 
 from .broadcast import broadcast
-from .call import call
-from .channel_layers import build_channels, channels
 from .crash import crash, outage
 from .dial import dial
-from .distance import distance
-from .headers import headers
 from .idle import idle
 from .join import join
 from .map_join import map_join
@@ -21,17 +17,13 @@ from .map_redis import build_map_redis, map_redis
 from .map_write import map_write
 from .memory import memory
 from .messages import messages
-from .metadata import metadata
 from .port import build_port, port
 from .process import process
 from .publish import build_publish, publish
-from .python import python
-from .python_requests import python_requests
 from .requests import build_requests, requests
 from .rooms import build_rooms, rooms
 from .shared_map import shared_map
 from .subscriptions import subscriptions
-from .sustained import sustained
 from .workers import workers
 
 CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
@@ -40,9 +32,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "idle": (idle, 60),
     "memory": (memory, 45),
     "join": (join, 80),
-    "metadata": (metadata, 55),
     "broadcast": (broadcast, 30),
-    "sustained": (sustained, 120),
     "map": (shared_map, 45),
     "mapwrite": (map_write, 120),
     "mapread": (map_read, 15),
@@ -51,18 +41,12 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "workers": (workers, 20),
     "dial": (dial, 2),
     "port": (port, 30),
-    "python": (python, 55),
-    "pyrequests": (python_requests, 60),
     "requests": (requests, 30),
-    "call": (call, 15),
-    "headers": (headers, 20),
-    "distance": (distance, 15),
     "subscriptions": (subscriptions, 120),
     # Late, because these leave thousands of sockets in TIME_WAIT.
     "messages": (messages, 30),
     "publish": (publish, 280),
     "rooms": (rooms, 200),
-    "channels": (channels, 60),
     # The longest comes last, so that a run that is stopped early has all others.
     "outage": (outage, 190),
 }
@@ -89,12 +73,10 @@ HEADLINES = (
 OWN_BUILDS: dict[str, Callable[[], None]] = {
     "port": build_port,
     "requests": build_requests,
-    "headers": build_plain,
     "subscriptions": build_plain,
     "mapredis": build_map_redis,
     "workers": build_plain,
     "publish": build_publish,
     "rooms": build_rooms,
-    "channels": build_channels,
 }
 """The cases that need neither bench/rust nor the other cases' peers, and the function that builds their programs."""

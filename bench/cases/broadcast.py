@@ -52,11 +52,6 @@ def broadcast(table: Table, options: Options) -> None:
         f"The members send in turns, {PAUSE * 1e3:g} ms apart. A sample is the median of {SERIES} broadcasts, and the first "
         f"{SERIES} are a warm-up. CPU time includes that of an idle node."
     )
-    explain(table)
-
-
-def explain(table: Table) -> None:
-    """The notes for all rows on broadcasts."""
     table.note(
         "A Go program has two ways to reach all members. With *gossip*, each receiver queues the message again, and the "
         "rate is limited by the datagrams that the preset allows per interval. *To each member* calls `SendBestEffort`, "

@@ -74,9 +74,9 @@ def c_with_library(name: str, build: Build) -> Path:
     return link_c(name, build.file(LIBRARY), OUT / build.name)
 
 
-def python_with_library(script: str, build: Build, python: str | Path = sys.executable) -> Command:
+def python_with_library(script: str, build: Build) -> Command:
     """The command that runs a script of bench with the Python package."""
-    return ["env", f"BENCH_PACKAGE={package(build)}", python, BENCH / script]
+    return ["env", f"BENCH_PACKAGE={package(build)}", sys.executable, BENCH / script]
 
 
 @cache

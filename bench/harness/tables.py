@@ -73,8 +73,6 @@ class Row:
     """The language of this library's side, if the README shows the row."""
     limit: float | None = None
     """The time limit of a sample. One that reaches it has not finished."""
-    resolution: float = RESOLUTION
-    """The factor up to which two figures count as the same."""
     is_optimised: bool = False
     """Whether this library's side is the optimised build."""
 
@@ -109,7 +107,7 @@ class Row:
             return TOO_FEW
         own, theirs = median(self.ours), median(self.theirs)
         low, high = sorted((own, theirs))
-        if high <= low * self.resolution:
+        if high <= low * RESOLUTION:
             return SAME
         if min(self.ours) <= max(self.theirs) and min(self.theirs) <= max(self.ours) and not self.has_one_winner():
             # "The same" would hide what may be a large loss.
@@ -171,7 +169,6 @@ class Table:
         *,
         settings: str = "",
         limit: float | None = None,
-        resolution: float = RESOLUTION,
     ) -> None:
         """Adds a row with the figure `key` of the contenders `own` and `peer`.
 
@@ -179,7 +176,7 @@ class Table:
         """
 
         def compared(peer: str, name: str, goal: Goal | None) -> Row:
-            row = Row(figure, unit, [], name, goal=goal, limit=limit, resolution=resolution)
+            row = Row(figure, unit, [], name, goal=goal, limit=limit)
             row.is_optimised = samples.has(plain_of(own))
             try:
                 row.ours = [sample * unit.scale for sample in samples.of(own, key)]

@@ -9,17 +9,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/memberlist"
 )
 
-const (
-	size  = 100
-	many  = 1 << 20
-	grace = 1.0
-)
+const size = 100
 
 // gossiper hands each message on, once: memberlist's queue passes on nothing by itself.
 type gossiper struct {
@@ -104,17 +98,13 @@ func listener(arguments []string) {
 			defer lock.Unlock()
 			heard[strconv.FormatUint(binary.BigEndian.Uint64(message), 10)] = timeOfDay()
 		}
-		if arguments[1] == "metadata" {
-			send = updater(config, record)
-		} else {
-			send = broadcaster(arguments[1], number(arguments[2]), config, record)
-		}
+		send = broadcaster(arguments[1], number(arguments[2]), config, record)
 	})
 	list := c.lists[0]
 	fmt.Printf("{\"addr\": \"%s\"}\n", c.seed())
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		line := lines.Text()
-		if verb, wanted, _ := strings.Cut(line, " "); verb == "send" || verb == "update" {
+		if wanted, ok := strings.CutPrefix(line, "send "); ok {
 			at := timeOfDay()
 			send(list, message(number(wanted)))
 			tell("sent", fields{"at": at})
@@ -129,49 +119,4 @@ func listener(arguments []string) {
 			tell("state", fields{"members": float64(list.NumMembers()), "queued": float64(broadcastsOf(list).NumQueued())})
 		}
 	}
-}
-
-// sustained sends a series of broadcasts for each line of its input, `RATE SECONDS`. The members take turns.
-func sustained(arguments []string) {
-	count := number(arguments[0])
-	heard := make([]atomic.Int64, many)
-	sends := make([]func(*memberlist.Memberlist, []byte), count)
-	c := settled(count, io.Discard, func(at int, config *memberlist.Config) {
-		sends[at] = broadcaster(arguments[1], count, config, func(message []byte) {
-			heard[binary.BigEndian.Uint64(message)].Add(1)
-		})
-	})
-	fmt.Printf("{\"addr\": \"%s\"}\n", c.seed())
-	first := 0
-	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		words := strings.Fields(lines.Text())
-		rate := float64(number(words[0]))
-		total := int(rate * seconds(words[1]).Seconds())
-
-		begun := now()
-		end := float64(total)/rate + grace
-		// Each member sends for itself, so that a slow call doesn't hold up the others.
-		var senders sync.WaitGroup
-		for sent := 0; sent < total; sent++ {
-			for begun.wall() < float64(sent)/rate {
-				time.Sleep(time.Millisecond)
-			}
-			number := first + sent
-			from := number * 37 % count
-			senders.Go(func() { sends[from](c.lists[from], message(number)) })
-		}
-		delivered := func() (share float64) {
-			for number := first; number < first+total; number++ {
-				share += float64(heard[number].Load())
-			}
-			return share / float64(total*(count-1))
-		}
-		for delivered() < 1 && begun.wall() < end {
-			time.Sleep(look)
-		}
-		tell("sustained", fields{"delivered": delivered(), "cpu_us": begun.cpu() * 1e6 / float64(total)})
-		senders.Wait()
-		first += total
-	}
-	c.end()
 }

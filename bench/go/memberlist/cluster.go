@@ -13,14 +13,6 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// As in gossip-bench.
-const (
-	patience = 20 * time.Second
-	look     = 5 * time.Millisecond
-	settle   = time.Second
-	again    = 100 * time.Millisecond
-)
-
 type cluster struct{ lists []*memberlist.Memberlist }
 
 // start makes so many nodes that know nothing of each other yet.
@@ -41,47 +33,6 @@ func start(count int, logs io.Writer, adapt func(number int, config *memberlist.
 }
 
 func (c *cluster) seed() string { return c.lists[0].LocalNode().FullAddress().Addr }
-
-// settled is a cluster that agrees and has nothing to tell any more.
-func settled(count int, logs io.Writer, adapt func(int, *memberlist.Config)) *cluster {
-	c := start(count, logs, adapt)
-	begun := now()
-	// One after the other, until each has all others: what is measured comes after that.
-	agreed := false
-	for !agreed && begun.wall() < 3*patience.Seconds() {
-		agreed = c.lists[0].NumMembers() == count
-		for _, list := range c.lists[1:] {
-			if list.NumMembers() != count {
-				agreed = false
-				_, _ = list.Join([]string{c.seed()})
-			}
-		}
-		time.Sleep(again)
-	}
-	if !agreed {
-		log.Fatal("the cluster does not agree")
-	}
-	for c.telling() && begun.wall() < 5*patience.Seconds() {
-		time.Sleep(settle / 10)
-	}
-	time.Sleep(settle)
-	return c
-}
-
-func (c *cluster) telling() bool {
-	for _, list := range c.lists {
-		if broadcastsOf(list).NumQueued() > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-func (c *cluster) end() {
-	for _, list := range c.lists {
-		_ = list.Shutdown()
-	}
-}
 
 func name(number int) string { return fmt.Sprintf("node-%04d", number) }
 

@@ -12,13 +12,12 @@ import (
 func main() {
 	log.SetFlags(0)
 	cases := map[string]func([]string){
-		"member":    member,
-		"messages":  messages,
-		"idle":      idle,
-		"listener":  listener,
-		"node":      node,
-		"quiet":     quiet,
-		"sustained": sustained,
+		"member":   member,
+		"messages": messages,
+		"idle":     idle,
+		"listener": listener,
+		"node":     node,
+		"quiet":    quiet,
 	}
 	if len(os.Args) > 1 {
 		if run, ok := cases[os.Args[1]]; ok {

@@ -1,10 +1,10 @@
-//! One node that sends and receives broadcasts or metadata. `cases/broadcast.py` describes the dialogue.
+//! One node that sends and receives broadcasts. `cases/broadcast.py` describes the dialogue.
 
 use std::io::stdin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{Delegate, Member, PoolConfig, UserMessage};
+use gossip_core::{Delegate, PoolConfig, UserMessage};
 use parking_lot::Mutex;
 
 use crate::measure::{tell, time_of_day};
@@ -14,18 +14,14 @@ use crate::{node, number};
 const SIZE: usize = 100;
 const PATIENCE: Duration = Duration::from_secs(5);
 
-pub(crate) fn message(number: usize) -> [u8; SIZE] {
+fn message(number: usize) -> [u8; SIZE] {
     let mut message = [0; SIZE];
     message[..8].copy_from_slice(&(number as u64).to_be_bytes());
     message
 }
 
-pub(crate) fn number_of(message: &UserMessage) -> Option<usize> {
-    leading_number(&message.bytes)
-}
-
-fn leading_number(bytes: &[u8]) -> Option<usize> {
-    Some(u64::from_be_bytes(*bytes.first_chunk()?) as usize)
+fn number_of(message: &UserMessage) -> Option<usize> {
+    Some(u64::from_be_bytes(*message.bytes.first_chunk()?) as usize)
 }
 
 /// The number of each message, and when it arrived.
@@ -35,10 +31,6 @@ struct Heard(Mutex<Vec<(usize, f64)>>);
 impl Delegate for Heard {
     fn notify_msg(&self, message: &UserMessage) {
         self.0.lock().extend(number_of(message).map(|number| (number, time_of_day())));
-    }
-
-    fn notify_update(&self, member: &Member) {
-        self.0.lock().extend(leading_number(member.meta()).map(|number| (number, time_of_day())));
     }
 }
 
@@ -52,11 +44,6 @@ pub(crate) fn run(name: &str) {
         if let Some(wanted) = line.strip_prefix("send ") {
             let at = time_of_day();
             pool.broadcast(&message(number(wanted)), Duration::ZERO).expect("there is room");
-            tell("sent", &[("at", at)]);
-        } else if let Some(wanted) = line.strip_prefix("update ") {
-            let at = time_of_day();
-            // The call times out, because it would wait for the gossip. The change is made anyway.
-            let _ = pool.update_node(&message(number(wanted)), Duration::ZERO);
             tell("sent", &[("at", at)]);
         } else if line == "heard" {
             let times: Vec<_> =

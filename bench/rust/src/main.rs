@@ -29,7 +29,6 @@ fn main() -> ExitCode {
         ["change", kind, count] => churn::change(kind, number(count)),
         ["churn", ending, minutes] => churn::aftermath(ending, number(minutes)),
         ["listener", name] => listener::run(name),
-        ["sustained", count] => cluster::sustained::run(number(count)),
         ["member", name, addr, seed] => member::run(name, number(addr), seed),
         ["map", count, seconds, periods, changes] => {
             map::cluster(number(count), span(seconds), number(periods), number(changes))

@@ -56,7 +56,7 @@ fn wait_for_all(pools: &[Pool], what: &str, is_done: impl Fn(&Pool) -> bool) {
 
 /// Measures `count` idle members in `periods` of `span`, then how long each of `changes` takes to reach all of them.
 pub(crate) fn cluster(count: usize, span: Duration, periods: usize, changes: usize) {
-    let cluster = Cluster::start(count, &config(), |_| None);
+    let cluster = Cluster::start(count, &config());
     cluster.settle();
     let (pools, entries) = (&cluster.pools, count * ENTRIES_EACH);
     for number in 0..entries {
@@ -95,7 +95,7 @@ pub(crate) fn cluster(count: usize, span: Duration, periods: usize, changes: usi
 
 /// The first `writers` of `count` members write `entries` together, as fast as they can, and `batch` in each call.
 pub(crate) fn write(count: usize, writers: usize, entries: usize, batch: usize) {
-    let cluster = Cluster::start(count, &config(), |_| None);
+    let cluster = Cluster::start(count, &config());
     cluster.settle();
     let pools = &cluster.pools;
     let data: Vec<_> = (0..entries).map(|number| (key(number), value(number))).collect();

@@ -1,15 +1,10 @@
-//! Clusters of many nodes in this process, over real sockets on loopback. The program
-//! `go/memberlist` and the one in `peers` do the same with others' nodes: LAN preset, all
-//! join through the first.
-
-pub(crate) mod sustained;
+//! Clusters of many nodes in this process, over real sockets on loopback. All join through the first.
 
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::{Config, Delegate, Gossip, Pool, PoolConfig};
+use gossip_core::{Config, Gossip, Pool, PoolConfig};
 
 use crate::measure::Since;
 
@@ -28,11 +23,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Starts `count` nodes that don't know each other yet.
-    pub(crate) fn start(
-        count: usize,
-        pool: &PoolConfig,
-        delegate: impl Fn(usize) -> Option<Arc<dyn Delegate>>,
-    ) -> Self {
+    pub(crate) fn start(count: usize, pool: &PoolConfig) -> Self {
         let (mut nodes, mut pools) = (Vec::new(), Vec::new());
         for number in 0..count {
             let config = Config {
@@ -44,18 +35,11 @@ impl Cluster {
                 ..Config::default()
             };
             let node = Gossip::new(config).expect("a node");
-            pools.push(node.register_pool(pool.clone(), delegate(number)).expect("a pool"));
+            pools.push(node.register_pool(pool.clone(), None).expect("a pool"));
             node.start().expect("a start");
             nodes.push(node);
         }
         Self { nodes, pools }
-    }
-
-    /// A cluster in which all nodes list all members, and no update is queued.
-    pub(crate) fn settled(count: usize, delegate: impl Fn(usize) -> Option<Arc<dyn Delegate>>) -> Self {
-        let cluster = Self::start(count, &PoolConfig::lan(1), delegate);
-        cluster.settle();
-        cluster
     }
 
     /// Joins the nodes that lack members one after the other, and waits until no update is queued.
