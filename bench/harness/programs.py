@@ -22,12 +22,8 @@ C_PEERS = {
 }
 """For each peer in bench/c, the name of its library in pkg-config and in Debian."""
 PYTHON_PEERS = {
-    "zenoh": ("eclipse-zenoh", "1.10.2"),
-    "zeromq": ("pyzmq", "27.3.0"),
-    "grpc": ("grpcio", "1.86.1"),
     "nats": ("nats-py", "2.17.0"),
     "redis": ("redis[hiredis]", "8.2.1"),
-    "channels": ("channels-redis", "4.3.0"),
 }
 """For each peer in Python, its package and version."""
 

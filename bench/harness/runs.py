@@ -18,16 +18,14 @@ Figures = dict[str, float]
 
 # Seconds that a program may take to finish, or to answer.
 TIMEOUT = 90.0
-# Servers run on the first CPU, and their load on the last.
 CPUS = sorted(os.sched_getaffinity(0))
-SERVER, LOAD = [CPUS[0]], [CPUS[-1]]
 
 
 class Overdue(BaseException):
     """A case has run out of time. It is no `Exception`, so that it isn't taken for the failure of one contender."""
 
 
-def lines(command: Command, cpus: list[int] | None = None, seconds: float = TIMEOUT) -> list[dict[str, float]]:
+def lines(command: Command, seconds: float = TIMEOUT) -> list[dict[str, float]]:
     """What a program prints: a line of JSON for each thing it measured."""
     try:
         ended = subprocess.run(
@@ -36,7 +34,6 @@ def lines(command: Command, cpus: list[int] | None = None, seconds: float = TIME
             text=True,
             check=False,
             timeout=seconds,
-            preexec_fn=pinning(cpus),
             env={**os.environ, "RUST_BACKTRACE": "0"},
         )
     except subprocess.TimeoutExpired:
@@ -52,11 +49,6 @@ def gist(errors: str) -> str:
         line.strip() for line in errors.splitlines() if line.strip() and not line.startswith(("note:", "goroutine"))
     ]
     return " / ".join(said[-3:])[:300] or "no error message"
-
-
-def pinning(cpus: list[int] | None) -> Callable[[], None] | None:
-    """What a child does before it runs, to stay on these processors."""
-    return (lambda: os.sched_setaffinity(0, cpus)) if cpus else None
 
 
 class Server:
@@ -127,7 +119,7 @@ def answer(process: subprocess.Popen[str]) -> str:
 
 
 @contextmanager
-def serving(command: Command, cpus: list[int] | None = None) -> Iterator[Server]:
+def serving(command: Command) -> Iterator[Server]:
     """A server for as long as the block lasts."""
     process = subprocess.Popen(
         command,
@@ -135,7 +127,6 @@ def serving(command: Command, cpus: list[int] | None = None) -> Iterator[Server]
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
-        preexec_fn=pinning(cpus),
     )
     assert process.stdin and process.stdout and process.stderr
     try:
