@@ -9,7 +9,6 @@ mod progress;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
-use std::process::Command;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{env, thread};
@@ -110,29 +109,4 @@ impl<Check: Ord + Debug> Summary<Check> {
         );
         println!("{} of {} seeds failed: {:?}", self.failed.len(), self.seeds, self.failed);
     }
-}
-
-#[test]
-fn the_log_only_adds_lines_to_a_replay() {
-    let replay = |level: &str| {
-        let mut command = Command::new(env::current_exe().unwrap());
-        command.args(["deployments", "--nocapture", "--quiet"]);
-        let ended = command.env("GOSSIP_SEED", "1").env("GOSSIP_SIM_LOG", level).output().unwrap();
-        let text = String::from_utf8_lossy(&ended.stdout);
-        // The result of the harness contains the real time.
-        let (text, _) = text.split_once("test result: ").unwrap_or_else(|| panic!("{ended:?}"));
-        text.lines().map(str::to_owned).partition::<Vec<_>, _>(|line| line.contains(" gossip_core::"))
-    };
-
-    let [(no_log, plain), (log, logged)] = ["", "debug"].map(replay);
-
-    assert_eq!(no_log, [""; 0]);
-    assert!(plain == logged, "the log has changed the replay");
-    for level in ["INFO", "DEBUG"] {
-        assert!(
-            log.iter().any(|line| line.contains(&format!("s     n001 {level} "))),
-            "no {level} in {log:#?}"
-        );
-    }
-    assert!(!log.iter().any(|line| line.contains(" TRACE ")));
 }

@@ -1,5 +1,7 @@
 //! A run is a function of its seed.
 
+use std::env;
+use std::process::Command;
 use std::time::Duration;
 
 use gossip_core::pool::config::PoolConfig;
@@ -7,6 +9,8 @@ use gossip_core::sim::link::Quality;
 use gossip_core::sim::report::Report;
 use gossip_core::sim::seed::seeds;
 use gossip_core::sim::world::World;
+
+use crate::{capture, cluster};
 
 /// A run in which most things happen that can.
 fn eventful(seed: u64) -> Report {
@@ -58,4 +62,34 @@ fn looking_changes_nothing() {
     };
 
     assert_eq!(run(true), run(false));
+}
+
+/// The simulator reads `GOSSIP_SIM_LOG` only once, so the test runs itself in other processes.
+#[test]
+fn the_log_adds_lines_and_changes_nothing_else() {
+    if env::var_os("GOSSIP_TEST_CHILD").is_some() {
+        capture::begin();
+        let mut world = World::new(7);
+        let nodes = cluster(&mut world, 3, &PoolConfig::lan(1));
+        world.crash(nodes[2]);
+        world.run_for(Duration::from_secs(20));
+        return println!("result: {:?} {:?}", world.report(), capture::take(""));
+    }
+    let run = |level: &str| {
+        let mut child = Command::new(env::current_exe().unwrap());
+        child.args(["the_log_adds_lines", "--nocapture", "--quiet"]);
+        let ended = child.env("GOSSIP_TEST_CHILD", "1").env("GOSSIP_SIM_LOG", level).output().unwrap();
+        assert!(ended.status.success(), "{ended:?}");
+        let text = String::from_utf8(ended.stdout).unwrap();
+        let (log, rest) = text.split_once("result: ").unwrap();
+        (log.to_owned(), rest.lines().next().unwrap().to_owned())
+    };
+
+    let [(off, plain), (info, with_info), (debug, with_debug)] = ["", "info", "debug"].map(run);
+
+    assert_eq!([with_info, with_debug], [plain.as_str(); 2]);
+    assert!(!off.contains("gossip_core"), "{off}");
+    let joining = "\n0.000000s     n001 INFO gossip_core::pool::machine::commands: joining seeds=1\n";
+    assert!(info.contains(joining) && !info.contains(" DEBUG "), "{info}");
+    assert!(debug.contains(joining) && debug.contains(" n002 DEBUG "), "{debug}");
 }
