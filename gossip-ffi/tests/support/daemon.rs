@@ -4,19 +4,38 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpStream, UdpSocket};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use gossip_testing::eventually;
+
 use crate::support::chatter::WorkerHost;
-use crate::support::run;
+use crate::support::{root, run};
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
 /// As in `daemon.c`.
 const THREADS: usize = 256;
+
+/// A copy of the example that gives a client an hour for its request instead of 5 s, so that no pause of the test
+/// can use up that time.
+pub(crate) fn patient_source() -> &'static Path {
+    static SOURCE: OnceLock<PathBuf> = OnceLock::new();
+    SOURCE.get_or_init(|| {
+        let example = fs::read_to_string(root().join("examples/c/daemon.c")).expect("the example is there");
+        let patient = example.replace("CLIENT_SECONDS = 5,", "CLIENT_SECONDS = 3600,");
+        assert!(patient != example, "the example no longer sets CLIENT_SECONDS to 5");
+        // Each test program has its own copy, because they run at the same time.
+        let name = concat!(env!("CARGO_CRATE_NAME"), "_patient_daemon.c");
+        let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        fs::write(&source, patient).expect("the folder takes a file");
+        source
+    })
+}
 
 /// The compiled example, and the variables of its sanitizer.
 pub(crate) struct Program<'a> {
@@ -40,16 +59,16 @@ impl Program<'_> {
         Daemon { child, log }
     }
 
-    /// Two copies serve, and one of them stops while it has a client.
+    /// Two copies serve, and one of them stops while it has a client. It needs the [`patient_source`].
     pub(crate) fn serves_and_stops_in_order(&self) {
         let host = WorkerHost::new();
         let first = self.start(&host, "3", &[]);
         let addr = &first.logs("up: ");
-        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
+        eventually("it is ready", || http(addr, "/readyz").0 == 200);
         let second = self.start(&host, "0", &[]);
         let other = &second.logs("up: ");
         assert_eq!(&first.logs("up: "), other);
-        wait_until("the second is ready", || http(other, "/readyz").0 == 200);
+        eventually("the second is ready", || http(other, "/readyz").0 == 200);
 
         let items: Vec<_> = (0..20).map(|number| format!("tea{number}")).collect();
         let script = gossip_core::connect("shop", &[("bind_port", "0"), ("seeds", addr)], DEADLINE).unwrap();
@@ -59,7 +78,7 @@ impl Program<'_> {
         script.disconnect(DEADLINE).unwrap();
         let has_prices =
             |addr| items.iter().all(|item| ask(addr, &format!("price {item}\n")) == "200 3.50\n");
-        wait_until("both have the prices", || has_prices(addr) && has_prices(other));
+        eventually("both have the prices", || has_prices(addr) && has_prices(other));
 
         let silent = connect(addr);
         let slow: Vec<_> = (0..50).map(|_| send(addr, "GET /price/")).collect();
@@ -81,15 +100,15 @@ impl Program<'_> {
 
         // The second pool leads both copies to one owner.
         let view = |addr, item: &str| http(addr, &format!("/view/{item}")).1.parse::<u32>().expect("a count");
-        wait_until("both count together", || {
+        eventually("both count together", || {
             items.iter().all(|item| view(addr, item) + 1 == view(other, item))
         });
 
         first.gets_sigterm();
-        wait_until("the probe fails", || http(addr, "/readyz").0 == 503);
-        // A client has only 5 s for its request, so the test keeps the last one that the daemon has accepted.
+        eventually("the probe fails", || http(addr, "/readyz").0 == 503);
+        // The test keeps the last client that the daemon has accepted.
         let mut running = None;
-        wait_until("the listener is closed", || {
+        eventually("the listener is closed", || {
             let client = send(addr, "view ");
             let is_open = ask(addr, "price tea0\n") == "200 3.50\n";
             if is_open {
@@ -113,7 +132,7 @@ impl Program<'_> {
         let daemon = self.start(&WorkerHost::new(), "0", &[]);
         let addr = &daemon.logs("up: ");
         let stalled = send(addr, "price ");
-        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
+        eventually("it is ready", || http(addr, "/readyz").0 == 200);
 
         daemon.gets_sigterm();
 
@@ -121,7 +140,8 @@ impl Program<'_> {
         assert_eq!(response(stalled), "");
     }
 
-    /// More clients stall than it has threads. The probe must not wait until their 5 s are over.
+    /// More clients stall than it has threads. The probe must not wait until their time is over. It needs the
+    /// [`patient_source`], with which such a probe gets no response.
     pub(crate) fn answers_beside_many_stalled_clients(&self) {
         let daemon = self.start(&WorkerHost::new(), "0", &[]);
         let addr = &daemon.logs("up: ");
@@ -130,13 +150,11 @@ impl Program<'_> {
             let threads = daemon.threads();
             assert!(threads > THREADS, "the daemon started its node with only {threads} threads");
         }
-        wait_until("it is ready", || http(addr, "/readyz").0 == 200);
-        let start = Instant::now();
+        eventually("it is ready", || http(addr, "/readyz").0 == 200);
         let stalled: Vec<_> = (0..300).map(|_| send(addr, "GET /price/")).collect();
 
         assert_eq!(http(addr, "/readyz").0, 200);
 
-        assert!(start.elapsed() < Duration::from_secs(4), "the probe took {:?}", start.elapsed());
         drop(stalled);
         daemon.gets_sigterm();
         daemon.ends_with(0);
@@ -200,7 +218,7 @@ impl Daemon {
     }
 
     fn ends_with(mut self, code: i32) {
-        wait_until("it has ended", || self.child.try_wait().expect("it is a child").is_some());
+        eventually("it has ended", || self.child.try_wait().expect("it is a child").is_some());
         let log: Vec<_> = self.log.iter().collect();
         assert_eq!(self.child.wait().expect("it has ended").code(), Some(code), "{log:#?}");
     }
@@ -209,14 +227,6 @@ impl Daemon {
 impl Drop for Daemon {
     fn drop(&mut self) {
         let _ = self.child.kill();
-    }
-}
-
-fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    let end = Instant::now() + DEADLINE;
-    while !condition() {
-        assert!(Instant::now() < end, "timed out waiting until {what}");
-        thread::sleep(Duration::from_millis(20));
     }
 }
 

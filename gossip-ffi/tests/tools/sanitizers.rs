@@ -10,9 +10,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::daemon::Program;
+use crate::daemon::{Program, patient_source};
 use crate::support::compile::compile_stale;
-use crate::support::{has, include_dir, library_dir, root};
+use crate::support::{has, include_dir, library_dir, programs, progress_of_programs, root};
 
 /// Programs that end threads and processes in the middle of their work, and so leave memory behind.
 const LEAVE_MEMORY: [&str; 3] = ["cancel", "exits", "forks"];
@@ -109,27 +109,39 @@ impl Sanitizer {
         let path = &self.program(&source);
         compile_stale(&mut self.compile(&source), path);
         let daemon = Program { path, variables: &[self.options] };
-        daemon.serves_and_stops_in_order();
         daemon.stops_beside_a_stalled_client();
-        daemon.answers_beside_many_stalled_clients();
         daemon.stops_before_it_is_ready();
         daemon.reports_mistakes();
+
+        let path = &self.program(patient_source());
+        compile_stale(&mut self.compile(patient_source()), path);
+        let patient = Program { path, variables: &[self.options] };
+        patient.serves_and_stops_in_order();
+        patient.answers_beside_many_stalled_clients();
     }
 
     fn finds_nothing(&self) {
         if !self.works() {
             return;
         }
+        let mut names = programs("c");
+        names.retain(|name| !self.beyond.contains(&name.as_str()));
+        let progress = progress_of_programs(names.len() + 1);
+        progress.begin("daemon");
         self.finds_nothing_in_the_daemon();
-        for entry in fs::read_dir(root().join("tests/c")).expect("tests/c is there") {
-            let source = entry.expect("the folder reads").path();
-            let beyond = self.beyond.iter().any(|name| source.file_stem().is_some_and(|stem| stem == *name));
-            if source.extension().is_some_and(|extension| extension == "c") && !beyond {
-                compile_stale(&mut self.compile(&source), &self.program(&source));
-                let ended = self.run(&source);
-                let told = String::from_utf8_lossy(&ended.stderr);
-                assert!(ended.status.success(), "{} by {}:\n{told}", source.display(), self.name);
-            }
+        for name in names {
+            progress.begin(&name);
+            let source = root().join(format!("tests/c/{name}.c"));
+            compile_stale(&mut self.compile(&source), &self.program(&source));
+            let ended = self.run(&source);
+            let told = String::from_utf8_lossy(&ended.stderr);
+            assert!(
+                ended.status.success(),
+                "{} by {}:
+{told}",
+                source.display(),
+                self.name
+            );
         }
     }
 }
