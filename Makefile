@@ -341,7 +341,7 @@ RELAY_LOSS ?= 0,0.05,0.2
 relay-table:
 	CARGO=$(CARGO) $(PYTHON) bench/relay.py $(RELAY_NODES) $(RELAY_LOSS)
 
-# Compares the library with others, in about 38 minutes, and writes bench/results.md, docs/performance.md and the README's table.
+# Compares the library with others, in about half an hour, and writes bench/results.md, docs/performance.md and the README's table.
 # A single case only prints its figures, unless PUBLISH is set: make bench CASE=crash ROUNDS=9 PUBLISH=1
 MODE = $(if $(SHORT),--short) $(if $(PUBLISH),--publish)
 bench:
