@@ -21,6 +21,8 @@ pub struct Limits {
     pub round_trips: Duration,
     /// map.md: about a second
     pub about_a_second: Duration,
+    /// Rule 7: `query_timeout` and 10 s
+    pub response_valid: Duration,
     /// Rule 8: four times `probe_timeout`
     pub address_check: Duration,
     /// Rule 15: about `reconnect_interval`
@@ -48,6 +50,7 @@ impl Limits {
             // A round trip takes up to 160 ms to a far host, and otherwise up to 2 ms.
             round_trips: if has_far_hosts { millis(1500) } else { millis(100) },
             about_a_second: config.gossip_interval * 15 / 2,
+            response_valid: config.query_timeout + Duration::from_secs(10),
             address_check: config.probe_timeout * 4,
             reunion: config.reconnect_interval + config.probe_interval * 5,
             stored: config.push_pull_interval * 2,

@@ -52,11 +52,11 @@ fn list(run: &mut Run, pid: Pid, subject: Pid, member: &Member) {
 
 fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
     // The response may have waited in a socket while this process was suspended, or in TCP's buffers.
-    let mut earliest = run.now() - secs(2);
+    let mut earliest = run.now() - run.limits.response_valid;
     if let Some((begin, end)) = run.processes[pid].last_pause
         && end >= earliest
     {
-        earliest = begin - secs(2);
+        earliest = begin - run.limits.response_valid;
     }
     let subject = run.named(member.name());
     if !run.is_perfect(&[pid, subject], earliest) {
