@@ -220,3 +220,34 @@ fn an_expired_entry_from_a_clock_that_was_ahead_undoes_no_write() {
         });
     }
 }
+
+/// Replaces the oldest node with one that has loaded the map.
+fn recycle(world: &mut World, nodes: &mut Vec<HostId>) {
+    let (old, new) = (nodes.remove(0), world.spawn(1, &small())[0]);
+    let join = world.join(new, nodes[0]);
+    finish_joins(world, vec![(new, join)], |_, _| {});
+    let leave = world.leave(old);
+    exit_after(world, vec![(old, leave)]);
+    nodes.push(new);
+}
+
+#[test]
+fn nodes_that_replace_each_other_pass_on_a_deletion_but_forget_expired_entries() {
+    for_each_seed(2, |world| {
+        let mut nodes = pool(world, 2, &small());
+        let records = |world: &World, node| world.machine(node).stats().map_old_deletion_bytes;
+        world.put(nodes[0], "shared", b"1", Put { own: false, ttl: Some(SECOND) }).unwrap();
+        world.put(nodes[1], "own", b"1", Put { own: true, ttl: Some(SECOND) }).unwrap();
+        world.put(nodes[0], "deleted", b"1", SHARED).unwrap();
+        world.run_for(SECOND * 2);
+        assert_eq!(records(world, nodes[0]), 206 + 203);
+        world.remove(nodes[0], "deleted", false).unwrap();
+
+        for _ in 0..5 {
+            world.run_for(MINUTE);
+            recycle(world, &mut nodes);
+        }
+
+        assert!(nodes.iter().all(|&node| records(world, node) == 207), "only the deletion is still needed");
+    });
+}

@@ -23,7 +23,7 @@ const LASTING: usize = 2;
 /// the tombstones that they have retired last or forgotten first, and those fall into few groups.
 const PERIOD_BITS: u32 = 26;
 
-/// One of so many tombstones is sent even if the receiver has it. That bounds the work for one response.
+/// One of so many tombstones is sent even if it could be skipped. That bounds the work for one response.
 const SKIPPED_MAX: usize = 64;
 
 #[derive(Debug, Default)]
@@ -32,6 +32,8 @@ pub(super) struct OldTombstones {
     /// Each class by the time at which they are forgotten, and then by their stamps.
     by_time: [BTreeSet<(Time, u64, MapEntry)>; 4],
     bytes: [usize; 4],
+    /// Those that arrived during their [`GRACE`]. They aren't passed on, because that time begins again with each copy.
+    held_back: BTreeSet<MapEntry>,
     /// The sum of each group, or nothing before the first tombstone.
     sums: Vec<u64>,
     /// Missed tombstones that were forgotten early.
@@ -61,9 +63,9 @@ impl OldTombstones {
             self.sums.get(group).is_some_and(|own| *own != 0 && sums.get(group) != Some(own))
         });
         let candidates = differs.contains(&true).then(|| self.after(id)).into_iter().flatten();
-        let sent = candidates
-            .zip(1..)
-            .filter(move |(entry, count)| differs[group_of(entry)] || count % SKIPPED_MAX == 0);
+        let is_wanted = move |entry: &MapEntry| differs[group_of(entry)] && !self.held_back.contains(entry);
+        let sent =
+            candidates.zip(1..).filter(move |(entry, count)| is_wanted(entry) || count % SKIPPED_MAX == 0);
         sent.map(|(entry, _)| entry)
     }
 
@@ -89,6 +91,13 @@ impl OldTombstones {
         }
     }
 
+    /// Call it for a tombstone that was no longer needed when it arrived.
+    pub(super) fn hold_back(&mut self, entry: MapEntry) {
+        if self.by_id.get(entry.id()).is_some() {
+            self.held_back.insert(entry);
+        }
+    }
+
     /// All may use `limit` bytes, and each class that no member has missed a quarter of it. The lasting ones of a map
     /// with a file only ever grow, so they leave a quarter to the others.
     fn class_without_room(&self, limit: usize) -> Option<usize> {
@@ -107,6 +116,7 @@ impl OldTombstones {
             let sum = &mut self.sums[group_of(entry)];
             *sum = sum.wrapping_sub(summand_of(entry));
             self.by_time[class].remove(&place);
+            self.held_back.remove(id);
             self.by_id.remove(id);
         }
     }

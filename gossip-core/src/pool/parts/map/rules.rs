@@ -128,7 +128,11 @@ impl MapTable {
         if new.version.stamp > stamp(newest.as_ref()).max(stamp(old.as_ref()).saturating_add(INHERITED)) {
             *newest = Some(entry.clone());
         }
+        let overdue = (new.kept <= now).then(|| entry.clone());
         self.store(now, old, entry, is_live);
+        if let Some(overdue) = overdue {
+            self.old_tombstones.hold_back(overdue);
+        }
         EntryFate::New
     }
 
