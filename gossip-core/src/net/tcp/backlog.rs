@@ -7,6 +7,9 @@
 //!
 //! The program's own files cause no new connection, and a connection can't be opened without a free file descriptor. So a
 //! timer, and each failure for lack of one, close as many as are needed to free a quarter.
+//!
+//! In Python, a listener reports a higher limit. While it is still accepting, its surplus begins only there, unless even the
+//! [`RESERVE`] is in use.
 
 use std::io;
 use std::net::SocketAddr;
@@ -34,6 +37,12 @@ pub(in crate::net) const BURST: usize = 2048;
 /// How often the file descriptors are counted while a listener has a surplus.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The file descriptors that a listener leaves free even while it is accepting.
+const RESERVE: u64 = 32;
+
+/// A listener has stalled if it accepts no waiting connection for so long. asyncio serves up to 100 between two accepts.
+const STALLED_AFTER: Duration = Duration::from_secs(2);
+
 /// The listeners of all nodes that may have a surplus. Only network threads take the lock.
 static CROWDED: PerProcess<Mutex<Vec<Crowded>>> = PerProcess::new(Mutex::default);
 
@@ -53,6 +62,10 @@ pub(super) fn is_silent(connection: &Accepted) -> bool {
 
 /// Call this after `queue` has got a connection. `timer` is that of its port's [`shed_regularly`].
 pub(super) fn note_surplus(queue: &Arc<Queue<Accepted>>, counters: &Arc<Counters>, timer: &Notify) {
+    // An idle listener's time begins with the first connection that has to wait.
+    if queue.limit() > DEFAULT {
+        queue.last_take();
+    }
     if queue.offered_len() <= DEFAULT || !queue.is_elastic() {
         return;
     }
@@ -97,29 +110,43 @@ pub(crate) fn shed_surplus() -> Option<SocketAddr> {
 
 #[cold]
 fn shed_one() -> Option<SocketAddr> {
-    let (queue, counters) = largest_surplus().filter(|_| are_descriptors_scarce())?;
-    let closed = queue.shed(DEFAULT, is_silent)?;
+    let of_any = largest_surplus(|_| DEFAULT)?;
+    let limit = getrlimit(Resource::Nofile).current?;
+    let free = limit.saturating_sub(open_descriptors(limit));
+    if free >= limit / 4 {
+        return None;
+    }
+    let Surplus { queue, kept, counters } = largest_surplus(room_of).or((free < RESERVE).then_some(of_any))?;
+    let closed = queue.shed(kept, is_silent)?;
     counters.connections_listener_full.raise();
     Some(closed.peer)
 }
 
-/// Also forgets the listeners that no longer have a surplus.
-fn largest_surplus() -> Option<(Arc<Queue<Accepted>>, Arc<Counters>)> {
-    let (mut largest, mut most) = (None, DEFAULT);
+/// The connections that a listener keeps while less than a quarter of the file descriptors are free.
+fn room_of(queue: &Queue<Accepted>) -> usize {
+    let is_accepting = queue.last_take().is_some_and(|at| at.elapsed() < STALLED_AFTER);
+    if is_accepting { queue.limit().max(DEFAULT) } else { DEFAULT }
+}
+
+/// The connections of `queue` beyond the number `kept`.
+struct Surplus {
+    queue: Arc<Queue<Accepted>>,
+    kept: usize,
+    counters: Arc<Counters>,
+}
+
+/// Finds the queue that exceeds its `room` by most. Also forgets the listeners that no longer exceed the default.
+fn largest_surplus(room: fn(&Queue<Accepted>) -> usize) -> Option<Surplus> {
+    let (mut largest, mut most) = (None, 0);
     let mut crowded = CROWDED.get().lock();
     crowded.retain(|Crowded { queue, counters }| {
         let Some(queue) = queue.upgrade().filter(|queue| queue.is_elastic()) else { return false };
-        let len = queue.len_promptly();
-        if len > most {
-            (largest, most) = (Some((queue, Arc::clone(counters))), len);
+        let (len, kept) = (queue.len_promptly(), room(&queue));
+        if len > kept + most {
+            (largest, most) = (Some(Surplus { queue, kept, counters: Arc::clone(counters) }), len - kept);
         }
         len > DEFAULT
     });
     IS_ANY_CROWDED.store(!crowded.is_empty(), Relaxed);
     largest
-}
-
-/// Whether less than a quarter of the process's file descriptors are free.
-fn are_descriptors_scarce() -> bool {
-    getrlimit(Resource::Nofile).current.is_some_and(|limit| open_descriptors(limit) > limit - limit / 4)
 }

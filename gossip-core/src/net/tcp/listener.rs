@@ -140,7 +140,8 @@ impl Listener {
         Ok(())
     }
 
-    /// For bindings: the limit that the statistics report for a listener with the default backlog.
+    /// For bindings: the limit that the statistics report for a listener with the default backlog. While
+    /// [`accept`](Self::accept) keeps returning connections, the listener may use nearly all file descriptors to reach it.
     #[doc(hidden)]
     pub fn report_default_backlog_as(&self, limit: usize) {
         if self.0.queue.is_elastic() {

@@ -1,0 +1,89 @@
+"""Only a listener in Python that is still accepting may use the last quarter of the file descriptors."""
+
+import os
+import subprocess
+import sys
+import textwrap
+
+import pytest
+from support import DEADLINE, PACKAGE, TESTS
+
+pytestmark = pytest.mark.slow
+
+# The limit belongs to the whole process. The clients close at once, so only the queue uses file descriptors.
+START = """
+import gossip, os, resource, socket
+from contextlib import suppress
+from support import config, eventually
+
+resource.setrlimit(resource.RLIMIT_NOFILE, (1024, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+node = gossip.Gossip(config("server"))
+node.start()
+listener, files, clients, accepted = node.listen_tcp(), [], 0, 0
+
+def leave_free(count):
+    with suppress(OSError):
+        while True:
+            files.append(os.dup(2))
+    for _ in range(count):
+        os.close(files.pop())
+
+def connect(count):
+    global clients
+    for _ in range(count):
+        with socket.create_connection(node.address) as client:
+            client.sendall(b"GET")
+    clients += count
+    eventually(lambda: accepted + listener.pending + listener.dropped == clients)
+
+def fall_behind(count):
+    global accepted
+    for _ in range(count // 5):
+        connect(6)
+        listener.accept()[0].close()
+        accepted += 1
+"""
+
+
+def run(code: str) -> None:
+    environment = {**os.environ, "PYTHONPATH": f"{PACKAGE / 'src'}:{TESTS}"}
+    command = [sys.executable, "-c", START + textwrap.dedent(code)]
+    subprocess.run(command, env=environment, timeout=2 * DEADLINE, check=True)
+
+
+def test_a_busy_listener_keeps_its_clients_until_it_stalls() -> None:
+    run("""
+        leave_free(240)
+        fall_behind(150)
+        assert (listener.pending, listener.dropped) == (150, 0), listener.stats()
+
+        eventually(lambda: listener.pending == 128)
+
+        connect(5)
+        eventually(lambda: listener.pending == 128)
+    """)
+
+
+def test_a_busy_listener_leaves_a_reserve() -> None:
+    run("""
+        leave_free(200)
+        fall_behind(250)
+        assert 128 < listener.pending < 190 and node.stats().counters["connections_no_descriptor"] == 0
+    """)
+
+
+def test_a_busy_listener_keeps_no_more_than_it_reports() -> None:
+    run("""
+        leave_free(700)
+        fall_behind(600)
+        assert listener.stats().limit == 512 and 512 - 2 <= listener.pending <= 512 + 2, listener.stats()
+    """)
+
+
+def test_a_listener_that_has_never_accepted_leaves_a_quarter() -> None:
+    run("""
+        leave_free(240)
+        for _ in range(30):
+            connect(5)
+            assert listener.pending <= 128 + 5
+    """)
