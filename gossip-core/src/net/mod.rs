@@ -20,6 +20,7 @@ pub mod address;
 mod backoff;
 pub mod bind;
 pub mod error;
+pub(crate) mod failure;
 pub(crate) mod forward;
 pub mod inbound;
 pub mod inherited;

@@ -5,6 +5,8 @@ use std::io;
 
 use rustix::fs::{XattrFlags, fremovexattr, fsetxattr};
 
+use crate::net::failure::answer;
+
 /// The extended attribute in which Linux keeps the list (acl(5)).
 const ATTRIBUTE: &str = "system.posix_acl_access";
 
@@ -16,9 +18,11 @@ pub(super) struct AccessList(Option<Vec<u8>>);
 
 impl AccessList {
     /// `get_attribute` is `getxattr` or `fgetxattr` for the old file.
-    pub(super) fn read(get_attribute: impl FnOnce(&str, &mut [u8]) -> rustix::io::Result<usize>) -> Self {
+    pub(super) fn read(
+        get_attribute: impl FnOnce(&str, &mut [u8]) -> rustix::io::Result<usize>,
+    ) -> io::Result<Self> {
         let mut buffer = vec![0; SIZE_MAX];
-        Self(get_attribute(ATTRIBUTE, &mut buffer).ok().map(|len| buffer[..len].to_vec()))
+        Ok(Self(answer(get_attribute(ATTRIBUTE, &mut buffer))?.map(|len| buffer[..len].to_vec())))
     }
 
     pub(super) fn apply(&self, file: &File) -> io::Result<()> {

@@ -1,6 +1,6 @@
 //! The addresses of this host, and which of them a node advertises at its start (Go: `go-sockaddr`).
 
-use std::fs::{self, DirEntry};
+use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
@@ -10,8 +10,9 @@ use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
 use crate::base::addr::NodeAddr;
 use crate::base::compact;
-use crate::net::address::source::{is_here, network, source_towards, stable};
+use crate::net::address::source::{is_here, network, try_source_towards, try_stable};
 use crate::net::error::NetError;
+use crate::net::failure::{answer, is_inconclusive};
 
 /// Destinations behind the default route, one of each family. They are reserved for documentation
 /// (RFC 5737, RFC 3849), and nothing is sent to them.
@@ -40,7 +41,7 @@ pub fn advertise_addr(
     let ip = match addr.map(|ip| ip.to_canonical()) {
         Some(ip) if ip.is_unspecified() => return Err(NetError::AdvertiseWildcard(ip)),
         // A NAT or load balancer may use the other family, but a local address must match.
-        Some(ip) if !is_family_bound(ip, bound) && is_here(ip) => {
+        Some(ip) if !is_family_bound(ip, bound) && is_here(ip).map_err(unchecked(bound))? => {
             let (family, other, wildcard) = families(ip);
             return Err(NetError::NoAddressToTell(format!(
                 "advertise_addr {ip} is {family}, and the port listens only on {other}; add {wildcard} to bind_addr"
@@ -74,10 +75,21 @@ struct Candidate {
     is_for_guests: bool,
 }
 
-/// The usable addresses of this host, best first. There is at least one.
+/// The usable addresses of this host, best first. There is at least one. An error with an
+/// [`io_error`](NetError::io_error) means that they are unknown.
 pub(crate) fn own_addrs(bound: &[SocketAddr], preference: Preference) -> Result<Vec<HostAddr>, NetError> {
-    let addrs = own_addrs_among(if_addrs::get_if_addrs(), default_sources(), bound, preference)?;
-    Ok(addrs.into_iter().map(|addr| HostAddr { ip: stable(addr.ip), ..addr }).collect())
+    let outward = default_sources().map_err(unchecked(bound))?;
+    let mut addrs = own_addrs_among(if_addrs::get_if_addrs(), outward, bound, preference)?;
+    for addr in &mut addrs {
+        addr.ip = try_stable(addr.ip).map_err(unchecked(bound))?;
+    }
+    Ok(addrs)
+}
+
+/// The error for a port whose addresses could not be checked.
+pub(crate) fn unchecked(bound: &[SocketAddr]) -> impl FnOnce(io::Error) -> NetError {
+    let first = bound.first().copied();
+    move |reason| first.map_or(NetError::BindNothing, |addr| NetError::Bind { protocol: "udp", addr, reason })
 }
 
 fn own_addrs_among(
@@ -88,9 +100,10 @@ fn own_addrs_among(
 ) -> Result<Vec<HostAddr>, NetError> {
     let (interfaces, failure) = match listed {
         Ok(interfaces) => (interfaces, None),
+        Err(error) if is_inconclusive(&error) => return Err(unchecked(bound)(error)),
         Err(error) => (Vec::new(), Some(error)),
     };
-    let mut candidates = candidates(&interfaces, &outward);
+    let mut candidates = candidates(&interfaces, &outward).map_err(unchecked(bound))?;
     // Route lookups work even in a sandbox that forbids listing interfaces.
     for ip in outward.into_iter().flatten() {
         if !candidates.iter().any(|candidate| candidate.ip == ip) {
@@ -102,18 +115,20 @@ fn own_addrs_among(
 }
 
 /// The source addresses of the default routes, by family.
-fn default_sources() -> [Option<IpAddr>; 2] {
-    OUTSIDE.map(|ip| source_towards(SocketAddr::new(ip, 0)))
+fn default_sources() -> io::Result<[Option<IpAddr>; 2]> {
+    let [v4, v6] = OUTSIDE.map(|ip| try_source_towards(SocketAddr::new(ip, 0)));
+    Ok([v4?, v6?])
 }
 
-fn candidates(interfaces: &[Interface], outward: &[Option<IpAddr>]) -> Vec<Candidate> {
+fn candidates(interfaces: &[Interface], outward: &[Option<IpAddr>]) -> io::Result<Vec<Candidate>> {
     let leads_out =
         |name: &str| interfaces.iter().any(|other| other.name == name && outward.contains(&Some(other.ip())));
     let candidate = |interface: &Interface| {
         let prefix_len = network(interface).prefix_len();
         let has_default_route = leads_out(&interface.name);
-        let is_for_guests = !has_default_route && is_guest_bridge(&interface.name);
-        Candidate { ip: interface.ip(), prefix_len, has_default_route, is_for_guests }
+        let is_for_guests = !has_default_route
+            && (is_guest_bridge(&interface.name) || is_bridge_without_device(&interface.name)?);
+        Ok(Candidate { ip: interface.ip(), prefix_len, has_default_route, is_for_guests })
     };
     interfaces
         .iter()
@@ -122,8 +137,7 @@ fn candidates(interfaces: &[Interface], outward: &[Option<IpAddr>]) -> Vec<Candi
         .collect()
 }
 
-/// Whether the interface `name` is a bridge for local containers or virtual machines. Either its name is one that
-/// container engines and hypervisors use, or none of its ports is a device.
+/// Whether container engines or hypervisors use `name` for a bridge to their local guests.
 fn is_guest_bridge(name: &str) -> bool {
     const GUESTS: [&str; 14] = [
         "docker", "podman", "virbr", "cni", "lxcbr", "lxdbr", "incusbr", "nerdctl", "kube", "cbr", "flannel",
@@ -133,19 +147,24 @@ fn is_guest_bridge(name: &str) -> bool {
     let of_engine = name
         .strip_prefix("br-")
         .is_some_and(|id| id.len() == 12 && id.bytes().all(|digit| digit.is_ascii_hexdigit()));
-    // Network cards have a device; bonds, VLANs and tunnels have a type. The ports of containers and virtual machines
-    // have neither.
-    let leads_out = |port: io::Result<DirEntry>| {
-        let port = port.map(|port| Path::new(SYSFS).join(port.file_name()));
-        port.is_ok_and(|port| {
-            let described = fs::read_to_string(port.join("uevent"));
-            port.join("device").exists() || described.is_ok_and(|text| text.contains("DEVTYPE="))
-        })
-    };
-    let ports = Path::new(SYSFS).join(name).join("brif").read_dir();
-    of_engine
-        || GUESTS.iter().any(|guests| name.starts_with(guests))
-        || ports.is_ok_and(|mut ports| !ports.any(leads_out))
+    of_engine || GUESTS.iter().any(|guests| name.starts_with(guests))
+}
+
+/// Whether the interface `name` is a bridge that has only local containers or virtual machines at its ports.
+fn is_bridge_without_device(name: &str) -> io::Result<bool> {
+    let Some(ports) = answer(Path::new(SYSFS).join(name).join("brif").read_dir())? else { return Ok(false) };
+    for port in ports {
+        let port = Path::new(SYSFS).join(port?.file_name());
+        // Network cards have a device; bonds, VLANs and tunnels have a type. The ports of containers and virtual machines
+        // have neither.
+        let described = answer(fs::read_to_string(port.join("uevent")))?;
+        if answer(port.join("device").metadata())?.is_some()
+            || described.is_some_and(|text| text.contains("DEVTYPE="))
+        {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// The usable `candidates`: by `preference`, then private before public, on the default route's interface first, IPv4

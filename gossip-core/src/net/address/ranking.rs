@@ -1,10 +1,11 @@
 //! Which of this host's addresses a pool advertises, if the configuration leaves that open.
 
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 use crate::base::compact;
 use crate::net::address::advertise::{HostAddr, is_usable};
-use crate::net::address::source::{is_here, source_towards, stable};
+use crate::net::address::source::{is_here, try_source_towards, try_stable};
 
 /// The most members or seeds whose routes are looked up.
 pub(crate) const ROUTES_MAX: usize = 64;
@@ -50,25 +51,36 @@ impl Facts<'_> {
 }
 
 /// The usable source addresses of the routes to `peers`, or `None` if no peer is on another host.
-pub(crate) fn sources(peers: &[SocketAddr], bound: &[SocketAddr]) -> Option<Vec<IpAddr>> {
-    let mut remote = peers.iter().take(ROUTES_MAX).filter(|peer| !is_here(peer.ip())).peekable();
-    remote.peek()?;
-    let mut sources: Vec<_> = remote.filter_map(|peer| source_towards(*peer)).collect();
+pub(crate) fn sources(peers: &[SocketAddr], bound: &[SocketAddr]) -> io::Result<Option<Vec<IpAddr>>> {
+    let mut found: Option<Vec<IpAddr>> = None;
+    for peer in peers.iter().take(ROUTES_MAX) {
+        if !is_here(peer.ip())? {
+            found.get_or_insert_default().extend(try_source_towards(*peer)?);
+        }
+    }
+    let Some(mut sources) = found else { return Ok(None) };
     sources.dedup();
-    Some(sources.into_iter().map(stable).filter(|ip| is_usable(*ip, bound)).collect())
+    for source in &mut sources {
+        *source = try_stable(*source)?;
+    }
+    sources.retain(|ip| is_usable(*ip, bound));
+    Ok(Some(sources))
 }
 
 /// Like [`sources`], but only of the first seed's family. Without a route to another seed, a node that is a seed itself
 /// is expected at that address.
-pub(crate) fn sources_for_seeds(seeds: &[SocketAddr], bound: &[SocketAddr]) -> Vec<IpAddr> {
-    let mut found = sources(seeds, bound).unwrap_or_default();
+pub(crate) fn sources_for_seeds(seeds: &[SocketAddr], bound: &[SocketAddr]) -> io::Result<Vec<IpAddr>> {
+    let mut found = sources(seeds, bound)?.unwrap_or_default();
     if found.is_empty() {
-        let seeds = seeds.iter().take(ROUTES_MAX).map(SocketAddr::ip);
-        found.extend(seeds.filter(|ip| is_usable(*ip, bound) && is_here(*ip)));
+        for ip in seeds.iter().take(ROUTES_MAX).map(SocketAddr::ip) {
+            if is_usable(ip, bound) && is_here(ip)? {
+                found.push(ip);
+            }
+        }
     }
     let is_ipv4 = found.first().is_some_and(IpAddr::is_ipv4);
     found.retain(|ip| ip.is_ipv4() == is_ipv4);
-    found
+    Ok(found)
 }
 
 #[cfg(test)]

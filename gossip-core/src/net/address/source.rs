@@ -9,71 +9,86 @@ use if_addrs::{IfAddr, Interface};
 use ipnet::{IpNet, Ipv6Net};
 use rustix::io::Errno;
 
+use crate::net::failure::{answer, is_inconclusive};
+
 /// The most destinations in the cache of [`AdvertisedSource`].
 const REMEMBERED: usize = 4096;
 
-/// The source address of the route to `to`, if there is one. Nothing is sent.
+/// The source address of the route to `to`, if one is found. Nothing is sent.
 pub fn source_towards(to: SocketAddr) -> Option<IpAddr> {
+    try_source_towards(to).ok().flatten()
+}
+
+/// Like [`source_towards`], but `None` means that there is no route.
+pub(super) fn try_source_towards(to: SocketAddr) -> io::Result<Option<IpAddr>> {
     route_source(to, false)
 }
 
-fn route_source(mut to: SocketAddr, is_stable: bool) -> Option<IpAddr> {
+fn route_source(mut to: SocketAddr, is_stable: bool) -> io::Result<Option<IpAddr>> {
     let any: IpAddr = match to {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
     };
-    let socket = Own::open(|| UdpSocket::bind((any, 0))).ok()?;
+    let Ok(socket) = bind_any_port(any)? else { return Ok(None) };
     if to.is_ipv6() && is_stable {
         prefer_stable_source(&socket);
     }
     // Port 0 is not a valid destination.
     to.set_port(to.port().max(1));
-    socket.connect(to).ok()?;
-    socket.local_addr().ok().map(|addr| addr.ip()).filter(|ip| !ip.is_unspecified())
+    let source = answer(socket.connect(to).and_then(|()| socket.local_addr()))?;
+    Ok(source.map(|addr| addr.ip()).filter(|ip| !ip.is_unspecified()))
 }
 
-/// Whether this host has the address `ip`, as far as can be known.
-pub fn is_here(ip: IpAddr) -> bool {
-    // Running out of file descriptors doesn't mean that the address is gone.
-    try_is_here(ip).unwrap_or(true)
-}
-
-/// `None` if the check fails.
-fn try_is_here(ip: IpAddr) -> Option<bool> {
-    if ip.is_loopback() {
-        return Some(true);
-    }
+/// The outer error says nothing about `ip`: no file descriptor or no port is free.
+fn bind_any_port(ip: IpAddr) -> io::Result<io::Result<Own<UdpSocket>>> {
     match Own::open(|| UdpSocket::bind((ip, 0))) {
-        Err(error) => {
-            let is_elsewhere = error.kind() == io::ErrorKind::AddrNotAvailable
-                || error.raw_os_error() == Some(Errno::AFNOSUPPORT.raw_os_error());
-            is_elsewhere.then_some(false)
-        }
-        // With `ip_nonlocal_bind`, as hosts with floating addresses set it, binding to any address succeeds.
-        Ok(_) if binds_any(ip) => {
-            Some(if_addrs::get_if_addrs().ok()?.iter().any(|interface| interface.ip() == ip))
-        }
-        Ok(_) => Some(true),
+        Err(error) if is_inconclusive(&error) || error.kind() == io::ErrorKind::AddrInUse => Err(error),
+        bound => Ok(bound),
+    }
+}
+
+/// Whether this host has the address `ip`. Errors are temporary.
+pub(crate) fn is_here(ip: IpAddr) -> io::Result<bool> {
+    if ip.is_loopback() {
+        return Ok(true);
+    }
+    let is_elsewhere =
+        |error| matches!(Errno::from_io_error(error), Some(Errno::ADDRNOTAVAIL | Errno::AFNOSUPPORT));
+    match &bind_any_port(ip)?.map(drop) {
+        Err(error) if is_elsewhere(error) => Ok(false),
+        Ok(()) if !binds_any(ip)? => Ok(true),
+        // With `ip_nonlocal_bind`, as hosts with floating addresses set it, binding to any address succeeds. A sandbox may
+        // forbid binding, or listing the interfaces.
+        _ => match answer(if_addrs::get_if_addrs())? {
+            Some(interfaces) => Ok(interfaces.iter().any(|interface| interface.ip() == ip)),
+            None => Ok(try_source_towards((ip, 0).into())? == Some(ip)),
+        },
     }
 }
 
 /// Whether Linux allows binding to addresses that this host doesn't have.
-fn binds_any(ip: IpAddr) -> bool {
+fn binds_any(ip: IpAddr) -> io::Result<bool> {
     let version = if ip.is_ipv4() { "ipv4" } else { "ipv6" };
-    let setting = fs::read_to_string(format!("/proc/sys/net/{version}/ip_nonlocal_bind"));
-    setting.is_ok_and(|text| text.trim() != "0")
+    let setting = answer(fs::read_to_string(format!("/proc/sys/net/{version}/ip_nonlocal_bind")))?;
+    Ok(setting.is_some_and(|text| text.trim() != "0"))
 }
 
-/// Replaces a temporary IPv6 address (RFC 8981), which expires within days, by a stable one in the same network.
+/// Replaces a temporary IPv6 address (RFC 8981), which expires within days, by a stable one in the same network, if one
+/// is found.
 pub fn stable(ip: IpAddr) -> IpAddr {
-    let IpAddr::V6(v6) = ip else { return ip };
+    try_stable(ip).unwrap_or(ip)
+}
+
+/// Like [`stable`], but returns `ip` only if there is no replacement.
+pub(super) fn try_stable(ip: IpAddr) -> io::Result<IpAddr> {
+    let IpAddr::V6(v6) = ip else { return Ok(ip) };
     if !use_linux() {
         // There is no table, so ask for the route to a neighbour. Temporary addresses are always in a /64.
-        let source = route_source((Ipv6Addr::from_bits(v6.to_bits() ^ 1), 0).into(), true);
-        return source.filter(|source| IpNet::new_assert(ip, 64).contains(source)).unwrap_or(ip);
+        let source = route_source((Ipv6Addr::from_bits(v6.to_bits() ^ 1), 0).into(), true)?;
+        return Ok(source.filter(|source| IpNet::new_assert(ip, 64).contains(source)).unwrap_or(ip));
     }
-    let table = fs::read_to_string("/proc/net/if_inet6").unwrap_or_default();
-    replace_temporary(v6, &table).map_or(ip, IpAddr::V6)
+    let table = answer(fs::read_to_string("/proc/net/if_inet6"))?.unwrap_or_default();
+    Ok(replace_temporary(v6, &table).map_or(ip, IpAddr::V6))
 }
 
 /// Each line of `table` has the address, interface index, prefix length, scope and flags in hexadecimal, then the name
@@ -166,7 +181,7 @@ impl AdvertisedSource {
     fn is_needed(&self, to: SocketAddr) -> Option<bool> {
         let source = source_towards(to)?;
         let is_sibling = self.is_on_loopback || self.siblings.contains(&source);
-        Some(source != self.advertised && (is_sibling || try_is_here(to.ip())?))
+        Some(source != self.advertised && (is_sibling || is_here(to.ip()).ok()?))
     }
 }
 

@@ -32,7 +32,7 @@ impl Driver {
                 let some = tokio::select! {
                     found = lookups.next() => match found {
                         // The system provided no random numbers. The machine will try again.
-                        Err(_) => break Resolved::default(),
+                        Err(error) => break Resolved::failure(&seeds, &error),
                         Ok(Some(_)) if !lookups.are_done() => lookups.resolved.partial(),
                         Ok(_) => break lookups.resolved,
                     },

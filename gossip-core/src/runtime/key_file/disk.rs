@@ -9,6 +9,7 @@ use gossip_os::Own;
 use rustix::fs::{Access, AtFlags, CWD, OFlags, accessat, getxattr};
 use zeroize::Zeroizing;
 
+use crate::net::failure::{answer, is_inconclusive};
 use crate::runtime::access_list::AccessList;
 use crate::runtime::entropy;
 use crate::runtime::opening::open;
@@ -22,7 +23,12 @@ const OWNER_WRITES: u32 = 0o200;
 pub(super) fn read(path: &Path) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
     let metadata = match fs::metadata(path) {
         // A link without a target must not be replaced: its volume may be missing.
-        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => return Ok(None),
+        Err(error)
+            if error.kind() == ErrorKind::NotFound
+                && answer(path.symlink_metadata())?.is_none_or(|it| !it.is_symlink()) =>
+        {
+            return Ok(None);
+        }
         metadata => metadata?,
     };
     // Opening a pipe would wait for a writer.
@@ -50,16 +56,16 @@ pub(super) fn mode_if_writable(path: &Path) -> Option<u32> {
 }
 
 /// The path without symbolic links, if the file exists.
-pub(super) fn real_path(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+pub(super) fn real_path(path: &Path) -> io::Result<PathBuf> {
+    Ok(answer(path.canonicalize())?.unwrap_or_else(|| path.to_owned()))
 }
 
 /// Replaces or creates a file, and waits until it is on the disk.
 pub(super) fn write(path: &Path, data: &[u8]) -> io::Result<()> {
     check_size(data)?;
-    let path = real_path(path);
+    let path = real_path(path)?;
     let rename = |temporary: &Path| fs::rename(temporary, &path);
-    let Ok(old) = fs::metadata(&path) else { return install(&path, data, None, rename) };
+    let Some(old) = answer(fs::metadata(&path))? else { return install(&path, data, None, rename) };
     if old.mode() & OWNER_WRITES == 0 {
         return Err(io::Error::other(format!("its mode is {:04o}", old.mode() & 0o7777)));
     }
@@ -75,6 +81,7 @@ pub(super) fn write(path: &Path, data: &[u8]) -> io::Result<()> {
 /// Creates a file, unless another process has just done so.
 pub(super) fn create(path: &Path, data: &[u8]) -> io::Result<()> {
     install(path, data, None, |temporary| match fs::hard_link(temporary, path) {
+        Err(error) if is_inconclusive(&error) => Err(error),
         // Some file systems have no links.
         Err(error) if error.kind() != ErrorKind::AlreadyExists => fs::rename(temporary, path),
         _ => fs::remove_file(temporary),
@@ -94,7 +101,7 @@ fn install(
     fill(file, data, old.map(|old| (path, old))).inspect_err(remove)?;
     match move_in(&temporary) {
         // On SMB, a rename can remove the old file and then fail.
-        Err(error) if old.is_some() && !path.exists() && temporary.exists() => {
+        Err(error) if old.is_some() && !path.exists() && !matches!(temporary.try_exists(), Ok(false)) => {
             return Err(io::Error::other(format!(
                 "a failed rename has removed it ({error}), so rename {temporary:?}, which has its keys"
             )));
@@ -126,7 +133,7 @@ fn copy_access(from: &Path, old: &Metadata, to: &File) -> io::Result<()> {
     if (old.uid(), old.gid()) != (new.uid(), new.gid()) {
         fchown(to, Some(old.uid()), Some(old.gid()))?;
     }
-    AccessList::read(|name, buffer| getxattr(from, name, buffer)).apply(to)?;
+    AccessList::read(|name, buffer| getxattr(from, name, buffer))?.apply(to)?;
     to.set_permissions(Permissions::from_mode(old.mode() & 0o777))
 }
 

@@ -144,10 +144,15 @@ impl KeyFile {
 
     fn write(&self, before: &Keyring, after: &Keyring) -> Result<(), ConfigError> {
         let files = lock(&self.of_node);
-        let path = disk::real_path(&self.path);
-        let shares = |other: &Arc<Self>| other.pool != self.pool && disk::real_path(&other.path) == path;
-        let others = files.iter().filter_map(Weak::upgrade).filter(shares);
-        let others: Vec<_> = others.map(|other| other.keyring()).collect();
+        let real_path = |path| disk::real_path(path).map_err(|error| self.unwritable(&error));
+        let siblings: Vec<_> =
+            files.iter().filter_map(Weak::upgrade).filter(|it| it.pool != self.pool).collect();
+        let mut others = Vec::new();
+        for other in &siblings {
+            if real_path(&other.path)? == real_path(&self.path)? {
+                others.push(other.keyring());
+            }
+        }
         let text = read(&self.path)?.unwrap_or_default();
         let stored = text.keyring();
         let before = &self.with_retired(before, after, &stored);

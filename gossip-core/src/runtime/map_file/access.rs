@@ -21,7 +21,7 @@ pub(super) struct AccessRights {
 impl AccessRights {
     pub(super) fn of(file: &File) -> io::Result<Self> {
         let metadata = file.metadata()?;
-        let acl = AccessList::read(|name, buffer| fgetxattr(file, name, buffer));
+        let acl = AccessList::read(|name, buffer| fgetxattr(file, name, buffer))?;
         Ok(Self { owner: metadata.uid(), group: metadata.gid(), mode: metadata.mode() & 0o777, acl })
     }
 

@@ -11,6 +11,7 @@ use tracing::warn;
 
 use super::disk::{self, DAMAGED, LockedFile, TEMPORARY};
 use super::turn;
+use crate::net::failure::answer;
 use crate::pool::machine::map_file::HEADER_LEN;
 
 const SUFFIX: &str = ".rescued";
@@ -36,31 +37,34 @@ fn copy(map: &LockedFile, name: &Path, fill: Fill<'_>) -> io::Result<()> {
 }
 
 /// The temporary file of which `copy` has only the beginning. The time in the header identifies a save.
-fn original_of(map: &LockedFile, copy: &Path) -> Option<PathBuf> {
-    let inspect = |name: &Path| {
-        let (file, mut header) = (disk::open(&map.folder, name, OFlags::NOFOLLOW).ok()?, Vec::new());
-        (&*file).take(HEADER_LEN as u64).read_to_end(&mut header).ok()?;
-        Some((file.metadata().ok()?.len(), header))
+fn original_of(map: &LockedFile, copy: &Path) -> io::Result<Option<PathBuf>> {
+    let inspect = |name: &Path| -> io::Result<_> {
+        let (file, mut header) = (disk::open(&map.folder, name, OFlags::NOFOLLOW)?, Vec::new());
+        (&*file).take(HEADER_LEN as u64).read_to_end(&mut header)?;
+        Ok((file.metadata()?.len(), header))
     };
-    let (copied, start) = inspect(copy)?;
-    let mut names = disk::numbered_files(&map.folder, &map.name, turn::INFIX).ok()?;
+    let Some((copied, start)) = answer(inspect(copy))? else { return Ok(None) };
+    let mut names = disk::numbered_files(&map.folder, &map.name, turn::INFIX)?;
     names.push(disk::with_suffix(&map.name, TEMPORARY));
-    names
-        .into_iter()
-        .find(|name| inspect(name).is_some_and(|(len, header)| len > copied && header.starts_with(&start)))
+    for name in names {
+        if answer(inspect(&name))?.is_some_and(|(len, header)| len > copied && header.starts_with(&start)) {
+            return Ok(Some(name));
+        }
+    }
+    Ok(None)
 }
 
 /// Repeats the rename, if one has failed in any process. Call it before the file is restored or replaced.
 pub(super) fn complete(map: &mut LockedFile) -> io::Result<()> {
     let rescued = disk::with_suffix(&map.name, SUFFIX);
-    let original = if map.has(&map.name) { None } else { original_of(map, &rescued) };
+    let original = if map.has(&map.name)? { None } else { original_of(map, &rescued)? };
     let is_unfinished = original.is_some();
     let copy = original.or_else(|| map.only_copy.clone()).unwrap_or_else(|| rescued.clone());
-    if map.has(&copy) {
+    if map.has(&copy)? {
         let target =
-            if map.has(&map.name) { disk::random_name(&map.name, DAMAGED)? } else { map.name.clone() };
+            if map.has(&map.name)? { disk::random_name(&map.name, DAMAGED)? } else { map.name.clone() };
         match renameat(&map.folder, &copy, &map.folder, &target) {
-            Err(error) if target == map.name && map.has(&copy) => return Err(explain(&copy, &error.into())),
+            Err(error) if target == map.name && map.has(&copy)? => return Err(explain(&copy, &error.into())),
             Ok(()) if target != map.name => warn!(
                 kept = %map.path.with_file_name(target).display(),
                 hint = "if the map lacks entries, restore that file; otherwise delete it",

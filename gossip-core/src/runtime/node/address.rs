@@ -2,6 +2,8 @@
 //!
 //! If the library chooses the address, it follows the [ranking](Facts::ranking) at each check, and whenever seeds have
 //! been resolved. An address that members already use stays for as long as the host has it.
+//!
+//! Checks need file descriptors. If any part of one fails, the address stays as it is until the next check.
 
 use std::mem;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -111,22 +113,26 @@ impl LatestCheck {
         Self { preference: preference(config), ..Self::default() }
     }
 
-    fn host_addrs(&self, now: Time, bound: &[SocketAddr]) -> Arc<[HostAddr]> {
+    /// `None` if the check fails, as in the next function.
+    fn host_addrs(&self, now: Time, bound: &[SocketAddr]) -> Option<Arc<[HostAddr]>> {
         let known = self.all.lock().clone().filter(|(at, _)| now.since(*at) < SHARED_FOR);
-        let (_, addrs) = known.unwrap_or_else(|| {
-            let check = (now, own_addrs(bound, self.preference).unwrap_or_default().into());
-            self.all.lock().insert(check).clone()
-        });
-        addrs
+        let (_, addrs) = known.or_else(|| {
+            let addrs = match own_addrs(bound, self.preference) {
+                Err(error) if error.io_error().is_some() => return None,
+                addrs => addrs.unwrap_or_default(),
+            };
+            Some(self.all.lock().insert((now, addrs.into())).clone())
+        })?;
+        Some(addrs)
     }
 
-    fn is_here(&self, now: Time, ip: IpAddr) -> bool {
+    fn is_here(&self, now: Time, ip: IpAddr) -> Option<bool> {
         let known = self.one.lock().filter(|&(checked, at, _)| checked == ip && now.since(at) < SHARED_FOR);
-        let (.., is_here) = known.unwrap_or_else(|| {
-            let check = (ip, now, is_here(ip));
-            *self.one.lock().insert(check)
-        });
-        is_here
+        let (.., is_here) = known.or_else(|| {
+            let check = (ip, now, is_here(ip).ok()?);
+            Some(*self.one.lock().insert(check))
+        })?;
+        Some(is_here)
     }
 }
 
@@ -156,7 +162,7 @@ pub(crate) struct OwnAddress {
     caller: Option<SocketAddr>,
     /// When a datagram from another host last arrived at the address, and its source.
     used: Option<(Time, IpAddr)>,
-    /// Whether the host had the address at the last check; `None` if it never had it, as behind NAT.
+    /// Whether the host had the address at the last check; `None` if no check has found it, as behind NAT.
     is_here: Option<bool>,
     /// A datagram has arrived at the address since the last check, so the next check can be skipped.
     is_reached: bool,
@@ -186,7 +192,7 @@ impl OwnAddress {
             known_as: None,
             caller: None,
             used: None,
-            is_here: (is_chosen || is_here(ip)).then_some(true),
+            is_here: (is_chosen || matches!(is_here(ip), Ok(true))).then_some(true),
             is_loss_logged: false,
             checked: now,
             source: AdvertisedSource::new(ip, bound).unwrap_or_default(),
@@ -273,7 +279,8 @@ impl OwnAddress {
         self.checked = now;
         let ip = self.advertised.ip.ip();
         let was_here = self.is_here;
-        let is_here = mem::take(&mut self.is_reached) || self.latest.is_here(now, ip);
+        let is_reached = mem::take(&mut self.is_reached).then_some(true);
+        let Some(is_here) = is_reached.or_else(|| self.latest.is_here(now, ip)) else { return true };
         self.is_here = if is_here { Some(true) } else { was_here.map(|_| false) };
         let is_back = is_here && was_here != Some(true);
         if (is_back || now >= self.source_until)
@@ -307,27 +314,36 @@ impl OwnAddress {
 
     /// Moves to the best address that the pool allows, unless members use the current one.
     fn choose(&mut self, now: Time, machine: &mut Machine) {
-        let current = Some(self.advertised.ip.ip()).filter(|_| self.is_here == Some(true));
-        if current.is_some_and(|ip| self.is_in_use(now, ip, machine)) {
-            return;
-        }
-        let mut to_seeds = sources_for_seeds(&self.seeds, &self.bound);
-        if to_seeds.is_empty() {
-            // A seed may find itself on loopback. Then the node that joins it shows the network.
-            to_seeds = sources(self.caller.as_slice(), &self.bound).unwrap_or_default();
-        }
-        // Lost members may have moved, so seeds are the better guide.
-        let members = others(machine).filter(|member| member.state.is_live() || to_seeds.is_empty());
-        let members: Vec<_> = members.map(|member| member.addr()).take(ROUTES_MAX).collect();
-        let host = self.latest.host_addrs(now, &self.bound);
-        let facts = Facts { host: &host, current, to_members: sources(&members, &self.bound), to_seeds };
-        if let Some(ip) = facts.ranking().into_iter().find(|ip| machine.config().allows(*ip)) {
+        if let Some(ip) = self.best(now, machine) {
             self.change(now, machine, ip);
         }
     }
 
-    /// Whether other hosts send to `ip`, or the node has met its members under it and they can all reach it.
-    fn is_in_use(&mut self, now: Time, ip: IpAddr, machine: &Machine) -> bool {
+    /// `None` if the address must stay, also because a check has failed.
+    fn best(&mut self, now: Time, machine: &Machine) -> Option<IpAddr> {
+        let current = Some(self.advertised.ip.ip()).filter(|_| self.is_here == Some(true));
+        if let Some(ip) = current
+            && self.is_in_use(now, ip, machine)?
+        {
+            return None;
+        }
+        let mut to_seeds = sources_for_seeds(&self.seeds, &self.bound).ok()?;
+        if to_seeds.is_empty() {
+            // A seed may find itself on loopback. Then the node that joins it shows the network.
+            to_seeds = sources(self.caller.as_slice(), &self.bound).ok()?.unwrap_or_default();
+        }
+        // Lost members may have moved, so seeds are the better guide.
+        let members = others(machine).filter(|member| member.state.is_live() || to_seeds.is_empty());
+        let members: Vec<_> = members.map(|member| member.addr()).take(ROUTES_MAX).collect();
+        let host = self.latest.host_addrs(now, &self.bound)?;
+        let facts =
+            Facts { host: &host, current, to_members: sources(&members, &self.bound).ok()?, to_seeds };
+        facts.ranking().into_iter().find(|ip| machine.config().allows(*ip))
+    }
+
+    /// Whether other hosts send to `ip`, or the node has met its members under it and they can all reach it. `None` if a
+    /// check fails.
+    fn is_in_use(&mut self, now: Time, ip: IpAddr, machine: &Machine) -> Option<bool> {
         // If all seeds are on loopback, no route will ever show the neighbours where to move.
         let lacks_guide = !ip.is_loopback()
             && self.seeds.len() >= machine.config().seeds.len()
@@ -338,28 +354,28 @@ impl OwnAddress {
             && !lacks_guide
             && !machine.config().seeds.is_empty()
             && self.seeds.iter().all(|seed| seed.ip() != ip);
-        if is_provisional && self.used.is_none_or(|(_, from)| is_here(from)) {
-            return false;
+        if is_provisional && self.used.map_or(Ok(true), |(_, from)| is_here(from)).ok()? {
+            return Some(false);
         }
         // Members refuse a move as a conflict while the old address answers them.
         if self.used.is_some_and(|(at, _)| now.since(at) < IN_USE_FOR) {
             if is_provisional {
                 self.known_as = Some(ip);
             }
-            return true;
+            return Some(true);
         }
         let live = || others(machine).filter(|member| member.state.is_live());
         // A member that advertises IPv4 may listen only on that.
         if ip.is_ipv6() && live().any(|member| member.addr().is_ipv4()) {
-            return false;
+            return Some(false);
         }
         if self.known_as.is_none()
             && live().next().is_some()
-            && self.latest.host_addrs(now, &self.bound).contains(&HostAddr { ip, is_for_guests: false })
+            && self.latest.host_addrs(now, &self.bound)?.contains(&HostAddr { ip, is_for_guests: false })
         {
             self.known_as = Some(ip);
         }
-        self.known_as == Some(ip)
+        Some(self.known_as == Some(ip))
     }
 
     fn change(&mut self, now: Time, machine: &mut Machine, ip: IpAddr) {

@@ -198,6 +198,13 @@ pub(crate) struct Resolved {
 }
 
 impl Resolved {
+    /// The result if the lookups themselves have failed. It doesn't say that the seeds have no addresses.
+    pub(crate) fn failure(seeds: &[String], error: &Error) -> Self {
+        let failed =
+            |seed: &String| SeedError { seed: seed.clone(), reason: error.to_string(), exchange: None };
+        Self { failed: seeds.iter().map(failed).collect(), ..Self::default() }
+    }
+
     /// The addresses so far, while others are looked up.
     pub(crate) fn partial(&self) -> Self {
         Self {

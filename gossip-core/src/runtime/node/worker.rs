@@ -9,6 +9,7 @@ use rustix::io::Errno;
 
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
+use crate::net::address::advertise::unchecked;
 use crate::net::address::source::is_here;
 use crate::net::bind::is_udp_in_use;
 use crate::net::error::NetError;
@@ -72,7 +73,7 @@ pub(super) fn neighbours(
 ) -> Result<Vec<SocketAddr>, NetError> {
     let host = match bound.ip() {
         ip if !ip.is_unspecified() => ip,
-        _ if is_here(advertised) => advertised,
+        _ if is_here(advertised).map_err(unchecked(&[bound]))? => advertised,
         IpAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
     };

@@ -10,6 +10,7 @@ from threading import Event
 
 from .._node import Gossip
 from .._pool import Pool
+from .._share import EXHAUSTED
 from .._types import Member
 from ..errors import ClosedError
 
@@ -35,7 +36,11 @@ def watch_firewalls(node: Gossip, pool: Pool, closing: Event, log: logging.Logge
             names = {member.name for member in members}
             checked, suspects = checked & names, suspects & names
             for worker in _one_on_each_new_host(members, checked):
-                if _accepts(worker.host, worker.port) or not _accepts(worker.host, seed_port):
+                try:
+                    is_blocked = not _accepts(worker.host, worker.port) and _accepts(worker.host, seed_port)
+                except OSError:
+                    continue
+                if not is_blocked:
                     checked.add(worker.name)
                 # One failure may be a lost packet, or a process that has just ended.
                 elif worker.name not in suspects:
@@ -55,6 +60,11 @@ def _one_on_each_new_host(members: list[Member], checked: set[str]) -> list[Memb
 
 
 def _accepts(host: str, port: int) -> bool:
-    with suppress(OSError), socket.create_connection((host, port), CONNECT_TIMEOUT):
-        return True
-    return False
+    """Raises `OSError` if the process is out of file descriptors or memory."""
+    try:
+        socket.create_connection((host, port), CONNECT_TIMEOUT).close()
+    except OSError as error:
+        if error.errno in EXHAUSTED:
+            raise
+        return False
+    return True

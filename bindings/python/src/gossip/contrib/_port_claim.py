@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from typing import TypeVar
 
+from .._share import EXHAUSTED
 from .._wait import monotonic
 
 __all__ = ["bind_with_claim", "is_claimed"]
@@ -47,13 +48,20 @@ def bind_with_claim(port: int, bind: Callable[[], T]) -> T:
 
 
 def is_claimed(port: int, *, is_holder: bool = False) -> bool:
-    """Whether an agent waits for the port. A holder also answers that it will free the port."""
-    with suppress(OSError), _socket() as probe:
-        probe.connect(_name(port))
-        if is_holder:
-            probe.send(b"\0")
-        return True
-    return False
+    """Whether an agent waits for the port. A holder also answers that it will free the port.
+
+    Raises `OSError` if the process is out of file descriptors or memory.
+    """
+    try:
+        with _socket() as probe:
+            probe.connect(_name(port))
+            if is_holder:
+                probe.send(b"\0")
+    except OSError as error:
+        if error.errno in EXHAUSTED:
+            raise
+        return False
+    return True
 
 
 def _claim(port: int, stack: ExitStack) -> socket.socket | None:

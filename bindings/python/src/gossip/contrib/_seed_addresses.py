@@ -6,6 +6,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 from threading import Thread
 
+from .._share import EXHAUSTED
 from .._signal_mask import with_signals_blocked
 from .._wait import monotonic
 
@@ -41,19 +42,28 @@ def is_loopback(host: str) -> bool:
 
 
 def is_this_host(address: str) -> bool:
-    """Whether this host has the address."""
-    with suppress(OSError), _socket_for(address) as probe:
-        probe.bind((address, 0))
-        return True
-    return False
+    """Whether this host has the address. Raises `OSError` if the process is out of file descriptors or memory."""
+    try:
+        with _socket_for(address) as probe:
+            probe.bind((address, 0))
+    except OSError as error:
+        if error.errno in EXHAUSTED:
+            raise
+        return False
+    return True
 
 
 def source_towards(address: str, port: int) -> str | None:
-    """Returns the address from which this host reaches another, if it has a route. Nothing is sent."""
-    with suppress(OSError), _socket_for(address) as probe:
-        probe.connect((address, port))
-        return str(probe.getsockname()[0])
-    return None
+    """Returns the address from which this host reaches another, if it has a route. Raises like `is_this_host`."""
+    try:
+        with _socket_for(address) as probe:
+            # Nothing is sent.
+            probe.connect((address, port))
+            return str(probe.getsockname()[0])
+    except OSError as error:
+        if error.errno in EXHAUSTED:
+            raise
+        return None
 
 
 def _socket_for(address: str) -> socket.socket:

@@ -1,10 +1,14 @@
 """Tells a backend's worker when to listen on the seed port, and on which addresses."""
 
 import logging
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from threading import Event, Thread
+from typing import TypeVar
 
 from .._node import Gossip
+from .._share import EXHAUSTED
 from .._signal_mask import with_signals_blocked
 from .._wait import monotonic
 from ..errors import ClosedError, GossipError
@@ -14,6 +18,8 @@ from ._seed_addresses import is_loopback, is_this_host, resolve, source_towards
 from ._worker_settings import WorkerSettings
 
 __all__ = ["SeedPort"]
+
+T = TypeVar("T")
 
 INTERVAL = 0.25
 """Seconds between checks for an agent's claim, and of the worker's address."""
@@ -53,10 +59,24 @@ class SeedPort:
             Thread(target=watch_firewalls, args=watch, name="gossip-firewall", daemon=True).start()
             while (self.is_stand_in or self._is_address_a_guess) and not self._closing.wait(INTERVAL):
                 is_holder = self._node._core.holds_seed_port()
-                if self.is_stand_in and is_claimed(self._settings.seed_port, is_holder=is_holder):
+                if self.is_stand_in and self._is_claimed(is_holder=is_holder):
                     self._give_way()
                 if self._is_address_a_guess and is_holder:
                     self._check_address()
+
+    def _answer(self, check: Callable[[], T]) -> T | None:
+        """Repeats the check while the process is out of file descriptors. Returns `None` if the worker ends first."""
+        while True:
+            try:
+                return check()
+            except OSError as error:
+                if error.errno not in EXHAUSTED:
+                    raise
+            if self._closing.wait(INTERVAL):
+                return None
+
+    def _is_claimed(self, *, is_holder: bool = False) -> bool:
+        return bool(self._answer(partial(is_claimed, self._settings.seed_port, is_holder=is_holder)))
 
     def _look_up_seeds(self) -> None:
         """Debian and Ubuntu resolve a host's own name to 127.0.1.1, which says nothing about its networks."""
@@ -66,7 +86,7 @@ class SeedPort:
             self._is_address_a_guess = not self._node.config.advertise_addr and 0 < len(loopback) == len(addresses)
         elif not any(map(is_loopback, self._addresses)):
             # The other processes of this host look for the seed there.
-            self._addresses += filter(is_this_host, loopback)
+            self._addresses += [address for address in loopback if self._answer(partial(is_this_host, address))]
 
     def _offer(self) -> None:
         self._node._core.use_seed_port(self._addresses)
@@ -78,7 +98,7 @@ class SeedPort:
 
     def _give_way(self) -> None:
         self._node._core.use_seed_port([])
-        while is_claimed(self._settings.seed_port):
+        while self._is_claimed():
             if self._closing.wait(INTERVAL):
                 return
         self._offer()
@@ -96,7 +116,7 @@ class SeedPort:
         if member is None:
             return
         self._is_address_a_guess = False
-        if (source := source_towards(member.host, member.port)) not in (None, address):
+        if (source := self._answer(partial(source_towards, member.host, member.port))) not in (None, address):
             text = (
                 "this host advertises %s, but reaches %r from %s, and its seeds resolve only to loopback; "
                 "set advertise_addr, or give the seeds as addresses"

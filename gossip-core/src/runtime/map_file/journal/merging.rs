@@ -11,6 +11,7 @@ use rustix::io::Errno;
 use tracing::{info, warn};
 
 use super::{INFIX, length_of, list, open_for_writing, read_header};
+use crate::net::failure::{answer, is_inconclusive, is_shortage};
 use crate::pool::machine::map_file::{JournalHeader, MapSnapshot, RECORDS_AT};
 use crate::runtime::clock::Clock;
 use crate::runtime::map_file::disk::{self, DAMAGED, LockedFile, SaveMark};
@@ -46,7 +47,7 @@ impl MergedJournals {
         clock: Clock,
     ) -> io::Result<Self> {
         let mut journals = Self::default();
-        let mark = SaveMark::at(folder, map).ok();
+        let mark = answer(SaveMark::at(folder, map))?;
         for (name, len) in list(folder, map)? {
             // A new journal may not have its owner and its mode yet.
             let merged =
@@ -56,6 +57,7 @@ impl MergedJournals {
                     journals.merged.push(MergedJournal { name, len: len.max(RECORDS_AT), is_damaged })
                 }
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) if is_shortage(&error) => return Err(error),
                 Err(error) => journals.unreadable.push((name, error)),
             }
         }
@@ -160,14 +162,19 @@ fn set_aside(map: &LockedFile, name: &Path) {
 }
 
 /// Call it before a save whose time is earlier than that of the present file. The journals then belong to both.
-pub(crate) fn forget_bases(map: &LockedFile) {
-    replace_bases(map, |_| true, None);
+pub(crate) fn forget_bases(map: &LockedFile) -> io::Result<()> {
+    replace_bases(map, |_| true, None)
 }
 
 /// Ties the journals to a save of version 0.1.6, which seals none. An older copy of the file would otherwise get their entries.
 pub(crate) fn advance_bases(map: &LockedFile) {
     if let Some(time) = base_of(map) {
-        replace_bases(map, |base| base < time && Duration::from_micros(time - base) < OUTDATED, Some(time));
+        // The next call tries again.
+        let _ = replace_bases(
+            map,
+            |base| base < time && Duration::from_micros(time - base) < OUTDATED,
+            Some(time),
+        );
     }
 }
 
@@ -175,28 +182,30 @@ fn base_of(map: &LockedFile) -> Option<u64> {
     map.present_mark().filter(|mark| !mark.is_ahead_of_clock()).map(|mark| mark.time())
 }
 
-fn replace_bases(map: &LockedFile, is_wrong: impl Fn(u64) -> bool, new: Option<u64>) {
-    for (name, _) in list(&map.folder, &map.name).unwrap_or_default() {
-        if let Ok(journal) = open_for_writing(&map.folder, &name)
-            && let Ok(JournalHeader::Base(base)) = read_header(&journal)
+fn replace_bases(map: &LockedFile, is_wrong: impl Fn(u64) -> bool, new: Option<u64>) -> io::Result<()> {
+    for (name, _) in answer(list(&map.folder, &map.name))?.unwrap_or_default() {
+        if let Some(journal) = answer(open_for_writing(&map.folder, &name))?
+            && let Some(JournalHeader::Base(base)) = answer(read_header(&journal))?
             && is_wrong(base)
         {
             let _ = journal.write_all_at(&JournalHeader::encode(new), 0);
         }
     }
+    Ok(())
 }
 
 /// The journals whose map file has been deleted, or replaced with an older copy.
 pub(crate) fn orphans(folder: &File, map: &Path) -> io::Result<Vec<PathBuf>> {
     let header =
-        |name: &Path| disk::open(folder, name, OFlags::NOFOLLOW).and_then(|it| read_header(&it)).ok();
+        |name: &Path| answer(disk::open(folder, name, OFlags::NOFOLLOW).and_then(|it| read_header(&it)));
     let mut orphans = Vec::new();
     for (name, _) in list(folder, map)? {
         // The header is read before and after the file, so that another worker's save doesn't look like a replacement.
-        let is_orphan = match (header(&name), SaveMark::at(folder, map)) {
+        let is_orphan = match (header(&name)?, SaveMark::at(folder, map)) {
+            (_, Err(error)) if is_inconclusive(&error) => return Err(error),
             (_, Err(error)) => error.kind() == ErrorKind::NotFound,
             (first @ Some(JournalHeader::Base(base)), Ok(file)) => {
-                file.time() < base && header(&name) == first
+                file.time() < base && header(&name)? == first
             }
             _ => false,
         };

@@ -11,14 +11,15 @@ use std::io;
 use std::path::Path;
 
 use super::{Appender, INFIX};
+use crate::net::failure::answer;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::map_file::MapSnapshot;
 use crate::runtime::clock::Clock;
 use crate::runtime::map_file::disk::{self, LockedFile};
 
 /// Whether the file `map` has any journal.
-pub(crate) fn exists(folder: &File, map: &Path) -> bool {
-    disk::numbered_files(folder, map, INFIX).is_ok_and(|journals| !journals.is_empty())
+pub(crate) fn exists(folder: &File, map: &Path) -> io::Result<bool> {
+    Ok(answer(disk::numbered_files(folder, map, INFIX))?.is_some_and(|journals| !journals.is_empty()))
 }
 
 /// Call it before `snapshot` replaces the file.
@@ -28,7 +29,7 @@ pub(crate) fn vouch_for(
     config: &PoolConfig,
     clock: Clock,
 ) -> io::Result<()> {
-    if snapshot.is_overfull() && !exists(&map.folder, &map.name) {
+    if snapshot.is_overfull() && !exists(&map.folder, &map.name)? {
         add_empty(map, config, clock)?;
     }
     Ok(())

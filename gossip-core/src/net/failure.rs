@@ -1,0 +1,30 @@
+//! Tells a check that has failed from one whose answer is "no". A failed check must change nothing.
+//!
+//! A sandbox or a file system that refuses a call does so every time. That counts as an answer, or nothing could go on.
+
+use std::io;
+
+use rustix::io::Errno;
+
+/// Whether the process or the system is out of file descriptors or memory.
+pub(crate) fn is_shortage(error: &io::Error) -> bool {
+    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM | Errno::NOBUFS))
+        || error.kind() == io::ErrorKind::OutOfMemory
+}
+
+/// Whether the error says nothing about the subject of the call, so that another attempt may have another result.
+pub(crate) fn is_inconclusive(error: &io::Error) -> bool {
+    is_shortage(error)
+        || matches!(
+            Errno::from_io_error(error),
+            Some(Errno::IO | Errno::TIMEDOUT | Errno::INTR | Errno::AGAIN)
+        )
+}
+
+/// Like `Result::ok`, but an [inconclusive](is_inconclusive) error stays one.
+pub(crate) fn answer<T>(result: Result<T, impl Into<io::Error>>) -> io::Result<Option<T>> {
+    match result.map_err(Into::into) {
+        Err(error) if is_inconclusive(&error) => Err(error),
+        result => Ok(result.ok()),
+    }
+}
