@@ -10,13 +10,16 @@
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use gossip_os::{Own, use_linux};
-use rustix::process::geteuid;
 use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::io::unix::AsyncFd;
+use tokio::time::{Sleep, sleep};
 
+use crate::net::peer_user::PeerUser;
 use crate::net::wait::readable::readable;
 
 /// The most connections that a door keeps, because each costs the holder a file descriptor. Further workers poll.
@@ -24,6 +27,9 @@ const WAITERS_MAX: usize = 64;
 
 /// Processes of other users are admitted only while a door has fewer, so that they can't take all places.
 const STRANGERS_MAX: usize = WAITERS_MAX / 4;
+
+/// How long a door rests after an error, such as the lack of a file descriptor.
+const ERROR_PAUSE: Duration = Duration::from_millis(250);
 
 type Watched = AsyncFd<Own<Socket>>;
 
@@ -95,12 +101,12 @@ impl Doors {
 
     /// Whether a process of this user, or of root, asks for the port.
     pub(super) fn is_asked(&self) -> bool {
-        self.asking.waiters.iter().any(|waiter| is_trusted(waiter.user))
+        self.asking.waiters.iter().any(|waiter| waiter.user.is_trusted)
     }
 
     /// Another user who asks for the port.
     pub(super) fn stranger(&self) -> Option<u32> {
-        self.asking.waiters.iter().map(|waiter| waiter.user).find(|user| !is_trusted(*user))
+        self.asking.waiters.iter().find(|waiter| !waiter.user.is_trusted).map(|waiter| waiter.user.id)
     }
 }
 
@@ -108,11 +114,12 @@ struct Door {
     /// It is dropped first, so that a notified worker can open a door of this name.
     listener: Watched,
     waiters: Vec<Waiter>,
+    pause: Option<Pin<Box<Sleep>>>,
 }
 
 struct Waiter {
     socket: Watched,
-    user: u32,
+    user: PeerUser,
 }
 
 impl Door {
@@ -120,7 +127,7 @@ impl Door {
         let (socket, door) = place.socket(asks)?;
         socket.bind(&door)?;
         socket.listen(WAITERS_MAX as i32)?;
-        Ok(Self { listener: readable(socket)?, waiters: Vec::new() })
+        Ok(Self { listener: readable(socket)?, waiters: Vec::new(), pause: None })
     }
 
     /// Forgets the workers that have gone, and admits new ones. Returns whether there is a new one.
@@ -128,10 +135,18 @@ impl Door {
         let mut has_admitted = false;
         loop {
             self.waiters.retain(|waiter| waiter.socket.poll_read_ready(cx).is_pending());
+            if self.pause.as_mut().is_some_and(|pause| pause.as_mut().poll(cx).is_pending()) {
+                return has_admitted;
+            }
+            self.pause = None;
             let Poll::Ready(Ok(mut ready)) = self.listener.poll_read_ready(cx) else { return has_admitted };
-            // After an error, a connection stays in the kernel's backlog, where it also ends with the door.
-            let Ok(waiter) = self.accept().inspect_err(|_| ready.clear_ready()) else { continue };
-            if self.waiters.len() < if is_trusted(waiter.user) { WAITERS_MAX } else { STRANGERS_MAX } {
+            let Ok(accepted) = ready.try_io(|_| self.accept()) else { continue };
+            let Ok(waiter) = accepted else {
+                // The connection may still be in the kernel's backlog, which doesn't report it again.
+                self.pause = Some(Box::pin(sleep(ERROR_PAUSE)));
+                continue;
+            };
+            if self.waiters.len() < if waiter.user.is_trusted { WAITERS_MAX } else { STRANGERS_MAX } {
                 self.waiters.push(waiter);
                 has_admitted = true;
             }
@@ -140,24 +155,6 @@ impl Door {
 
     fn accept(&self) -> io::Result<Waiter> {
         let socket = Own::open(|| Ok(self.listener.get_ref().accept()?.0))?;
-        Ok(Waiter { user: peer_user(&socket)?, socket: readable(socket)? })
+        Ok(Waiter { user: PeerUser::of(&socket)?, socket: readable(socket)? })
     }
-}
-
-fn is_trusted(user: u32) -> bool {
-    user == 0 || user == geteuid().as_raw()
-}
-
-/// The effective user of the peer when it connected.
-#[cfg(target_os = "linux")]
-fn peer_user(socket: &Socket) -> io::Result<u32> {
-    // Not rustix, whose type can't hold the process id 0 of a peer in another PID namespace.
-    use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
-
-    Ok(getsockopt(socket, PeerCredentials)?.uid())
-}
-
-#[cfg(not(target_os = "linux"))]
-fn peer_user(_: &Socket) -> io::Result<u32> {
-    Err(ErrorKind::Unsupported.into())
 }
