@@ -50,13 +50,16 @@ impl LockedFile {
         drop(file);
         // A worker may be killed just after the rename.
         self.write_note(0, &mark.header);
-        let had_file = self.has(&self.name);
+        let had_file = self.has(&self.name)?;
         let renamed = match self.folder_at_path() {
-            Some(_) => fs::rename(self.path.with_file_name(temporary), &self.path),
-            None => renameat(&self.folder, temporary, &self.folder, &self.name).map_err(Into::into),
+            Ok(Some(_)) => fs::rename(self.path.with_file_name(temporary), &self.path),
+            _ => renameat(&self.folder, temporary, &self.folder, &self.name).map_err(Into::into),
         };
+        // In doubt, the temporary file stays.
+        let may_be_only_copy =
+            || !self.has(&self.name).unwrap_or(false) && self.has(temporary).unwrap_or(true);
         match renamed {
-            Err(error) if had_file && !self.has(&self.name) && self.has(temporary) => {
+            Err(error) if had_file && may_be_only_copy() => {
                 let copy = rescue::keep(self, temporary, fill);
                 return Err(rescue::explain(self.only_copy.insert(copy), &error));
             }
