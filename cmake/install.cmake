@@ -20,6 +20,12 @@ endif()
 if(GOSSIP_STATIC)
     install(FILES "${gossip_static}" DESTINATION "${CMAKE_INSTALL_LIBDIR}")
     get_filename_component(gossip_static_name "${gossip_static}" NAME)
+    # A second name, for gossip-static.pc. -lgossip would choose the shared library, and pkg_check_modules treats a
+    # path as a linker option, which it puts before the objects.
+    set(gossip_static_link "${gossip_out}/${CMAKE_STATIC_LIBRARY_PREFIX}gossip-static${CMAKE_STATIC_LIBRARY_SUFFIX}")
+    file(MAKE_DIRECTORY "${gossip_out}")
+    file(CREATE_LINK "${gossip_static_name}" "${gossip_static_link}" SYMBOLIC)
+    install(FILES "${gossip_static_link}" DESTINATION "${CMAKE_INSTALL_LIBDIR}")
 endif()
 
 # pkg-config: paths as seen from the .pc file, unless the library's folder is not below the prefix.

@@ -21,6 +21,7 @@ import examples
 ROOT = Path(__file__).resolve().parents[2]
 CONSUMER = ROOT / "tests/install/consumer"
 STATIC = ROOT / "tests/install/static"
+MODULES = CONSUMER / "pkg-config"
 BUILD = Path()
 WORK = Path()
 TREE = Path()
@@ -92,6 +93,7 @@ class Tree(unittest.TestCase):
         expected = {
             "include/gossip/gossip.h",
             "lib/libgossip.a",
+            "lib/libgossip-static.a",
             "lib/libgossip.so",
             f"lib/{SONAME}",
             f"lib/libgossip.so.{version()}",
@@ -110,6 +112,7 @@ class Tree(unittest.TestCase):
         self.assertEqual(set(), (expected | headers) - files)
         self.assertEqual(f"libgossip.so.{version()}", os.readlink(TREE / "lib" / SONAME))
         self.assertEqual(SONAME, os.readlink(TREE / "lib/libgossip.so"))
+        self.assertEqual("libgossip.a", os.readlink(TREE / "lib/libgossip-static.a"))
 
     def test_nothing_names_the_place_where_it_was_installed_or_built(self) -> None:
         for path in [*(TREE / "lib/pkgconfig").iterdir(), *(TREE / "lib/cmake/gossip").iterdir()]:
@@ -226,9 +229,10 @@ class PkgConfig(unittest.TestCase):
             "PATH": os.environ["PATH"],
         }
         for tool in ("pkg-config", "pkgconf"):
-            words = run(need(tool), "--cflags", "--libs", "gossip", env=where).split()
-            found = {word[:2]: Path(word[2:]).resolve() for word in words if word.startswith(("-I", "-L"))}
-            self.assertEqual({"-I": root / "usr/include", "-L": root / "usr/lib"}, found)
+            for name in ("gossip", "gossip-static"):
+                words = run(need(tool), "--cflags", "--libs", name, env=where).split()
+                found = {word[:2]: Path(word[2:]).resolve() for word in words if word.startswith(("-I", "-L"))}
+                self.assertEqual({"-I": root / "usr/include", "-L": root / "usr/lib"}, found)
 
     def test_a_relative_search_path_works(self) -> None:
         where = {"PKG_CONFIG_PATH": f"{self.tree.name}/lib/pkgconfig", "PATH": os.environ["PATH"]}
@@ -280,6 +284,45 @@ class PkgConfig(unittest.TestCase):
         program = self.build("cc", CONSUMER / "consumer.c", "-std=c99", "-static", *words)
         self.assertEqual([], needed(program))
         self.assertIn("works", run(program))
+
+    def test_the_static_library_can_be_linked_whole(self) -> None:
+        words = package("--cflags", "--libs", "gossip-static", tree=self.tree)
+        program = self.build("cc", CONSUMER / "consumer.c", "-Wl,--whole-archive", *words, "-Wl,--no-whole-archive")
+        self.assertIn("works", run(program))
+
+    def built_by_another_tool(self, build: Path, *ways: str) -> None:
+        for way in ways:
+            for name in ("gossip", "gossip-static"):
+                with self.subTest(way=way, name=name):
+                    program = build / f"{way}-{name}"
+                    self.assertEqual(name == "gossip", SONAME in needed(program))
+                    self.assertIn("works", run(program, env=loading()))
+
+    def finding(self) -> dict[str, str]:
+        need("pkg-config")
+        return {**os.environ, "PKG_CONFIG_PATH": str(self.tree / "lib/pkgconfig")}
+
+    def test_pkg_check_modules_of_cmake(self) -> None:
+        build = WORK / "modules-cmake"
+        run(need("cmake"), "-S", MODULES, "-B", build, env=self.finding())
+        run("cmake", "--build", build)
+        self.built_by_another_tool(build, "target", "paths", "names", "flags")
+
+    def test_meson(self) -> None:
+        build = WORK / "modules-meson"
+        ninja = need("ninja")
+        run(need("meson"), "setup", build, MODULES, env=self.finding())
+        run(ninja, "-C", build)
+        self.built_by_another_tool(build, "dependency")
+
+    def test_cgo_links_the_static_library(self) -> None:
+        environment = {name: value for name, value in self.finding().items() if not name.startswith("CGO_")}
+        environment |= {"CGO_ENABLED": "1", "GOWORK": "off"}
+        # For a source in the same folder, Go's cache would repeat the flags of an earlier run.
+        program, source = WORK / "go-static", shutil.copy(STATIC / "version.go", WORK)
+        run(need("go"), "build", "-buildvcs=false", "-o", program, source, cwd=WORK, env=environment)
+        self.assertNotIn(SONAME, needed(program))
+        self.assertIn(version(), run(program))
 
     def test_cgo_accepts_the_flags(self) -> None:
         go, program = need("go"), WORK / "go-member"
