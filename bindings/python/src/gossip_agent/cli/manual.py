@@ -44,7 +44,9 @@ EVENTS = {
 }
 
 RESULTS = {
-    "gossip members": "--json and the exit status leave out dead members, unless you give --state.",
+    "gossip members": "--json and the exit status leave out dead members, unless you give --state. The field since is the "
+    "time at which the agent learnt of the member's state. Only a live member can have null there. With --app, a dead "
+    "member has the time of the command.",
     "gossip request, gossip call": "With --json, result is replied, failed, not_taken or in_doubt, and for a call the "
     "field to names the server.",
     "gossip call --all": "--json prints one object for each server. Replies beyond 32 MiB in total are left out. The "

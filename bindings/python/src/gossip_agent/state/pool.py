@@ -51,6 +51,7 @@ class PoolView:
         self.survey = Survey(pool)
         self.is_ready = False
         self._lost_due = 0.0
+        self._lost_since: dict[str, str] = {}
 
     @property
     def members_missing(self) -> int:
@@ -164,13 +165,19 @@ class PoolView:
         counters = stats.counters
         self.publication_history.append((at, counters["publications_received"], counters["publications_sent"]))
 
+    def _unseen_deaths(self, lost: list[Member]) -> list[Event]:
+        """The lost members that have no other row. Each has the time at which this node learnt of its death."""
+        unseen = (member for member in lost if member.name not in self.gone and member.name not in self.since)
+        at = now()
+        self._lost_since = {member.name: self._lost_since.get(member.name, at) for member in lost}
+        return [{**describe(member), "since": self._lost_since[member.name]} for member in islice(unseen, GONE)]
+
     def numbers(self) -> Event:
         stats = self.pool.stats()
         hosts, lost = absent(self.pool)
-        unseen = (member for member in lost if member.name not in self.gone and member.name not in self.since)
         return {
             "hosts_missing": hosts,
-            "lost": [{**describe(member), "since": None} for member in islice(unseen, GONE)],
+            "lost": self._unseen_deaths(lost),
             "encrypted": self.verifies_outgoing and len(self.pool.keyring) > 0,
             "health_score": stats.health_score,
             "isolated": bool(stats.counters["isolated"]) or self.probes_fail or self._suspects_everyone(),

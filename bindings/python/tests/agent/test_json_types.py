@@ -1,0 +1,379 @@
+"""The type of each field in the JSON of the agent and its commands. Scripts rely on them, so fields may only be added."""
+
+import asyncio
+import json
+import os
+import signal
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from datetime import UTC, datetime
+from pathlib import Path
+from types import NoneType
+from typing import Any
+
+import gossip
+import pytest
+from cli import COMMAND, KEYS, AgentProcess, StartAgent, environment, get, key_file, run
+from connect.hosts import Host, new_address
+from connect.hosts import host as host
+from gossip_agent.cli.client import Agent
+from gossip_agent.state import View
+from gossip_agent.state.view import _Hooks
+from support import DEADLINE, eventually, pool_config
+
+# A shape is a type, a tuple of alternatives, a list with the shape of its items, or a dict with those of its fields.
+# The field "*" stands for all fields. A list with several shapes has exactly these items.
+Shape = Any
+
+TIME = datetime
+TEXT_OR_NULL, INT_OR_NULL, FLOAT_OR_NULL = (str, NoneType), (int, NoneType), (float, NoneType)
+COUNTERS = {"*": int}
+
+RECORD = {
+    **dict.fromkeys(("name", "endpoint", "state", "meta", "meta_base64"), str),
+    "incarnation": int,
+    "protocol": [int],
+}
+GONE = {**RECORD, "since": TIME}
+LIVE = {**RECORD, "since": (TIME, NoneType), "rtt_ms": FLOAT_OR_NULL, "udp_blocked": bool}
+NUMBERS = {
+    "hosts_missing": [str],
+    "lost": [GONE],
+    "encrypted": bool,
+    "health_score": int,
+    "isolated": bool,
+    "not_ready": TEXT_OR_NULL,
+    "udp_blocked": [str],
+    "declared_dead": int,
+    "stats": COUNTERS,
+}
+
+STAMP = {"time": TIME, "event": str}
+IN_POOL = {**STAMP, "pool": int}
+FACTS = {**STAMP, "name": str, "address": str, "pools": [int], "dashboard": TEXT_OR_NULL, "control": TEXT_OR_NULL}
+EVENTS: dict[str, Shape] = {
+    "ready": {**FACTS, "serving": bool},
+    "serving": FACTS,
+    **dict.fromkeys(("join", "update", "restart", "suspect", "refuted"), IN_POOL | LIVE),
+    **dict.fromkeys(("fail", "leave"), IN_POOL | GONE),
+    "conflict": {**IN_POOL, "name": str, "endpoint": str, "other": str},
+    **dict.fromkeys(("isolated", "declared_dead"), IN_POOL),
+    "healed": {**IN_POOL, "returned": int, "missing": int},
+    "migrated": {**IN_POOL, "kind": str, "step": str, "by": str},
+    "message": {**IN_POOL, "sender": TEXT_OR_NULL, "source": str, "reliable": bool, "size": int, "text": str},
+    "log": {**STAMP, "level": str, "text": str},
+    "reloaded": {**STAMP, "pools": [int]},
+    "leaving": {**STAMP, "name": str},
+    "ping": {**IN_POOL, "name": str, "rtt_ms": float, "smooth_ms": float},
+    "numbers": {**STAMP, "pools": {"*": NUMBERS}, "port": COUNTERS},
+    "publication": {
+        **IN_POOL,
+        **dict.fromkeys(("subject", "sender", "data_base64", "text"), str),
+        "headers": {"*": str},
+        "size": int,
+    },
+}
+
+POOL = {
+    **NUMBERS,
+    "id": int,
+    "framing": str,
+    "label": str,
+    "map_size": int,
+    "self": str,
+    "members": [LIVE],
+    "gone": [GONE],
+    "history": [[TIME, int, int]],
+    "publication_history": [[TIME, int, int]],
+}
+SNAPSHOT = {
+    "time": TIME,
+    "version": str,
+    "started": TIME,
+    "node": {"name": str, "addresses": [str], "advertise": str},
+    "pools": [POOL],
+    "port": COUNTERS,
+    "followers": int,
+    "told": int,
+    "events": [dict],
+    "earlier": [dict],
+}
+
+SILENCE = {
+    **dict.fromkeys(("ago", "patience"), float),
+    **dict.fromkeys(("asked", "nacked"), [str]),
+    **dict.fromkeys(("tcp", "end"), str),
+    **dict.fromkeys(("tcp_error", "relayed_by"), TEXT_OR_NULL),
+    "late": FLOAT_OR_NULL,
+}
+EXPLANATION = {
+    **dict.fromkeys(("pool", "more_accusers", "refutations", "health_score"), int),
+    **dict.fromkeys(("is_self", "is_isolated", "calls_fail"), bool),
+    **dict.fromkeys(("heard", "acked", "rtt", "dead_in", "refuted"), FLOAT_OR_NULL),
+    **dict.fromkeys(("path", "observer", "text"), str),
+    "member": RECORD,
+    "since": float,
+    "silence": (SILENCE, NoneType),
+    "accusers": [str],
+    "buried_by": TEXT_OR_NULL,
+}
+DIAGNOSIS = {
+    "pool": int,
+    "name": TEXT_OR_NULL,
+    "address": str,
+    "member": (RECORD, NoneType),
+    "took": float,
+    "checks": [{"kind": str, "result": str, "took": FLOAT_OR_NULL, "errno": INT_OR_NULL, "detail": str}],
+    "findings": {"*": str},
+    "text": str,
+    "warnings": [str],
+    "healthy": bool,
+}
+TOPIC = {
+    **dict.fromkeys(("member", "state"), str),
+    **dict.fromkeys(("topic", "reason"), TEXT_OR_NULL),
+    **dict.fromkeys(("replied", "failed", "not_taken", "late", "unfinished", "overdue"), INT_OR_NULL),
+    **dict.fromkeys(("rate", "mean_ms", "longest_ms", "seconds"), FLOAT_OR_NULL),
+    "troubled": bool,
+}
+ENTRY = {
+    "key": str,
+    "writer": str,
+    "own": bool,
+    "written": TIME,
+    "expires": (TIME, NoneType),
+    "size": int,
+    "text": TEXT_OR_NULL,
+    "shortened": bool,
+}
+WHOLE_ENTRY = {**ENTRY, "version": int, "pool": int, "value_base64": TEXT_OR_NULL}
+RING = {"pool": int, "keys": [{"fingerprint": str, "bits": int, "primary": bool}]}
+ROTATION = {
+    **RING,
+    **dict.fromkeys(("new", "text"), str),
+    **dict.fromkeys(("file", "to_do"), TEXT_OR_NULL),
+    **dict.fromkeys(("skipped", "hosts_missing"), [str]),
+    "seeds_unresolved": int,
+}
+
+
+def mismatches(value: Any, shape: Shape, path: str = "") -> Iterator[str]:
+    if isinstance(shape, tuple):
+        found = [list(mismatches(value, each, path)) for each in shape]
+        if all(found):
+            yield from found[0]
+    elif isinstance(shape, dict) and isinstance(value, dict):
+        for name, inner in (dict.fromkeys(value, shape["*"]) if "*" in shape else shape).items():
+            if name in value:
+                yield from mismatches(value[name], inner, f"{path}.{name}")
+            else:
+                yield f"{path}.{name} is missing"
+    elif isinstance(shape, list) and isinstance(value, list):
+        for item, inner in zip(value, shape * len(value) if len(shape) == 1 else shape, strict=True):
+            yield from mismatches(item, inner, f"{path}[]")
+    elif not (is_time(value) if shape is TIME else type(value) is shape):
+        yield f"{path} is {value!r}, must be {shape}"
+
+
+def is_time(value: object) -> bool:
+    try:
+        return isinstance(value, str) and datetime.fromisoformat(value).tzinfo == UTC
+    except ValueError:
+        return False
+
+
+def check(value: Any, shape: Shape) -> None:
+    assert not list(mismatches(value, shape)), value
+
+
+def check_events(events: list[dict[str, Any]]) -> None:
+    for event in events:
+        check(event, EVENTS[event["event"]])
+
+
+def check_snapshot(agent: AgentProcess) -> None:
+    snapshot = page(agent, "/members.json")
+    check(snapshot, SNAPSHOT)
+    check_events(snapshot["events"] + snapshot["earlier"])
+
+
+def check_command(agent: AgentProcess, shape: Shape, *words: str, input: str | None = None) -> None:
+    done = agent.tell(*words, "--json", input=input)
+    assert done.stdout, done
+    check(objects(done.stdout), [shape])
+
+
+def objects(lines: str | bytes) -> list[dict[str, Any]]:
+    return [json.loads(line) for line in lines.splitlines()]
+
+
+def page(agent: AgentProcess, path: str) -> Any:
+    return json.loads(get(agent.endpoint, path)[2])
+
+
+def dead_rows(agent: AgentProcess) -> list[dict[str, Any]]:
+    return objects(agent.tell("members", "--json", "--state", "dead").stdout)
+
+
+def follow(stack: ExitStack, agent: AgentProcess, *words: str) -> "subprocess.Popen[bytes]":
+    command = [*COMMAND, *words, "--json", "--agent", agent.ready["control"]]
+    process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment(agent.folder))
+    stack.enter_context(process)
+    stack.callback(process.kill)
+    return process
+
+
+def reject(_: object) -> bytes:
+    raise gossip.Rejected("not today")
+
+
+def test_a_member_that_died_before_the_agent_started_has_a_time(agent: StartAgent) -> None:
+    first = agent("a", pool="1,preset=local")
+    with closing(agent("b", "--seed", first.address, pool="1,preset=local")):
+        first.event("join", name="b")
+    first.event("fail", name="b")
+    late = agent("c", "--seed", first.address, pool="1,preset=local")
+    eventually(lambda: dead_rows(late))
+
+    for each in (first, late):
+        check(dead_rows(each), [{"pool": int, **GONE}])
+        check_snapshot(each)
+    # A script must see the time since the death grow.
+    [row] = dead_rows(late)
+    eventually(lambda: page(late, "/members.json")["time"] > row["since"])
+    assert dead_rows(late) == [row] and row["since"] >= page(late, "/members.json")["started"]
+    check_events(first.seen)
+
+
+def test_the_command_adds_the_time_that_an_older_agent_lacks(
+    agent: StartAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    running = agent("a")
+    snapshot = page(running, "/members.json")
+    [pool] = snapshot["pools"]
+    pool["lost"] = [{**pool["members"][0], "name": "b", "state": "dead", "since": None}]
+    monkeypatch.setattr(Agent, "members", lambda _: snapshot)
+
+    assert [(row["name"], row["since"]) for row in dead_rows(running)] == [("b", snapshot["time"])]
+
+
+@pytest.mark.slow
+def test_the_members_of_an_application(host: Host) -> None:
+    here = os.environ["GOSSIP_BIND"]
+    with gossip.connect("shop") as shop:
+        # Workers would forget the crash of another worker, so its port is outside their range.
+        host.set(GOSSIP_SEEDS=here, GOSSIP_BIND=new_address().partition(":")[0] + ":0")
+        program = host.script("with pool: signal.pause()")
+        shop.wait_for(2, timeout=DEADLINE)
+        eventually(lambda: shop.stats().counters["watches"])
+        program.process.kill()
+        eventually(lambda: shop.stats().counters["members_lost"] == 1)
+
+        done = run(Path.cwd(), "members", "--app", "shop", "--json", "--state", "all", GOSSIP_BIND=here)
+
+    check(objects(done.stdout), [{"pool": int, **LIVE}, {"pool": int, **GONE}])
+
+
+@pytest.mark.slow
+def test_commands_and_routes(agent: StartAgent, node: gossip.Gossip, tmp_path: Path) -> None:
+    # `ping` waits for `probe_timeout`.
+    settings = "1,preset=lan,map_size=1MiB,probe_timeout=10s,probe_interval=20s"
+    a = agent("agent", "--key-file", key_file(tmp_path, KEYS[0]), pool=settings)
+    pool = node.register_pool(gossip.PoolConfig.lan(1, keys=KEYS[:1], map_size=1 << 20))
+    messages = pool.messages()
+    pool.serve("echo", lambda request: request.data)
+    pool.serve("broken", reject)
+    pool.map.own["web"] = b"up"
+    sized = {"pool": int, "bytes": int}
+
+    check_command(a, {"pool": int, "joined": [str], "failed": {"*": str}}, "join", pool.local_node.endpoint)
+    check_command(a, {"pool": int, **LIVE}, "members")
+    check_command(a, {**sized, "to": str}, "send", "a", "hello")
+    check_command(a, {**sized, "to": str, "delivery": str}, "send", "a", "hello", "--reliable")
+    messages.close()
+    check_command(a, {**sized, "members": int}, "broadcast", "hello")
+    check_command(a, sized, "meta", "role=web")
+    check_command(a, {"pool": int, "to": str, "rtt_ms": float}, "ping", "a")
+    check_command(a, EXPLANATION, "explain", "a")
+    check_command(a, DIAGNOSIS, "doctor", "a")
+    check(page(a, "/explain?pool=1&to=a"), {"time": TIME, "pool": int, "name": str, "text": str})
+    check(page(a, "/doctor"), {"allowed": bool, "with_token": bool})
+
+    result = {"pool": int, "to": str, "topic": str, "result": str}
+    timed, refused = {**result, "took_ms": float}, {"error": str, "reason": str}
+    check_command(a, {**timed, "reply_base64": str}, "request", "a", "echo", "hello")
+    check_command(a, timed | refused, "request", "a", "broken", "hello")
+    check_command(a, timed | refused, "request", "a", "unknown", "hello")
+    check_command(a, {**timed, "reply_base64": str}, "call", "echo", "hello")
+    check_command(a, {**timed, **refused, "to": NoneType}, "call", "unknown", "hello", "--timeout", "0.1")
+    check_command(a, {**result, "reply_base64": str}, "call", "echo", "hello", "--all")
+    check_command(a, {"pool": int, **TOPIC}, "topics")
+    check(page(a, "/topics.json"), {"time": TIME, "pool": int, "members": int, "topics": [TOPIC]})
+
+    eventually(lambda: page(a, "/map.json?pool=1")["complete"])
+    keyed, dump = {"pool": int, "key": str, "complete": bool}, str(tmp_path / "dump")
+    head = {"pool": int, "total": int, "complete": bool, "values": bool}
+    check_command(a, {**keyed, "bytes": int, "ttl": NoneType}, "map", "--set", "flag", "on")
+    check_command(a, {**keyed, "bytes": int, "ttl": float}, "map", "--set", "banner", "sale", "--ttl", "1h")
+    check_command(a, {**keyed, "data": str}, "map", "--get", "flag")
+    check_command(a, {**WHOLE_ENTRY, "number": int, "count": int}, "map")
+    check_command(a, {**WHOLE_ENTRY, "number": int, "count": int}, "map", "--dump")
+    a.tell("map", "--dump", "--file", dump).check_returncode()
+    check_command(a, keyed, "map", "--delete", "flag")
+    check_command(a, {"pool": int, "loaded": int, "expired": int, "own": int, "complete": bool}, "map", "--load", dump)
+    check(page(a, "/map.json?pool=1"), {**head, "entries": [ENTRY], "with_token": bool})
+    lines = objects(get(a.endpoint, "/map.jsonl?pool=1")[2])
+    check(lines, [{**head, "count": int}, WHOLE_ENTRY, WHOLE_ENTRY, WHOLE_ENTRY])
+
+    with ExitStack() as stack:
+        subscriber, watcher = follow(stack, a, "subscribe", "news"), follow(stack, a, "watch", "--all")
+        assert subscriber.stdout and subscriber.stderr and watcher.stdout
+        assert b"subscribed" in subscriber.stderr.readline()
+        check_command(a, {**sized, "subject": str}, "publish", "news", "hello", "--header", "by=ada")
+        check_command(a, {**sized, "subject": str, "lines": int}, "publish", "news", "--lines", input="hello\n")
+        check(json.loads(subscriber.stdout.readline()), EVENTS["publication"])
+        check(next(each for each in map(json.loads, watcher.stdout) if each["event"] == "numbers"), EVENTS["numbers"])
+
+    (tmp_path / "new").mkdir()
+    new = key_file(tmp_path / "new", KEYS[1])
+    check_command(a, RING, "keys", "list")
+    check_command(a, {**RING, "to_do": TEXT_OR_NULL}, "keys", "install", new)
+    check_command(a, ROTATION, "keys", "rotate", new)
+
+    a.process.send_signal(signal.SIGHUP)
+    a.event("reloaded")
+    pool.send(pool.member("agent"), b"hello", reliable=True, timeout=DEADLINE)
+    a.event("message")
+    pool.update_node(b"role=db", timeout=DEADLINE)
+    a.event("update", name="a")
+    check_command(a, {"pool": int, "to": str}, "forget", "a")
+    pool.leave(timeout=DEADLINE)
+    a.event("leave", name="a")
+    check_command(a, {"pool": int, **GONE}, "members", "--state", "left")
+    check_snapshot(a)
+    check_command(a, {"leaving": bool}, "leave")
+    a.event("leaving")
+    check_events(a.seen)
+
+
+def test_events_that_need_a_troubled_network(node: gossip.Gossip) -> None:
+    async def published() -> list[dict[str, Any]]:
+        view = View(node)
+        own, hooks = view.register_pool(pool_config()).local_node, _Hooks(view, 1)
+        with view.subscribe() as subscriber:
+            hooks.notify_restart(own)
+            hooks.notify_conflict(own, own)
+            hooks.notify_isolated()
+            hooks.notify_declared_dead()
+            hooks.notify_ping_complete(own, 0.001, b"")
+            hooks.notify_healed(1, 0)
+            events: list[dict[str, Any]] = []
+            while (event := await subscriber.get()) and event["event"] != "healed":
+                events.append(event)
+        view.close()
+        return [*events, event or {}]
+
+    events = json.loads(json.dumps(asyncio.run(published())))
+    assert {"restart", "conflict", "isolated", "declared_dead", "ping", "healed"} <= {each["event"] for each in events}
+    check_events(events)
