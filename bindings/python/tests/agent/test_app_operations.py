@@ -15,6 +15,7 @@ from connect.hosts import Host, never_ready, new_address
 from connect.hosts import host as host
 from gossip_agent.config.keys import fingerprint, read_keys
 from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
+from pausing import assert_quiet
 from support import DEADLINE, eventually
 
 pytestmark = pytest.mark.slow
@@ -93,8 +94,9 @@ def test_a_host_that_died_outside_the_seeds_is_named_and_forgotten(host: Host) -
         assert rows(app("members", "--json", "--state", "all")) == alive | {dead.name: "dead"}
         assert "no lost member has the address 127.0.0.9" in app("forget", "127.0.0.9", status=FAILED).stderr
 
-        assert app("forget", dead.address[0]).stderr == ""
-        assert shop.stats().counters["members_lost"] == 0 and app("members").stderr == ""
+        assert_quiet(app("forget", dead.address[0]).stderr)
+        assert shop.stats().counters["members_lost"] == 0
+        assert_quiet(app("members").stderr)
         program.kill()
 
 

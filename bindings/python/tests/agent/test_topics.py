@@ -18,6 +18,7 @@ from gossip_agent.daemon.requests import RUNNING, Requests
 from gossip_agent.dashboard.http import HttpError
 from gossip_agent.output.table import fit
 from gossip_agent.state import topics
+from pausing import await_stop
 from support import DEADLINE, eventually
 
 POOL = "1,suspicion_mult=100"
@@ -97,6 +98,7 @@ def test_trouble_comes_first_and_a_frozen_member_is_unknown(
     frozen = agent("frozen", "--seed", a.address, pool=POOL)
     a.event("join", name="frozen")
     frozen.process.send_signal(signal.SIGSTOP)
+    await_stop(frozen.process.pid)
     rows = map(json.loads, a.tell("topics", "--json").stdout.splitlines())
 
     assert [(row["member"], row["topic"], row["state"], row["replied"], row["failed"]) for row in rows] == [

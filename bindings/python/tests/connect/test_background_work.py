@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import gossip
 import pytest
+from pausing import assert_quiet
 from support import DEADLINE
 
 from connect.hosts import Host
@@ -148,4 +149,5 @@ def test_the_exit_ends_a_thread_quietly_whose_task_awaits_get(host: Host) -> Non
         is_following.wait()
     """
     script = host.start("-c", program)
-    assert (script.end(), script.output) == (0, "")
+    assert script.end() == 0
+    assert_quiet(script.output)

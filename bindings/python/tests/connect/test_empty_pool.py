@@ -2,6 +2,7 @@
 
 import gossip
 import pytest
+from pausing import assert_quiet
 
 from connect.hosts import Host
 from connect.hosts import host as host
@@ -29,7 +30,8 @@ def test_a_job_warns_only_without_its_servers(host: Host, kind: str) -> None:
     assert (script.end(), script.output.count(WARNING)) == (0, 1)
     with pool:
         script = host.script(JOBS[kind])
-        assert (script.end(), script.output) == (0, "")
+        assert script.end() == 0
+        assert_quiet(script.output)
 
 
 def test_healthy_programs_are_silent(host: Host, caplog: pytest.LogCaptureFixture) -> None:

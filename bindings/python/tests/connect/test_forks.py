@@ -1,6 +1,7 @@
 """Forks that skip Python's hooks, as those of uWSGI do."""
 
 import pytest
+from pausing import assert_quiet
 
 from connect.hosts import Host, never_ready
 from connect.hosts import host as host
@@ -40,7 +41,8 @@ def test_every_use_of_the_parents_node_names_the_remedy(host: Host, is_ready: bo
             except gossip.ForkedError as error:
                 assert 'lazy-apps' in str(error)
     """)
-    assert (script.end(), script.output) == (0, "")
+    assert script.end() == 0
+    assert_quiet(script.output)
 
 
 def test_a_child_opens_its_own_node_if_the_parent_has_closed_its_own(host: Host) -> None:

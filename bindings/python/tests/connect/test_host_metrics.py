@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any
 
@@ -129,9 +130,13 @@ def test_a_frozen_or_killed_worker_is_absent(host: Host, worker: StartWorker) ->
     for number in (signal.SIGSTOP, signal.SIGKILL):
         program.process.send_signal(number)
         eventually(lambda: values(first.host_metrics(), "gossip_pool_ready").keys() == {*map(port_of, (first, second))})
-        begun = time.monotonic()
-        first.host_metrics()
-        assert time.monotonic() - begun < 5
+        with ThreadPoolExecutor(1) as thread:
+            scrape, waits = thread.submit(first.host_metrics), 0
+            # Five seconds, in which a pause of this process counts as only one wait.
+            while not scrape.done():
+                assert (waits := waits + 1) < 50
+                time.sleep(0.1)
+        scrape.result()
 
 
 @pytest.mark.slow

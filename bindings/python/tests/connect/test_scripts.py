@@ -5,6 +5,7 @@ from time import monotonic
 
 import gossip
 import pytest
+from pausing import assert_quiet, freeze
 from support import DEADLINE
 
 from connect.hosts import Host, never_ready
@@ -35,10 +36,12 @@ def test_a_script_is_silent_unless_its_write_is_lost(host: Host, kind: str) -> N
     assert script.end() == (kind != "plain") and "may be lost" in script.output
     with pool:
         script = host.script(WRITERS[kind])
-        assert (script.end(), script.output, pool.map["tea"]) == (0, "", b"4")
+        assert (script.end(), pool.map["tea"]) == (0, b"4")
+        assert_quiet(script.output)
     host.set(GOSSIP_MAP_FILE="shop.map")
     script = host.script(WRITERS[kind])
-    assert (script.end(), script.output, pool.map["tea"]) == (0, "", b"4")
+    assert (script.end(), pool.map["tea"]) == (0, b"4")
+    assert_quiet(script.output)
 
 
 def test_two_scripts_that_end_together_do_not_both_succeed(host: Host) -> None:
@@ -90,7 +93,8 @@ SERVERS = {
 def test_sigterm_finishes_the_handlers_leaves_and_then_kills(host: Host, kind: str) -> None:
     departures, script = pool.events(gossip.MemberLeft), host.script(SERVERS[kind])
     assert pool.call("stop", b"", timeout=DEADLINE).data == b"done"
-    assert (script.end(), script.output) == (-signal.SIGTERM, "")
+    assert script.end() == -signal.SIGTERM
+    assert_quiet(script.output)
     assert not departures.get(DEADLINE).failed and pool.map["last"] == b"words"
 
 
@@ -113,13 +117,15 @@ def test_sigterm_after_start_prints_nothing(host: Host) -> None:
                 signal.raise_signal(signal.SIGTERM)
         asyncio.run(main(gossip.aio.connect('shop')))
     """)
-    assert (script.end(), script.output) == (-signal.SIGTERM, "")
+    assert script.end() == -signal.SIGTERM
+    assert_quiet(script.output)
 
 
 def test_an_exit_function_can_use_the_pool(host: Host) -> None:
     host.set(GOSSIP_MAP_FILE="shop.map")
     script = host.script("import atexit; atexit.register(pool.map.put, 'tea', b'4'); len(pool)")
-    assert (script.end(), script.output, pool.map["tea"]) == (0, "", b"4")
+    assert (script.end(), pool.map["tea"]) == (0, b"4")
+    assert_quiet(script.output)
 
 
 def test_the_programs_own_handler_stays(host: Host) -> None:
@@ -142,13 +148,17 @@ def test_signals_end_a_wait_for_readiness(host: Host, wait: str, number: int) ->
 def test_signals_work_despite_a_stuck_handler_and_a_frozen_member(host: Host, number: int) -> None:
     frozen = host.script("with pool: print('ready'); input()")
     frozen.says("ready")
-    script = host.script(f"""
+    script = host.script("""
         with pool:
             pool.serve('stuck', lambda _: print('stuck') or threading.Event().wait())
-            os.kill({frozen.process.pid}, signal.SIGSTOP)
+            print('serving')
+            sys.stdin.read()
             pool.map['tea'] = b'4'
             pool.call('stuck', b'', timeout=99)
     """)
+    script.says("serving")
+    freeze(frozen.process.pid)
+    script.close_input()
     script.says("stuck")
     began = monotonic()
     assert script.end(number) == -number and monotonic() < began + PROMPTLY
@@ -171,7 +181,8 @@ def test_a_forked_child_gets_its_own_node(host: Host) -> None:
             assert os.wait()[1] == 0 and next(states) == b'4'
             pool.wait_for(lambda pool: pool.stats().members_left == 1)
     """)
-    assert (script.end(), script.output) == (0, "")
+    assert script.end() == 0
+    assert_quiet(script.output)
 
 
 def test_waiting_daemon_threads_end_silently(host: Host) -> None:
@@ -185,4 +196,5 @@ def test_waiting_daemon_threads_end_silently(host: Host) -> None:
         threading.Thread(target=follow, daemon=True).start()
         following.wait()
     """)
-    assert (script.end(), script.output) == (0, "")
+    assert script.end() == 0
+    assert_quiet(script.output)

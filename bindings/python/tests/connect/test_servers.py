@@ -10,6 +10,7 @@ from time import time
 
 import gossip
 import pytest
+from pausing import assert_quiet
 from support import DEADLINE, ROOT, eventually, need, reserved_port
 
 from connect.hosts import Host, Program, never_ready
@@ -140,7 +141,7 @@ def test_a_reloader_has_no_node_in_its_parent(host: Host, name: str) -> None:
     assert request(port) == b"4" and pool.stats().members_left == 1
     server.end(signal.SIGINT)
     eventually(lambda: not workers())
-    assert "WARNING gossip" not in server.output
+    assert_quiet(*re.findall(r".*WARNING gossip.*", server.output))
 
 
 def test_gunicorn_with_preload_serves_in_idle_workers_only(host: Host) -> None:

@@ -7,6 +7,7 @@ from http.client import HTTPConnection
 
 import gossip
 import pytest
+from pausing import assert_quiet
 from support import DEADLINE, need
 
 from connect.hosts import Host
@@ -76,7 +77,8 @@ def test_the_loops_of_a_running_handler_still_work(host: Host) -> None:
             list(pool.map.watch('b'))
     """)
     assert pool.call("stop", b"", timeout=DEADLINE).data == b"done"
-    assert (script.end(), script.output) == (-signal.SIGTERM, "")
+    assert script.end() == -signal.SIGTERM
+    assert_quiet(script.output)
 
 
 def test_a_daemon_thread_does_not_pass_its_watch_at_the_exit(host: Host) -> None:
@@ -92,7 +94,8 @@ def test_a_daemon_thread_does_not_pass_its_watch_at_the_exit(host: Host) -> None
         thread.start()
         list(pool.map.watch('b'))
     """)
-    assert (script.end(), script.output) == (0, "")
+    assert script.end() == 0
+    assert_quiet(script.output)
 
 
 def test_a_chained_handler_runs_once_and_to_its_end(host: Host) -> None:
@@ -173,7 +176,8 @@ def test_a_child_leaves_although_its_main_thread_misses_the_signal(host: Host) -
         child.join()
     """)
     os.kill(int(pool.call("pid", b"", timeout=DEADLINE).data), signal.SIGTERM)
-    assert (script.end(), script.output) == (0, "") and not departures.get(DEADLINE).failed
+    assert script.end() == 0 and not departures.get(DEADLINE).failed
+    assert_quiet(script.output)
 
 
 def test_a_new_child_of_a_started_process_misses_no_signal(host: Host) -> None:

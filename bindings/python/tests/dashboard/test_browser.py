@@ -19,6 +19,7 @@ from conftest import MakeNode
 from gossip_agent.daemon.control import diagnosed
 from gossip_agent.dashboard import Access
 from gossip_agent.output.lines import render
+from pausing import freeze
 from support import DEADLINE, ROOT, eventually, pool_config
 
 pytestmark = pytest.mark.slow
@@ -269,7 +270,7 @@ def test_it_is_stale_until_the_agent_answers_again(start: Any, watch: Any) -> No
     assert page.page.title() == "a · gossip"
     stale = page.page.get_by_role("alert")
     # An agent that says nothing is as good as none.
-    a.process.send_signal(signal.SIGSTOP)
+    freeze(a.process.pid)
     page.page.clock.fast_forward(6000)
     stale.get_by_text("The agent has not answered since").wait_for()
     a.process.send_signal(signal.SIGCONT)

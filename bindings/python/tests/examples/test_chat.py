@@ -20,6 +20,7 @@ from dashboard.test_browser import HOSTILE, WAIT
 from dashboard.test_browser import browser as browser_of_module
 from gossip._app_settings import ISOLATED, resolve
 from loops import until
+from pausing import freeze
 from support import DEADLINE, ROOT, need, reserved_port
 
 from examples.test_examples import EXAMPLES, Process
@@ -192,7 +193,7 @@ def test_only_the_clients_of_a_frozen_copy_are_told_to_reload(copies: Copies) ->
             await until(lambda: ann.users == ben.users == ["ann", "ben"])
             await asyncio.to_thread(pool.publish, "padding", b"")
 
-            copies.running[frozen].process.send_signal(signal.SIGSTOP)
+            await asyncio.to_thread(freeze, copies.running[frozen].process.pid)
             await asyncio.to_thread(overflow)
             copies.running[frozen].process.send_signal(signal.SIGCONT)
 

@@ -13,6 +13,7 @@ from pathlib import Path
 import gossip
 import pytest
 from connect.hosts import never_ready
+from pausing import await_stop
 from support import DEADLINE, eventually, need, reserved_port
 
 from examples.test_examples import ENVIRONMENT, EXAMPLES
@@ -91,6 +92,7 @@ def test_workers_share_rooms_and_leave_despite_open_streams(tmp_path: Path, numb
         streams = list[HTTPResponse]()
         for worker in workers:
             with frozen(worker):
+                await_stop(int(worker.split("-")[-2]))
                 streams.append(site.request(ROOM))
         assert list(map(next_event, streams)) == [RELOAD] * 2
 

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 from gossip.contrib._worker_settings import WorkerSettings
+from pausing import assert_quiet
 from process.crash_lab import Lab
 from process.test_crashes import MakeLab
 from process.test_crashes import make_lab as make_lab
@@ -55,8 +56,10 @@ def test_the_manuals_settings_work_behind_a_firewall(site: Site, make_lab: MakeL
     worker = site.python("manage.py", "runworker", "jobs", inside=web2)
 
     assert server.says("members .*") == f"members {['10.78.0.2', '10.78.1.2']}"
-    assert site.command("job", inside=web1).end() == (0, "")
-    assert worker.says("job done") and worker.warnings() == server.warnings() == []
+    status, output = site.command("job", inside=web1).end()
+    assert status == 0, output
+    assert worker.says("job done")
+    assert_quiet(output, *worker.warnings(), *server.warnings())
 
 
 @pytest.mark.parametrize("setting", ["bind_addr", "advertise_addr"])

@@ -5,6 +5,7 @@ from http.client import HTTPConnection
 
 import gossip
 import pytest
+from pausing import assert_quiet
 from support import DEADLINE, need
 
 from frameworks.sites import Site
@@ -20,14 +21,15 @@ def test_a_site_without_websockets_runs_jobs_and_stops_quietly(site: Site, name:
     observer = site.observer()
     observer.wait_for(lambda pool: pool.servers("channels:asgi:jobs"), timeout=DEADLINE)
 
-    assert site.command("job", bind_addr="127.0.0.3").end() == (0, "")
+    status, output = site.command("job", bind_addr="127.0.0.3").end()
+    assert status == 0, output
     worker.says("job done")
     observer.wait_for(lambda pool: len(pool) == 3, timeout=DEADLINE)
     left = observer.events(gossip.MemberLeft)
     assert worker.stop() == 0
     server.stop()
     assert not any(left.get(DEADLINE).failed for _ in range(2))
-    assert worker.warnings() == server.warnings() == []
+    assert_quiet(output, *worker.warnings(), *server.warnings())
 
 
 def test_a_first_server_without_the_recipe_sends_quietly(site: Site) -> None:
@@ -39,7 +41,8 @@ def test_a_first_server_without_the_recipe_sends_quietly(site: Site) -> None:
     client.request("GET", "/say")
 
     assert client.getresponse().status == 200
-    assert site.observer().wait_ready(DEADLINE) and not server.warnings()
+    assert site.observer().wait_ready(DEADLINE)
+    assert_quiet(*server.warnings())
 
 
 def test_an_interrupted_migration_fails(site: Site) -> None:
@@ -60,4 +63,4 @@ def test_the_lifespan_of_socketio_joins_and_leaves(site: Site, module: str) -> N
     server.stop()
 
     assert not left.get(DEADLINE).failed
-    assert not server.warnings()
+    assert_quiet(*server.warnings())

@@ -6,6 +6,7 @@ import sys
 from functools import partial
 
 import pytest
+from pausing import assert_quiet
 from support import eventually
 
 from .host import ENVIRONMENT, HERE, Host, host, own_address
@@ -26,7 +27,8 @@ def test_writes_deletions_and_times_to_live_survive_a_kill(host: Host) -> None:
     assert successor("pool.map.entry('offer').expires_at") is not None
     successor.leave()
     assert host.restored(journals=False) == {"offer": "1", "tea": "3"}
-    assert not host.journals() and worker.log() == successor.log() == ""
+    assert not host.journals()
+    assert_quiet(worker.log(), successor.log())
 
 
 def test_a_batch_returns_when_the_journal_has_all_its_parts(host: Host) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from cli import run
+from pausing import assert_quiet
 from support import PACKAGE, eventually
 
 from .host import Host, host
@@ -90,7 +91,8 @@ def test_a_torn_record_loses_only_itself(host: Host) -> None:
 
     (worker := host.start()).leave()
 
-    assert sorted(host.restored()) == ["first", "saved", "second"] and worker.log() == ""
+    assert sorted(host.restored()) == ["first", "saved", "second"]
+    assert_quiet(worker.log())
 
 
 def test_a_damaged_journal_is_reported_and_kept(host: Host) -> None:

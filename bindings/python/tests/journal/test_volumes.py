@@ -9,6 +9,7 @@ from pathlib import Path
 import gossip
 import pytest
 from machine import code_path
+from pausing import assert_quiet
 from support import DEADLINE, config, eventually
 
 from .host import ENVIRONMENT, HERE, Host, host, own_address
@@ -84,7 +85,8 @@ def test_a_rename_that_removes_the_file_and_fails_loses_nothing(host: Host, odd_
 
     (successor := host.start()).leave()
 
-    assert sorted(host.restored(journals=False)) == ["last", "new", "old"] and successor.log() == ""
+    assert sorted(host.restored(journals=False)) == ["last", "new", "old"]
+    assert_quiet(successor.log())
     assert sorted(file.suffix for file in host.file.parent.iterdir()) == [".lock", ".map", ".saver"]
 
 

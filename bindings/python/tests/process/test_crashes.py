@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from pausing import freeze
 from support import eventually
 
 from process.crash_lab import Lab, Member
@@ -96,7 +97,7 @@ def test_the_namespace_ends_with_the_process(make_lab: MakeLab) -> None:
     *others, victim = lab.start_all({**NO_PROBES, "probe_timeout": 1})
     lab.hosts[2].holder.kill()
     # The second member checks only when nothing refuses its connection any more.
-    others[1].process.send_signal(signal.SIGSTOP)
+    freeze(others[1].process.pid)
 
     victim.process.kill()
     await_death(others[:1], victim, is_crash=True)
