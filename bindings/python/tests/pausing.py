@@ -34,7 +34,12 @@ def _states(pid: int) -> set[str]:
     return states
 
 
+def without_pauses(output: str) -> str:
+    """Leaves out the warnings about a paused process, which no test can prevent."""
+    return "".join(line for line in output.splitlines(keepends=True) if PAUSED not in line)
+
+
 def assert_quiet(*logs: str) -> None:
-    """The logs must be empty, except for the warning about a paused process, which no test can prevent."""
-    lines = [line for log in logs for line in log.splitlines() if PAUSED not in line]
-    assert not lines, "\n".join(lines)
+    """The logs must be empty, except for warnings about a paused process."""
+    rest = [text for text in map(without_pauses, logs) if text]
+    assert not rest, "\n".join(rest)

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import gossip
 import pytest
-from pausing import assert_quiet
+from pausing import assert_quiet, without_pauses
 from support import DEADLINE
 
 from connect.hosts import Host
@@ -42,7 +42,7 @@ def test_a_child_that_has_handled_sigterm_itself_finishes_its_job(host: Host, jo
         print('done')
     """
     script = host.script(CHILD + work + END)
-    assert script.end() == 0 and script.output.endswith("done\nstatus 0\n")
+    assert script.end() == 0 and without_pauses(script.output).endswith("done\nstatus 0\n")
 
 
 @pytest.mark.parametrize(
@@ -105,7 +105,7 @@ def test_after_sigterm_a_handler_can_rely_on_a_background_loop(host: Host, loop:
         script.says("leaving")
         pool.map.own["result"] = b""
         assert call.result().data == b"done"
-    assert (script.end(), script.output) == (-signal.SIGTERM, "leaving\n")
+    assert (script.end(), without_pauses(script.output)) == (-signal.SIGTERM, "leaving\n")
 
 
 @pytest.mark.parametrize("source", ["shop.map.watch('flag')", "shop.events()", "await shop.subscribe('news')"])
@@ -130,7 +130,7 @@ def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source
         is_following.wait()
     """
     script = host.start("-c", program)
-    assert (script.end(), script.output) == (0, "closed\n")
+    assert (script.end(), without_pauses(script.output)) == (0, "closed\n")
 
 
 def test_the_exit_ends_a_thread_quietly_whose_task_awaits_get(host: Host) -> None:

@@ -1,7 +1,7 @@
 """Forks that skip Python's hooks, as those of uWSGI do."""
 
 import pytest
-from pausing import assert_quiet
+from pausing import assert_quiet, without_pauses
 
 from connect.hosts import Host, never_ready
 from connect.hosts import host as host
@@ -53,4 +53,4 @@ def test_a_child_opens_its_own_node_if_the_parent_has_closed_its_own(host: Host)
         continue_in_child()
         print(pool.map['tea'])
     """)
-    assert (script.end(), script.output) == (0, "b'4'\n")
+    assert (script.end(), without_pauses(script.output)) == (0, "b'4'\n")

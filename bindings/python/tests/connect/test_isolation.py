@@ -5,6 +5,7 @@ from pathlib import Path
 
 import gossip
 import pytest
+from pausing import without_pauses
 from support import ROOT
 
 from connect.hosts import Host
@@ -37,7 +38,7 @@ def test_without_variables():
 def test_a_child_that_clears_its_environment_stays_isolated(host: Host) -> None:
     with gossip.testing.isolated():
         script = host.script("os.environ.clear(); print(pool.config.label)")
-        assert (script.end(), script.output.strip()) == (0, gossip.connect("shop").config.label)
+        assert (script.end(), without_pauses(script.output).strip()) == (0, gossip.connect("shop").config.label)
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ from time import time
 
 import gossip
 import pytest
-from pausing import assert_quiet
+from pausing import assert_quiet, without_pauses
 from support import DEADLINE, ROOT, eventually, need, reserved_port
 
 from connect.hosts import Host, Program, never_ready
@@ -51,6 +51,17 @@ celery.signals.worker_ready.connect(lambda **_: copy_price.delay(), weak=False)
 def copy_price():
     pool.map["copy"] = pool.map["tea"]
 """
+
+
+class Forgiven(Program):
+    """A running program, without the warnings about pauses in its output."""
+
+    def __init__(self, program: Program) -> None:
+        self.log, self.process = program.log, program.process
+
+    @property
+    def output(self) -> str:
+        return without_pauses(super().output)
 
 
 def first_program() -> str:
@@ -104,7 +115,7 @@ def test_uvicorn_with_workers(host: Host) -> None:
     server.says("startup complete", 2)
     request(port, "PUT", "/prices/tea?price=4")
     pool.wait_for(lambda pool: pool.map.get("tea") == b"4" and len(workers()) == 2, timeout=DEADLINE)
-    stop(server, departures=2)
+    stop(Forgiven(server), departures=2)
 
 
 def test_uvicorn_starts_and_stops_while_the_pool_is_not_ready(host: Host) -> None:
@@ -157,7 +168,7 @@ def test_gunicorn_with_preload_serves_in_idle_workers_only(host: Host) -> None:
     server.process.send_signal(signal.SIGHUP)
     eventually(lambda: len(serving() - old) == 2 and not workers() & old)
     assert request(port) == b"4"
-    stop(server, departures=4)
+    stop(Forgiven(server), departures=4)
 
 
 def test_celery(host: Host) -> None:
@@ -165,7 +176,7 @@ def test_celery(host: Host) -> None:
     server, _ = start(host, COMMON + CELERY, "celery --app=shop worker --concurrency=2")
     eventually(lambda: pool.map.get("copy") == b"4" and len(serving()) == 2)
     assert server.process.pid not in workers()
-    stop(server, departures=2)
+    stop(Forgiven(server), departures=2)
 
 
 def test_celery_keeps_its_child_while_the_pool_is_not_ready(host: Host) -> None:

@@ -7,7 +7,7 @@ from http.client import HTTPConnection
 
 import gossip
 import pytest
-from pausing import assert_quiet
+from pausing import assert_quiet, without_pauses
 from support import DEADLINE, need
 
 from connect.hosts import Host
@@ -56,7 +56,7 @@ LOOPS = """
 def test_no_loop_looks_successful(host: Host) -> None:
     script = host.script(LOOPS)
     script.says("waiting\n")
-    assert (script.end(signal.SIGTERM), script.output) == (-signal.SIGTERM, "waiting\n")
+    assert (script.end(signal.SIGTERM), without_pauses(script.output)) == (-signal.SIGTERM, "waiting\n")
 
 
 def test_the_loops_of_a_running_handler_still_work(host: Host) -> None:
@@ -112,7 +112,7 @@ def test_a_chained_handler_runs_once_and_to_its_end(host: Host) -> None:
                 signal.raise_signal(signal.SIGTERM)
             print('went on')
     """)
-    assert (script.end(), script.output) == (-signal.SIGTERM, "before\nafter\n")
+    assert (script.end(), without_pauses(script.output)) == (-signal.SIGTERM, "before\nafter\n")
 
 
 def test_the_process_ends_by_the_signal_even_if_the_main_thread_blocks_it(host: Host) -> None:
@@ -157,7 +157,9 @@ def test_uvicorn_finishes_its_request_within_a_block(host: Host, has_thread: boo
         client.request("GET", "/")
         assert client.getresponse().read() == b"paid"
     assert script.end() == (128 + signal.SIGTERM if has_thread else 0)
-    assert ["the program is ended" in line for line in script.output.splitlines()[1:]] == [True] * has_thread
+    assert ["the program is ended" in line for line in without_pauses(script.output).splitlines()[1:]] == [
+        True
+    ] * has_thread
 
 
 def test_a_child_leaves_although_its_main_thread_misses_the_signal(host: Host) -> None:

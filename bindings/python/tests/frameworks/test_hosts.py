@@ -55,7 +55,7 @@ def test_the_manuals_settings_work_behind_a_firewall(site: Site, make_lab: MakeL
     server = site.python("-c", SERVER, "2", inside=web1)
     worker = site.python("manage.py", "runworker", "jobs", inside=web2)
 
-    assert server.says("members .*") == f"members {['10.78.0.2', '10.78.1.2']}"
+    assert server.says("(?m)^members .*") == f"members {['10.78.0.2', '10.78.1.2']}"
     status, output = site.command("job", inside=web1).end()
     assert status == 0, output
     assert worker.says("job done")
@@ -71,7 +71,7 @@ def test_the_only_seed_may_resolve_to_loopback(site: Site, make_lab: MakeLab, se
     site.python("-c", SERVER, "3", inside=web2, seeds="web1")
 
     for server in site.programs:
-        assert server.says("members .*") == f"members {['10.78.0.2', '10.78.0.2', '10.78.1.2']}"
+        assert server.says("(?m)^members .*") == f"members {['10.78.0.2', '10.78.0.2', '10.78.1.2']}"
 
 
 def test_a_seed_that_has_guessed_the_wrong_network_says_so(site: Site, make_lab: MakeLab) -> None:
@@ -79,7 +79,7 @@ def test_a_seed_that_has_guessed_the_wrong_network_says_so(site: Site, make_lab:
     server = site.python("-c", SERVER, "2", inside=web1, seeds="web1")
     server.says("listening")
     neighbour = site.python("-c", SERVER, "2", inside=web1, seeds="web1")
-    assert server.says("members") and neighbour.says("members")
+    assert server.says("(?m)^members ") and neighbour.says("(?m)^members ")
     site.python("-c", SERVER, "2", inside=web2, seeds="web1")
 
     assert server.says("advertises 172.30.0.2, but reaches .* from 10.78.0.2.*set advertise_addr")
@@ -99,7 +99,7 @@ def test_an_exhausted_range_is_named(site: Site, make_lab: MakeLab) -> None:
     host = make_lab(1).hosts[0].inside()
     site.settings = {"worker_ports": "7946-7948"}
     for count in ("1", "2"):
-        site.python("-c", SERVER, count, inside=host).says("members")
+        site.python("-c", SERVER, count, inside=host).says("(?m)^members ")
     status, output = site.python("-c", SERVER, "1", inside=host).end()
 
     assert status == 1 and "all worker_ports (7946-7948) are in use; widen the range" in output

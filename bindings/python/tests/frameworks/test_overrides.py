@@ -1,5 +1,7 @@
 """Django's `override_settings` makes Channels forget its layers."""
 
+from pausing import without_pauses
+
 from frameworks.sites import Site
 from frameworks.sites import site as site
 
@@ -37,4 +39,5 @@ print(nodes())
 
 
 def test_forgotten_layers_close_and_a_kept_one_works(site: Site) -> None:
-    assert site.python("-c", PROGRAM).end() == (0, "1 {'type': 'said'}\n0\n")
+    status, output = site.python("-c", PROGRAM).end()
+    assert (status, without_pauses(output)) == (0, "1 {'type': 'said'}\n0\n")

@@ -5,6 +5,7 @@ import logging
 import gossip
 import pytest
 from gossip.contrib import _absent_seeds, _mailboxes
+from pausing import without_pauses
 from support import eventually, need
 
 from frameworks.deployment import Deployment
@@ -38,11 +39,12 @@ def test_only_the_node_of_a_backend_prints_and_only_without_a_handler(site: Site
     plain, handled = (site.python("-c", HANDLERS, mode, str(site.port)).end()[1] for mode in ("plain", "handler"))
 
     assert plain.count("other users have access") == 1 and " backend-" in plain
-    assert [line.split()[0] for line in handled.splitlines()] == ["handled"] * 2
+    assert [line.split()[0] for line in without_pauses(handled).splitlines()] == ["handled"] * 2
 
 
 def test_a_command_names_a_wrong_seed(site: Site) -> None:
-    (line,) = site.command("say", seeds=[f"127.0.0.1:{site.port}"], bind_port=0).end()[1].splitlines()
+    _, output = site.command("say", seeds=[f"127.0.0.1:{site.port}"], bind_port=0).end()
+    (line,) = without_pauses(output).splitlines()
 
     assert "no seed has accepted" in line and "refused" in line and str(site.port) in line
 
@@ -62,7 +64,7 @@ def test_a_child_that_skips_atexit_reports_its_dropped_jobs(site: Site) -> None:
 def test_the_tests_of_a_site_are_quiet(site: Site) -> None:
     status, output = site.python("manage.py", "test", "chat").end()
 
-    assert status == 0 and "Ran 1 test" in output and "gossip" not in output
+    assert status == 0 and "Ran 1 test" in output and "gossip" not in without_pauses(output)
 
 
 def test_a_failed_start_has_a_reason(site: Site) -> None:
