@@ -155,9 +155,10 @@ def test_members(agent: StartAgent, make_node: MakeNode) -> None:
 @pytest.mark.slow
 def test_messages(agent: StartAgent, make_node: MakeNode) -> None:
     recorder = Recorder()
-    a = agent("a")
+    # Neither member may fail during a pause, and `ping` waits for `probe_timeout`.
+    a = agent("a", pool="1,preset=local,probe_timeout=10s,probe_interval=20s")
     b = make_node("b")
-    b.register_pool(pool_config(), recorder).join([a.endpoint], timeout=DEADLINE)
+    b.register_pool(pool_config(suspicion_mult=300), recorder).join([a.endpoint], timeout=DEADLINE)
     a.event("join", name="b")
 
     assert a.tell_apart("send", "b", "one").stdout == "sent 3 bytes to b in pool 1\n"

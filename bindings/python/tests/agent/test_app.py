@@ -14,6 +14,7 @@ from cli import COMMAND, KEYS, AgentProcess, environment, get, key_file, run, ru
 from gossip_agent.cli.parser import parse
 from gossip_agent.config.settings import load
 from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
+from pausing import assert_quiet, without_pauses
 from support import DEADLINE
 
 
@@ -34,6 +35,18 @@ class Host:
         return done.stdout
 
 
+class Forgiven(Host):
+    """The same host, without the warnings about pauses in the errors of its commands."""
+
+    def __init__(self, host: Host) -> None:
+        self.folder, self.address, self.variables = host.folder, host.address, host.variables
+
+    def run(self, *words: str, app: str = "shop", **more: str) -> "subprocess.CompletedProcess[str]":
+        done = super().run(*words, app=app, **more)
+        done.stderr = without_pauses(done.stderr)
+        return done
+
+
 @pytest.fixture
 def host(tmp_path: Path) -> Host:
     return Host(tmp_path)
@@ -47,6 +60,7 @@ def shop(host: Host) -> Iterator[gossip.Pool]:
 
 @pytest.mark.slow
 def test_each_command_joins_and_leaves(host: Host, shop: gossip.Pool) -> None:
+    host = Forgiven(host)
     shop.serve("shout", lambda request: request.data.upper())
     with shop.subscribe("news") as news, shop.events(gossip.MemberLeft) as left:
         assert json.loads(host.output("members", "--json"))["name"] == shop.local_node.name
@@ -66,12 +80,15 @@ def test_a_subscriber_leaves_after_a_signal(host: Host, shop: gossip.Pool, numbe
     process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=variables)
     with process, shop.events(gossip.MemberLeft) as left:
         try:
-            assert process.stdout and "subscribed" in process.stdout.readline()
+            assert process.stdout
+            lines = filter(without_pauses, process.stdout)
+            assert "subscribed" in next(lines)
             shop.publish("news", b"hello")
-            assert process.stdout.readline().endswith("hello\n")
+            assert next(lines).endswith("hello\n")
             process.send_signal(number)
 
-            assert process.wait(DEADLINE) == status and process.stdout.read() == ""
+            assert process.wait(DEADLINE) == status
+            assert_quiet(process.stdout.read())
             assert not left.get(DEADLINE).failed
         finally:
             process.kill()
@@ -85,7 +102,7 @@ def test_without_workers_only_the_map_file_can_be_used(host: Host) -> None:
 
     file = str(host.folder / "shop.map")
     assert f"{file} is new or empty" in host.run("map", "--set", "tea", "4.50", GOSSIP_MAP_FILE=file).stderr
-    assert host.output("map", "--get", "tea", GOSSIP_MAP_FILE=file) == "4.50"
+    assert Forgiven(host).output("map", "--get", "tea", GOSSIP_MAP_FILE=file) == "4.50"
 
 
 def test_members_are_listed_while_they_wait_for_another_host(host: Host) -> None:

@@ -277,10 +277,10 @@ def test_the_members_of_an_application(host: Host) -> None:
 
 @pytest.mark.slow
 def test_commands_and_routes(agent: StartAgent, node: gossip.Gossip, tmp_path: Path) -> None:
-    # `ping` waits for `probe_timeout`.
-    settings = "1,preset=lan,map_size=1MiB,probe_timeout=10s,probe_interval=20s"
+    # `ping` waits at most `probe_timeout`, and a rotation always does.
+    settings = "1,preset=lan,map_size=1MiB,probe_timeout=4s,probe_interval=8s"
     a = agent("agent", "--key-file", key_file(tmp_path, KEYS[0]), pool=settings)
-    pool = node.register_pool(gossip.PoolConfig.lan(1, keys=KEYS[:1], map_size=1 << 20))
+    pool = node.register_pool(gossip.PoolConfig.lan(1, keys=KEYS[:1], map_size=1 << 20, suspicion_mult=60))
     messages = pool.messages()
     pool.serve("echo", lambda request: request.data)
     pool.serve("broken", reject)

@@ -190,8 +190,10 @@ def test_a_read_only_file_stops_a_rotation_until_it_has_the_new_key(agent: Start
 def test_a_rotation_follows_a_read_only_secret_step_by_step(agent: StartAgent, tmp_path: Path) -> None:
     """The steps for a read-only file in keys.md."""
     secret = key_file(folder(tmp_path, "secret"), OLD, mode=0o400)
-    a = agent("a", "--key-file", secret)
-    b = agent("b", "--key-file", secret, "--seed", a.address)
+    # A member that fails during a pause would block the rotation.
+    pool = "1,preset=local,suspicion_mult=60"
+    a = agent("a", "--key-file", secret, pool=pool)
+    b = agent("b", "--key-file", secret, "--seed", a.address, pool=pool)
     a.event("join", name="b")
     new = key_file(folder(tmp_path, "new"), NEW)
 
