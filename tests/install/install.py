@@ -30,6 +30,17 @@ STRICT = ["-Wall", "-Wextra", "-Wconversion", "-Wundef", "-pedantic", "-Werror"]
 # What the library may need: the C library, in its parts, and the unwinder.
 SYSTEM = re.compile(r"(libc|libm|libpthread|libdl|librt|libutil|libgcc_s|ld-linux[\w-]*)\.so\.\d+")
 
+STATIC_GO = """package main
+
+// #cgo pkg-config: gossip-static
+// #include <gossip/gossip.h>
+import "C"
+
+import "fmt"
+
+func main() { fmt.Println(C.GoString(C.gossip_version_string())) }
+"""
+
 
 def run(*command: str | Path, **more: object) -> str:
     """What a command prints; it must end well."""
@@ -318,8 +329,9 @@ class PkgConfig(unittest.TestCase):
     def test_cgo_links_the_static_library(self) -> None:
         environment = {name: value for name, value in self.finding().items() if not name.startswith("CGO_")}
         environment |= {"CGO_ENABLED": "1", "GOWORK": "off"}
-        # For a source in the same folder, Go's cache would repeat the flags of an earlier run.
-        program, source = WORK / "go-static", shutil.copy(STATIC / "version.go", WORK)
+        # The source needs a new folder, or Go's cache would repeat the flags of an earlier run.
+        program, source = WORK / "go-static", WORK / "version.go"
+        source.write_text(STATIC_GO)
         run(need("go"), "build", "-buildvcs=false", "-o", program, source, cwd=WORK, env=environment)
         self.assertNotIn(SONAME, needed(program))
         self.assertIn(version(), run(program))
