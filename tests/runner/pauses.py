@@ -20,6 +20,8 @@ def pause_until(ended: threading.Event, group: int) -> int:
     while not ended.wait(random.uniform(0, SECONDS)):
         # A process with a node has threads.
         found = [each for each in processes.family(group) if each.thread_count > 1 and not each.is_build_tool]
+        # A tracer such as strace holds signals back, so a pause would look like a stop by the test.
+        found = [each for each in found if "\nTracerPid:\t0\n" in each.read("status")]
         if found and pause(random.choice(found), ended):
             count += 1
     return count
@@ -39,7 +41,7 @@ def pause(process: Task, ended: threading.Event) -> bool:
 
 
 def _is_stopped(process: Task) -> bool:
-    return any(thread.state in "Tt" for thread in process.threads())
+    return any(thread.state == "T" for thread in process.threads())
 
 
 def _has_pending_stop(process: Task) -> bool:
