@@ -1,0 +1,242 @@
+"""A program that runs beside a test or a benchmark."""
+
+from __future__ import annotations
+
+import os
+import re
+import select
+import signal
+import subprocess
+import tempfile
+import time
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import IO, Literal, Self
+
+from .waiting import DEADLINE, eventually
+
+# A busy machine causes this warning. Paused processes answer probes late, which causes the alarms.
+PAUSED = "the process was paused"
+PROBE_ALARM = "swim::alarm"
+
+# Where a stream goes: to the methods that read lines, to `Process.log`, or to a file.
+Sink = Literal["lines", "log"] | IO[str]
+
+_supervised: list[list[Process]] = []
+
+
+class Process:
+    """It gets lines on its input, and its output is read line by line. The end of a `with` block kills it."""
+
+    def __init__(
+        self,
+        *command: str | Path,
+        name: str = "",
+        cwd: str | Path | None = None,
+        env: Mapping[str, str] | None = None,
+        stdout: Sink = "lines",
+        stderr: Sink = "log",
+        own_session: bool = False,
+        deadline: float = DEADLINE,
+    ) -> None:
+        """With `own_session`, `kill` also ends its children. A line, or its end, may take `deadline` seconds."""
+        self.name, self.deadline, self._own_session = name or Path(command[0]).name, deadline, own_session
+        self._log, self._final_log = tempfile.TemporaryFile("a+b"), ""
+        self._output, self._position, self._is_at_end = bytearray(), 0, False
+        self._pipe, writer = os.pipe()
+        sinks = {"lines": writer, "log": self._log.fileno()}
+        out, errors = (sinks[it] if isinstance(it, str) else it for it in (stdout, stderr))
+        try:
+            self.popen = subprocess.Popen(
+                command,
+                cwd=cwd,
+                env=env,
+                stdin=subprocess.PIPE,
+                stdout=out,
+                stderr=errors,
+                start_new_session=own_session,
+            )
+        except OSError:
+            os.close(self._pipe)
+            self._log.close()
+            raise
+        finally:
+            os.close(writer)
+        self.pid = self.popen.pid
+        for processes in _supervised:
+            processes.append(self)
+
+    def __repr__(self) -> str:
+        return f"{self.name} (process {self.pid})"
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+    def send(self, line: str) -> None:
+        assert self.popen.stdin
+        self.popen.stdin.write(f"{line}\n".encode(errors="surrogateescape"))
+        self.popen.stdin.flush()
+
+    def close_input(self) -> None:
+        assert self.popen.stdin
+        with suppress(BrokenPipeError):
+            self.popen.stdin.close()
+
+    def has_line(self, within: float = 0) -> bool:
+        """Whether `line` would return or fail at once."""
+        end = time.monotonic() + within
+        while self._output.find(b"\n", self._position) < 0 and not self._is_at_end:
+            if not self._read(end):
+                return False
+        return True
+
+    def line(self) -> str:
+        """Waits for the next line."""
+        return self.says(".*")
+
+    def says(self, pattern: str) -> str:
+        """Waits for the next line that matches as a whole, and skips the others."""
+        end = time.monotonic() + self.deadline
+        while self.has_line(end - time.monotonic()) and (line := self._take_line()) is not None:
+            if re.fullmatch(pattern, line):
+                return line
+        problem = "has ended without" if self._is_at_end else "doesn't print"
+        raise AssertionError(f"{self} {problem} a line like {pattern!r}\n{self.output()[-2000:]}{self.log()}")
+
+    def lines(self) -> Iterator[str]:
+        """All further lines, without a deadline. It is meant for a thread, which must then be the only reader."""
+        while True:
+            if self.has_line(self.deadline):
+                if (line := self._take_line()) is None:
+                    return
+                yield line
+
+    def output(self) -> str:
+        """All of the output that has been read."""
+        return self._output.decode(errors="replace")
+
+    def last_line(self) -> str:
+        return self.output().rstrip().rpartition("\n")[2]
+
+    def log(self) -> str:
+        if self._log.closed:
+            return self._final_log
+        return os.pread(self._log.fileno(), os.fstat(self._log.fileno()).st_size, 0).decode(errors="replace")
+
+    def assert_quiet(self, *allowed: str) -> None:
+        assert_quiet([self], *allowed)
+
+    def status(self) -> int | None:
+        """The exit status, or the negative number of a signal. It is `None` while the process runs."""
+        return self.popen.poll()
+
+    def wait(self) -> int:
+        """Reads the output to its end, and returns the status."""
+        end = time.monotonic() + self.deadline
+        while not self._is_at_end:
+            assert self._read(end), f"{self} doesn't end\n{self.log()}"
+        return self.popen.wait(self.deadline)
+
+    def finish(self, status: int = 0) -> str:
+        """Closes the input, expects this status, and returns the rest of the output."""
+        self.close_input()
+        ended = self.wait()
+        rest = self._output[self._position :].decode(errors="replace")
+        assert ended == status, f"{self} has ended with {ended} instead of {status}\n{rest}{self.log()}"
+        return rest
+
+    def signal(self, number: int) -> None:
+        self.popen.send_signal(number)
+
+    def freeze(self) -> None:
+        if self.status() is None:
+            freeze(self.pid)
+
+    def resume(self) -> None:
+        self.signal(signal.SIGCONT)
+
+    def kill(self) -> None:
+        """Returns when the process has ended."""
+        if self._own_session and self.popen.returncode is None:
+            with suppress(ProcessLookupError):
+                os.killpg(self.pid, signal.SIGKILL)
+        self.popen.kill()
+        self.popen.wait()
+
+    def close(self) -> None:
+        """Kills the process, and closes its files. The log can still be read."""
+        self.kill()
+        self.close_input()
+        if not self._log.closed:
+            self._final_log, self._is_at_end = self.log(), True
+            self._log.close()
+            os.close(self._pipe)
+
+    def _read(self, end: float) -> bool:
+        """Waits for more output, or for its end. Returns false if the time is over."""
+        poll = select.poll()
+        poll.register(self._pipe, select.POLLIN)
+        if not poll.poll(max(0, end - time.monotonic()) * 1000):
+            return False
+        self._output += (more := os.read(self._pipe, 1 << 16))
+        self._is_at_end = not more
+        return True
+
+    def _take_line(self) -> str | None:
+        if (end := self._output.find(b"\n", self._position)) < 0:
+            return None
+        line, self._position = self._output[self._position : end], end + 1
+        return line.decode(errors="replace")
+
+
+def is_frozen(pid: int) -> bool:
+    """Whether no thread of the process can run."""
+    for thread in Path(f"/proc/{pid}/task").glob("*"):
+        with suppress(FileNotFoundError, ProcessLookupError):
+            if not re.search(r"State:\t[TZX]", (thread / "status").read_text()):
+                return False
+    return True
+
+
+def freeze(*pids: int) -> None:
+    """Returns when the processes stand still. On a busy machine, their threads run for a while after the signal."""
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    eventually(f"the processes {pids} are frozen", lambda: all(map(is_frozen, pids)))
+
+
+def kill_together(processes: Collection[Process]) -> None:
+    """All of them are frozen first, so that none reacts to the end of another."""
+    freeze(*(process.pid for process in processes if process.status() is None))
+    for process in processes:
+        process.signal(signal.SIGKILL)
+    for process in processes:
+        process.kill()
+
+
+def assert_quiet(processes: Collection[Process], *allowed: str) -> None:
+    """The logs are empty, except for lines with these texts, and for the effects of a pause of one of the processes."""
+    lines = [(process, line) for process in processes for line in process.log().splitlines()]
+    if any(PAUSED in line for _, line in lines):
+        allowed += (PAUSED, PROBE_ALARM)
+    for process, line in lines:
+        assert any(text in line for text in allowed), f"{process} has printed: {line}"
+
+
+@contextmanager
+def supervised() -> Iterator[list[Process]]:
+    """Collects all processes that start during the block, and kills them at its end."""
+    processes: list[Process] = []
+    _supervised.append(processes)
+    try:
+        yield processes
+    finally:
+        _supervised.pop()
+        for process in processes:
+            process.signal(signal.SIGKILL)
+        for process in processes:
+            process.close()
