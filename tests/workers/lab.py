@@ -6,22 +6,14 @@ import base64
 import json
 import os
 import re
-import select
-import signal
-import subprocess
 import threading
-import time
-from collections.abc import Callable, Iterable, Sequence
-from pathlib import Path
+from collections.abc import Iterable
 from typing import Any
 
-from faults import hosts
+from rig import network, process
+from rig.namespaces import SCRATCH
+from rig.waiting import eventually
 
-# `hosts.enter` mounts a private tmpfs here. So a busy disk doesn't change when a worker saves.
-SCRATCH = Path("/run")
-# This file replaces /etc/hosts.
-NAMES = SCRATCH / "names"
-DEADLINE = 45
 KEY = base64.b64encode(bytes(range(32))).decode()
 FIREWALL = """
     table inet firewall {
@@ -35,70 +27,27 @@ FIREWALL = """
         }
     }
 """
-# Other jobs can cause this warning.
-BUSY_MACHINE = "the process was paused"
+MAP = {"flag": "on"}
 
 Report = dict[str, Any]
 Map = dict[str, str]
 
 
-def use_own_names() -> None:
-    """In this mount namespace, names come only from the file `NAMES`."""
-    NAMES.touch()
-    (SCRATCH / "nsswitch").write_text("hosts: files\n")
-    for file, place in ((NAMES, "/etc/hosts"), (SCRATCH / "nsswitch", "/etc/nsswitch.conf")):
-        subprocess.run(["mount", "--bind", file, place], check=True)
+class Process(process.Process):
+    """A program on a host, which answers each command with a line of JSON."""
 
-
-def wait_until(what: str, condition: Callable[[], object]) -> None:
-    end, pause = time.monotonic() + DEADLINE, 0.02
-    while not condition():
-        assert time.monotonic() < end, f"timed out waiting until {what}"
-        time.sleep(pause)
-        pause = min(2 * pause, 0.3)
-
-
-class Process:
-    """A program on a host. Its standard error goes to a file."""
-
-    def __init__(self, host: Host, command: Sequence[str], variables: dict[str, str]) -> None:
+    def __init__(self, host: Host, *command: str, **variables: str) -> None:
+        variables = {"PATH": os.environ["PATH"], **host.variables, **variables}
+        name = f"{os.path.basename(command[0])} on {host.address}"
+        super().__init__(*host.namespace.inside(*command), name=name, cwd=host.folder, env=variables)
         self.host = host
-        self._log = host.folder / f"{len(host.lab.processes)}.log"
-        self._lock = threading.Lock()
         self.latest: Report = {}
-        with self._log.open("w") as log:
-            self.process = subprocess.Popen(
-                ["nsenter", f"--net=/run/netns/{host.namespace.name}", *command],
-                cwd=host.folder,
-                env={"PATH": os.environ["PATH"], **host.variables, **variables},
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                stderr=log,
-                text=True,
-            )
+        self._lock = threading.Lock()
         host.lab.processes.append(self)
 
-    def __repr__(self) -> str:
-        return f"process {self.process.pid} on {self.host.address}"
-
-    def log(self) -> str:
-        return self._log.read_text()
-
-    def has_reported(self, within: float = 0) -> bool:
-        assert self.process.stdout
-        poll = select.poll()
-        poll.register(self.process.stdout, select.POLLIN)
-        return bool(poll.poll(within * 1000))
-
     def report(self) -> Report:
-        assert self.process.stdout and self.has_reported(DEADLINE), f"{self} doesn't respond"
-        line = self.process.stdout.readline()
-        assert line.endswith("\n"), f"{self} has ended: {self.log()}"
-        self.latest = Report(json.loads(line))
+        self.latest = Report(json.loads(self.line()))
         return self.latest
-
-    def send(self, line: str) -> None:
-        print(line, file=self.process.stdin, flush=True)
 
     def do(self, command: str) -> Report:
         with self._lock:
@@ -108,28 +57,13 @@ class Process:
     def state(self) -> Report:
         return self.do("state")
 
-    def output(self) -> str:
-        """Ends its input, and expects it to succeed."""
-        output = self.process.communicate(timeout=DEADLINE)[0]
-        assert self.process.returncode == 0, f"{self} has failed: {output}"
-        return output
-
-    def freeze(self) -> None:
-        self.process.send_signal(signal.SIGSTOP)
-        wait_until(f"{self} is frozen", self.is_frozen)
-
-    def is_frozen(self) -> bool:
-        return "State:\tT" in Path(f"/proc/{self.process.pid}/status").read_text()
-
-    def resume(self) -> None:
-        self.process.send_signal(signal.SIGCONT)
-
 
 class Host:
     """A network namespace behind the firewall, with a folder for its files. All hosts have the same host name."""
 
-    def __init__(self, lab: Lab, namespace: hosts.Host, is_ipv6: bool) -> None:
+    def __init__(self, lab: Lab, namespace: network.Host, is_ipv6: bool) -> None:
         self.lab, self.namespace, self.address = lab, namespace, namespace.address
+        self.run = namespace.run
         self.variables: dict[str, str] = {}
         # The workers that are ready and haven't ended, the oldest first.
         self.workers: list[Process] = []
@@ -142,14 +76,8 @@ class Host:
             self.run("ip", "address", "add", f"{address}/64", "dev", "eth0", "nodad")
             self.address = f"[{address}]"
 
-    def run(self, *command: str) -> str:
-        return subprocess.check_output(self.namespace.inside(*command), text=True)
-
-    def fall_silent(self) -> None:
-        self.namespace.cut_off([self.namespace])
-
     def spawn(self, *command: str, **variables: str) -> Process:
-        return Process(self, command, variables)
+        return Process(self, *command, **variables)
 
     def worker(self, application: str = "shop", timeout: int = 600, **variables: str) -> Process:
         """Starts a worker, without waiting for it. The timeout of its `gossip_connect` is in seconds."""
@@ -165,32 +93,30 @@ class Host:
     def seed_holder(self) -> Process:
         def holders() -> list[Process]:
             pids = re.findall(r"pid=(\d+)", self.run("ss", "-Hnlup", "sport = :7946"))
-            return [worker for worker in self.workers if str(worker.process.pid) in pids]
+            return [worker for worker in self.workers if str(worker.pid) in pids]
 
-        wait_until("a worker has the seed port", holders)
-        return holders()[0]
+        return eventually("a worker has the seed port", holders)[0]
 
     def await_saved(self, text: str) -> None:
         file = self.folder / "shop.map"
-        wait_until(f"{file} has {text}", lambda: text.encode() in file.read_bytes())
+        eventually(f"{file} has {text}", lambda: text.encode() in file.read_bytes())
 
 
 class Lab:
-    """One network. Trials run at the same time, so each has its own."""
+    """The network of one trial."""
 
-    def __init__(self, network: int, size: int, is_full: bool) -> None:
-        self.network, self.is_full = network, is_full
+    def __init__(self, is_full: bool) -> None:
+        self.is_full = is_full
         # The number of workers on each host.
-        self.size = size
+        self.size = 8 if is_full else 3
         # Further arguments of all workers.
         self.settings: list[str] = []
         self.hosts: list[Host] = []
         self.processes: list[Process] = []
-        self.figures: list[str] = []
 
     def make(self, count: int = 3, others: int = 0, is_ipv6: bool = False, **variables: str) -> list[Host]:
         """Makes `count` hosts that are the seeds, and some `others`."""
-        self.hosts = [Host(self, namespace, is_ipv6) for namespace in hosts.make(self.network, count + others)]
+        self.hosts = [Host(self, namespace, is_ipv6) for namespace in network.Network().boot(count + others)]
         seeds = ",".join(host.address for host in self.hosts[:count])
         for host in self.hosts:
             host.variables = {"GOSSIP_SEEDS": seeds, "GOSSIP_KEY": KEY, **variables}
@@ -210,19 +136,33 @@ class Lab:
         def is_met() -> bool:
             return all(wanted.items() <= worker.state().items() for worker in self.workers)
 
-        wait_until(f"all workers have {wanted}", is_met)
+        eventually(f"all workers have {wanted}", is_met)
 
     def expect_one_pool(self, **wanted: object) -> None:
         self.expect(members=len(self.workers), own=len(self.workers), members_lost=0, **wanted)
 
     def assert_quiet(self, *allowed: str) -> None:
-        """No process has printed a line, except for lines with these texts."""
-        if any(BUSY_MACHINE in process.log() for process in self.processes):
-            # Paused processes answer probes late, so the alarms about probes have a cause.
-            allowed += (BUSY_MACHINE, "swim::alarm")
-        for process in self.processes:
-            for line in process.log().splitlines():
-                assert any(text in line for text in allowed), f"{process} has printed: {line}"
+        process.assert_quiet(self.processes, *allowed)
+
+
+def use_key_files(lab: Lab) -> None:
+    for host in lab.hosts:
+        (host.folder / "keys").touch(0o600)
+        (host.folder / "keys").write_text(host.variables.pop("GOSSIP_KEY") + "\n")
+        host.variables["GOSSIP_KEY_FILE"] = "keys"
+
+
+def shorten_ready_timeout(lab: Lab) -> int:
+    """Returns the `ready_timeout` of the workers that start from now on, in seconds."""
+    if lab.is_full:
+        return 10
+    lab.settings = ["ready_timeout_ms", "2000"]
+    return 2
+
+
+def assert_waiting(workers: list[Process]) -> None:
+    eventually("the log names min_hosts", lambda: all("min_hosts" in it.log() or it.has_line() for it in workers))
+    assert not [worker.report() for worker in workers if worker.has_line()]
 
 
 def ready(workers: list[Process], first_map: Map) -> list[Process]:
@@ -238,31 +178,25 @@ def refused(worker: Process, status: str, *texts: str) -> None:
     """Its `gossip_connect` must fail with this status, and these texts in the message."""
     report = worker.report()
     assert report.get("status", "").endswith(status) and all(text in report["error"] for text in texts), report
-    worker.process.wait(DEADLINE)
+    worker.wait()
 
 
 def stop(workers: Iterable[Process], may_be_lost: bool = False) -> None:
     """The workers leave together. `may_be_lost` is what at least one of them, or else none, must report."""
     workers = list(workers)
     for worker in workers:
-        assert worker.process.stdin
-        worker.process.stdin.close()
+        worker.close_input()
         worker.host.workers.remove(worker)
     reports = [worker.report() for worker in workers]
     assert any(report["may_be_lost"] for report in reports) == may_be_lost, reports
     assert not any(report["gaps"] for report in reports), reports
-    assert all(worker.process.wait(DEADLINE) == 0 for worker in workers)
+    for worker in workers:
+        worker.finish()
 
 
 def kill(processes: Iterable[Process]) -> None:
-    """All of them are frozen first, so that none reacts to the end of another."""
     processes = list(processes)
-    for number in (signal.SIGSTOP, signal.SIGKILL):
-        for each in processes:
-            each.process.send_signal(number)
+    process.kill_together(processes)
     for each in processes:
-        each.process.wait()
-        for pipe in filter(None, (each.process.stdin, each.process.stdout)):
-            pipe.close()
         if each in each.host.workers:
             each.host.workers.remove(each)

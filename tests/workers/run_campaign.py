@@ -19,18 +19,18 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("bench", "tests/compat")]
+sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("tests", "tests/compat")]
 
 from campaign import plans
 from campaign.plans import Deployment
 from campaign.play import Play
 from campaign.servers import Programs
 from campaign.summary import Result, figures
-from compiling import compile_program, link_library
-from faults import hosts
-from history import TARGET
-from lab import use_own_names
 from release_build import released_library
+from rig import namespaces
+from rig.compiling import compile_c, link_flags
+from rig.network import own_names
+from rig.paths import TARGET
 
 # Between them, they have both kinds of plan, packet loss, a large map and hosts with the last release.
 FIXED_SEEDS = [9, 26, 27, 32]
@@ -76,20 +76,20 @@ def choose(options: argparse.Namespace) -> list[Deployment]:
 
 def build(options: argparse.Namespace, folder: Path, needs_release: bool) -> Programs:
     shutil.rmtree(folder, ignore_errors=True)
-    link_library(options.library.resolve() / "libgossip.so", folder)
+    library = link_flags(folder, options.library.resolve() / "libgossip.so")
     if needs_release:
-        link_library(released_library(), folder / "released")
-    worker = compile_program(Path(__file__).with_name("campaign") / "worker.c", folder)
+        link_flags(folder / "released", released_library())
+    worker = compile_c(Path(__file__).with_name("campaign") / "worker.c", folder / "worker", *library)
     return Programs(worker, folder / "released", options.log_level)
 
 
 def play_here(request: Path) -> None:
     """Plays the run that this file describes, in namespaces of its own, and replaces the file with the result."""
-    hosts.enter()
-    use_own_names()
+    namespaces.own_processes()
     os.nice(NICENESS)
     deployment, programs = pickle.loads(request.read_bytes())
-    request.write_bytes(pickle.dumps(Play(deployment, programs, request.with_suffix(".log")).run()))
+    with namespaces.own_network(), own_names():
+        request.write_bytes(pickle.dumps(Play(deployment, programs, request.with_suffix(".log")).run()))
 
 
 def play_apart(deployment: Deployment, programs: Programs, folder: Path) -> Result:
@@ -112,11 +112,13 @@ def main() -> int:
         return 0
     options = parse()
     deployments = choose(options)
-    if os.geteuid() != 0 or not all(map(shutil.which, hosts.TOOLS)):
-        print(f"SKIPPED campaign: needs root, {', '.join(hosts.TOOLS.values())}")
+    if lack := namespaces.lacks() or (not shutil.which("nft") and "nft (nftables in Debian)"):
+        print(f"SKIPPED campaign: needs {lack}")
         return 0
     folder = options.out.resolve()
     programs = build(options, folder / "programs", any(it.is_mixed or it.released_hosts for it in deployments))
+    # The runs must end with this process.
+    namespaces.own_processes()
     with ThreadPoolExecutor(options.at_once) as threads:
         results = list(threads.map(lambda deployment: play_apart(deployment, programs, folder), deployments))
     failed = sum(not result.is_right for result in results)

@@ -118,7 +118,7 @@ class Play:
     def _add_ballast(self) -> bool:
         count, serving = self._deployment.ballast, self._cluster.serving
         if count:
-            serving[0].send("ballast", count)
+            serving[0].tell("ballast", count)
             if not self.wait(120, lambda: all(self._checks.observed(it).state["ballast"] == count for it in serving)):
                 self._timeline.fault("a write doesn't spread", "the large entries")
                 return False
@@ -132,7 +132,7 @@ class Play:
         self._checks.calm = (now() + REPORTED_WITHIN, now() + REPORTED_WITHIN + 10)
         self.wait(REPORTED_WITHIN + 10)
         self._checks.check_publications()
-        processes = [f"/proc/{it.process.pid}" for it in self._cluster.serving]
+        processes = [f"/proc/{it.pid}" for it in self._cluster.serving]
         used = {
             "file descriptors": max(len(os.listdir(f"{it}/fd")) for it in processes),
             "threads": max(len(os.listdir(f"{it}/task")) for it in processes),

@@ -42,7 +42,7 @@ class Operator:
         """Starts a script that rotates the key when it is ready, unless one is running."""
         if self._rotation is None:
             script = Worker(host, is_script=True)
-            script.send("rotate", key)
+            script.tell("rotate", key)
             script.end()
             self._rotation = Rotation(script, keys_before=keys_of(host))
 

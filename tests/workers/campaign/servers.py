@@ -5,15 +5,17 @@ from __future__ import annotations
 import os
 import re
 import signal
-import subprocess
+import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from lab import KEY, SCRATCH
+from lab import KEY
+from rig.namespaces import SCRATCH
+from rig.process import Process
 
-from .network import Interface, Network
+from .network import Interface, Lan
 from .plans import Deployment
 from .timeline import EPOCH, LONG_AGO, Timeline, now
 
@@ -26,7 +28,7 @@ class Programs:
     log_level: int
 
 
-class Worker:
+class Worker(Process):
     """A worker or a script."""
 
     def __init__(self, host: Host, is_script: bool = False) -> None:
@@ -40,43 +42,43 @@ class Worker:
         self.is_frozen = False
         self.thaws = LONG_AGO
         self.is_ending = False
-        self.process = subprocess.Popen(
-            [*host.interface.enter(), cluster.programs.worker, self.id, *["script"] * is_script],
+        super().__init__(
+            *host.interface.namespace.inside(cluster.programs.worker, self.id, *["script"] * is_script),
             env=host.variables(),
-            stdin=subprocess.PIPE,
             stdout=cluster.timeline.file,
-            bufsize=0,
+            stderr=sys.stderr,
             # With autogroups, the scheduler divides the CPU time among sessions before it looks at nice values (sched(7)).
-            start_new_session=True,
+            own_session=True,
         )
         cluster.everyone[self.id] = self
         host.processes.append(self)
 
-    def send(self, command: str, argument: object = "-") -> None:
-        assert self.process.stdin
+    def tell(self, command: str, argument: object = "-") -> None:
         # The server notices a process that has ended by itself.
         with suppress(BrokenPipeError):
-            self.process.stdin.write(f"{command} {argument}\n".encode())
+            self.send(f"{command} {argument}")
 
     def end(self) -> None:
         """It leaves after its last command."""
-        assert self.process.stdin
         self.is_ending = True
-        self.process.stdin.close()
+        self.close_input()
 
-    def freeze(self, seconds: float) -> None:
-        self.process.send_signal(signal.SIGSTOP)
+    def freeze_for(self, seconds: float) -> None:
+        self.freeze()
         self.is_frozen, self.thaws = True, now() + seconds
+
+    def remove(self) -> None:
+        self.end()
+        self.close()
+        self.host.processes.remove(self)
 
 
 def kill(workers: Iterable[Worker]) -> None:
     workers = list(workers)
     for worker in workers:
-        worker.process.kill()
+        worker.signal(signal.SIGKILL)
     for worker in workers:
-        worker.process.wait()
-        worker.end()
-        worker.host.processes.remove(worker)
+        worker.remove()
 
 
 class Host:
@@ -130,20 +132,23 @@ class Host:
         return self.interface.reaches(other.interface)
 
     def seed_port_holders(self) -> list[Worker]:
-        pids = re.findall(r"pid=(\d+)", self.interface.run("ss", "-Hnlup", "sport = :7946")) if self.workers else []
-        return [it for it in self.workers if str(it.process.pid) in pids]
+        pids = (
+            re.findall(r"pid=(\d+)", self.interface.namespace.run("ss", "-Hnlup", "sport = :7946"))
+            if self.workers
+            else []
+        )
+        return [it for it in self.workers if str(it.pid) in pids]
 
     def supervise(self) -> None:
         for worker in list(self.processes):
-            status = worker.process.poll()
+            status = worker.status()
             if status is not None:
-                worker.end()
-                self.processes.remove(worker)
+                worker.remove()
                 # With 1, the worker has reported its error.
                 if status not in (0, 1):
                     self.cluster.timeline.fault("a worker has crashed", f"{worker.id} has ended with {status}")
             elif worker.is_frozen and now() > worker.thaws:
-                worker.process.send_signal(signal.SIGCONT)
+                worker.resume()
                 worker.is_frozen = False
         for _ in range(self.wanted - sum(not it.is_script for it in self.processes)):
             Worker(self)
@@ -155,7 +160,7 @@ class Cluster:
         self.min_hosts = deployment.min_hosts or deployment.majority
         # All processes of the run, by their ids.
         self.everyone: dict[str, Worker] = {}
-        interfaces = Network(deployment.hosts, deployment.is_cloud).interfaces
+        interfaces = Lan(deployment.hosts, deployment.is_cloud).interfaces
         first_released = deployment.hosts - deployment.released_hosts
         self.hosts = [Host(self, it, number >= first_released) for number, it in enumerate(interfaces)]
 

@@ -76,17 +76,17 @@ class Steps:
 
     def freeze(self, host: Host, seconds: float = 8) -> None:
         for worker in host.workers[:1]:
-            worker.freeze(seconds)
+            worker.freeze_for(seconds)
 
     def freeze_seed_port(self, host: Host, seconds: float = 8) -> None:
         if host.workers and not self._clock.wait(10, lambda: bool(host.seed_port_holders())):
             self._cluster.timeline.fault("no worker has the seed port", host.name)
         for worker in host.seed_port_holders():
-            worker.freeze(seconds)
+            worker.freeze_for(seconds)
 
     def freeze_all(self, host: Host, seconds: float = 8) -> None:
         for worker in host.workers:
-            worker.freeze(seconds)
+            worker.freeze_for(seconds)
 
     def cron(self, host: Host) -> None:
         """A script writes one entry."""

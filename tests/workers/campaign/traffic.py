@@ -22,15 +22,15 @@ class Traffic:
         self._polled: dict[Worker, float] = {}
 
     def put(self, worker: Worker) -> None:
-        worker.send("put", next(self._keys))
+        worker.tell("put", next(self._keys))
 
     def tick(self, seconds: float) -> None:
         serving = self._cluster.serving
         for worker in serving:
             if now() > self._polled.setdefault(worker, now()) + POLL:
                 self._polled[worker] = now()
-                worker.send("state")
+                worker.tell("state")
         if serving and self._rng.random() < REQUESTS_PER_SECOND * seconds:
             command = self._rng.choice(["put", "put", "delete", "call", "call", "publish"])
             argument = next(self._keys) if command in ("put", "delete") else next(self._numbers)
-            self._rng.choice(serving).send(command, argument)
+            self._rng.choice(serving).tell(command, argument)

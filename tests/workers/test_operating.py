@@ -1,12 +1,23 @@
 """Networks, keys, diagnoses, the last release, and the program of the manual."""
 
 import base64
+import signal
 import sys
 
-from lab import KEY, SCRATCH, Lab, kill, ready, refused, stop, wait_until
-from release_build import released_package
-
-MAP = {"flag": "on"}
+from lab import (
+    KEY,
+    MAP,
+    Lab,
+    kill,
+    ready,
+    refused,
+    stop,
+    use_key_files,
+)
+from rig.namespaces import SCRATCH
+from rig.paths import ROOT
+from rig.sandbox import Sandbox
+from rig.waiting import eventually
 
 RELEASED_NODE = """
 import os, gossip
@@ -22,14 +33,7 @@ with gossip.Gossip(gossip.Config(name="released")) as node:
 """
 
 
-def use_key_files(lab: Lab) -> None:
-    for host in lab.hosts:
-        (host.folder / "keys").touch(0o600)
-        (host.folder / "keys").write_text(host.variables.pop("GOSSIP_KEY") + "\n")
-        host.variables["GOSSIP_KEY_FILE"] = "keys"
-
-
-def hosts_with_only_ipv6(lab: Lab) -> None:
+def test_hosts_with_only_ipv6(lab: Lab) -> None:
     hosts = lab.make(is_ipv6=True, GOSSIP_MIN_HOSTS="2")
     client = ready(lab.start(*hosts), {})[0]
     client.do("put flag on")
@@ -44,7 +48,7 @@ def hosts_with_only_ipv6(lab: Lab) -> None:
     assert client.do(f"doctor {hosts[1].address}")["is_healthy"], client.latest
 
 
-def doctor_at_the_seed_port(lab: Lab) -> None:
+def test_doctor_at_the_seed_port(lab: Lab) -> None:
     first, second = lab.make(2)
     client = ready(lab.start(first, second), {})[0]
     lab.expect_one_pool()
@@ -58,7 +62,7 @@ def doctor_at_the_seed_port(lab: Lab) -> None:
     assert not diagnosis["is_healthy"] and "udp_blocked" in diagnosis["text"], diagnosis
 
 
-def a_key_rotation_with_a_file_for_each_host(lab: Lab) -> None:
+def test_a_key_rotation_with_a_file_for_each_host(lab: Lab) -> None:
     hosts = lab.make(GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
     use_key_files(lab)
     client = ready(lab.start(*hosts), {})[0]
@@ -79,7 +83,7 @@ def a_key_rotation_with_a_file_for_each_host(lab: Lab) -> None:
     refused(hosts[0].worker(GOSSIP_KEY_FILE="", GOSSIP_KEY=KEY), "ADDR_IN_USE", "keys")
 
 
-def nodes_and_commands_of_the_last_release(lab: Lab) -> None:
+def test_nodes_and_commands_of_the_last_release(lab: Lab, released_package: str) -> None:
     *hosts, other = lab.make(others=1, GOSSIP_MIN_HOSTS="2")
     use_key_files(lab)
     ready(lab.start(*hosts), {})[0].do("put flag on")
@@ -87,22 +91,22 @@ def nodes_and_commands_of_the_last_release(lab: Lab) -> None:
     # The seed ports pass to other workers.
     stop(host.seed_holder() for host in hosts)
     del other.variables["GOSSIP_MIN_HOSTS"]
-    other.variables["PYTHONPATH"] = str(released_package())
-    other.spawn(sys.executable, "-c", RELEASED_NODE).output()
+    other.variables["PYTHONPATH"] = released_package
+    other.spawn(sys.executable, "-c", RELEASED_NODE).finish()
     lab.expect_one_pool(map={"flag": "off"})
 
     command, pool, control = (sys.executable, "-m", "gossip"), "1,label=shop", other.folder / "control"
-    other.spawn(*command, "doctor", "--as", pool, "--key-file", "keys", f"{hosts[0].address}:7946").output()
+    other.spawn(*command, "doctor", "--as", pool, "--key-file", "keys", f"{hosts[0].address}:7946").finish()
     agent = other.spawn(*command, "agent", "--pool", pool, "--control", str(control))
     lab.expect(members=len(lab.workers) + 1)
-    wait_until("the agent has its control socket", control.exists)
-    assert other.spawn(*command, "call", "--agent", str(control), "price", "tea").output().strip() == "3.50"
-    agent.process.terminate()
-    agent.output()
+    eventually("the agent has its control socket", control.exists)
+    assert other.spawn(*command, "call", "--agent", str(control), "price", "tea").finish().strip() == "3.50"
+    agent.signal(signal.SIGTERM)
+    agent.finish()
     lab.expect_one_pool(deaths=0)
 
 
-def mistakes_in_the_environment(lab: Lab) -> None:
+def test_mistakes_in_the_environment(lab: Lab) -> None:
     host, _ = lab.make(2)
     refused(host.worker(GOSSIP_KEY=""), "CONFIG", "GOSSIP_KEY")
     host.variables["GOSSIP_SEDS"] = host.variables.pop("GOSSIP_SEEDS")
@@ -114,29 +118,22 @@ def mistakes_in_the_environment(lab: Lab) -> None:
     assert "GOSSIP_SEDS" in warning and "GOSSIP_SEEDS" in warning, warning
 
 
-def the_program_of_the_manual(lab: Lab) -> None:
-    assert len((SCRATCH / "shop.c").read_text().splitlines()) <= 25
+def test_the_program_of_the_manual(lab: Lab, sandbox: Sandbox) -> None:
+    text = (ROOT / "docs/workers.md").read_text().split("```c\n")[1].split("```")[0]
+    assert len(text.splitlines()) <= 25
+    (source := SCRATCH / "shop.c").write_text(text)
+    program = sandbox.build(source)
     [host] = lab.make(1)
     host.variables = {}
-    copies = [host.spawn(str(SCRATCH / "shop")) for _ in range(2)]
+    copies = [host.spawn(str(program)) for _ in range(2)]
 
     def have_called_each_other() -> bool:
         for copy in copies:
             copy.send("")
-        return all(f"-{server.process.pid}-" in caller.log() for caller, server in (copies, copies[::-1]))
+        return all(f"-{server.pid}-" in caller.log() for caller, server in (copies, copies[::-1]))
 
-    wait_until("each copy has answered the other", have_called_each_other)
+    eventually("each copy has answered the other", have_called_each_other)
     for copy in copies:
-        copy.output()
+        copy.finish()
     lab.assert_quiet("answered by")
     ready([host.worker(GOSSIP_MAP_FILE="shop.map")], {"open": "yes"})
-
-
-TRIALS = [
-    hosts_with_only_ipv6,
-    doctor_at_the_seed_port,
-    a_key_rotation_with_a_file_for_each_host,
-    nodes_and_commands_of_the_last_release,
-    mistakes_in_the_environment,
-    the_program_of_the_manual,
-]

@@ -5,9 +5,17 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from lab import Host, Lab, Process, kill, ready, stop, wait_until
+from lab import (
+    MAP,
+    Host,
+    Lab,
+    Process,
+    kill,
+    ready,
+    stop,
+)
+from rig.waiting import eventually
 
-MAP = {"flag": "on"}
 # This hint is true while a host has no workers.
 HOST_HAS_STOPPED = "check that the seed is running"
 
@@ -33,7 +41,7 @@ class Traffic:
         ready(workers, MAP)
         first = self.rounds + 1
         self.owed |= dict.fromkeys(workers, first)
-        wait_until("the client continues", lambda: self.rounds > first)
+        eventually("the client continues", lambda: self.rounds > first)
 
     def errors(self) -> list[str]:
         return [error for error in self.calls if error]
@@ -58,10 +66,10 @@ def under_traffic(lab: Lab) -> Iterator[tuple[list[Host], Traffic]]:
     lab.expect_one_pool(map=MAP, last=traffic.rounds, gaps=0)
     for worker in lab.processes:
         assert worker.latest["first"] <= traffic.owed.get(worker, 1), f"{worker} has missed publications"
-    lab.figures.append(f"{len(traffic.errors())} of {len(traffic.calls)} calls failed; {traffic.rounds} publications")
+    print(f"{len(traffic.errors())} of {len(traffic.calls)} calls failed; {traffic.rounds} publications")
 
 
-def kills_of_the_lowest_port(lab: Lab) -> None:
+def test_kills_of_the_lowest_port(lab: Lab) -> None:
     lab.size = 8
     killed = []
     with under_traffic(lab) as (hosts, traffic):
@@ -81,7 +89,7 @@ def kills_of_the_lowest_port(lab: Lab) -> None:
     lab.assert_quiet(HOST_HAS_STOPPED, *failed_calls)
 
 
-def recycling_reloading_and_scaling_down(lab: Lab) -> None:
+def test_recycling_reloading_and_scaling_down(lab: Lab) -> None:
     with under_traffic(lab) as (hosts, traffic):
         for host in hosts * (5 if lab.is_full else 1):
             stop(host.workers[:1])
@@ -103,7 +111,7 @@ def recycling_reloading_and_scaling_down(lab: Lab) -> None:
     lab.assert_quiet(HOST_HAS_STOPPED)
 
 
-def overlapping_reloads_without_a_file(lab: Lab) -> None:
+def test_overlapping_reloads_without_a_file(lab: Lab) -> None:
     """The second reload finds the map only on the high ports."""
     [host] = lab.make(1)
     ready(lab.start(host), {})[0].do("put flag on")
@@ -117,7 +125,7 @@ def overlapping_reloads_without_a_file(lab: Lab) -> None:
     stop(lab.workers, may_be_lost=True)
 
 
-def a_clean_stop_after_kills(lab: Lab) -> None:
+def test_a_clean_stop_after_kills(lab: Lab) -> None:
     """The last worker has no reason to suspect the network."""
     hosts = lab.make(GOSSIP_MAP_FILE="shop.map")
     ready(lab.start(*hosts), {})
@@ -128,14 +136,6 @@ def a_clean_stop_after_kills(lab: Lab) -> None:
     lab.expect_one_pool()
     [last] = lab.workers
     attempts = last.state()["rejoins_failed"]
-    wait_until("it has tried its seeds again", lambda: last.state()["rejoins_failed"] >= attempts + 4)
+    eventually("it has tried its seeds again", lambda: last.state()["rejoins_failed"] >= attempts + 4)
     stop([last])
     lab.assert_quiet(HOST_HAS_STOPPED)
-
-
-TRIALS = [
-    kills_of_the_lowest_port,
-    recycling_reloading_and_scaling_down,
-    overlapping_reloads_without_a_file,
-    a_clean_stop_after_kills,
-]

@@ -3,7 +3,16 @@
 import signal
 import time
 
-from lab import DEADLINE, Host, Lab, Process, kill, ready, stop, wait_until
+from lab import (
+    Host,
+    Lab,
+    Process,
+    kill,
+    ready,
+    stop,
+)
+from rig.process import is_frozen
+from rig.waiting import eventually
 
 
 def temporary_files(host: Host) -> int:
@@ -22,18 +31,18 @@ def interrupt_save(lab: Lab, number: signal.Signals) -> tuple[Host, Process]:
     return host, saver
 
 
-def a_saver_is_killed_during_a_save(lab: Lab) -> None:
+def test_a_saver_is_killed_during_a_save(lab: Lab) -> None:
     host, saver = interrupt_save(lab, signal.SIGKILL)
-    assert saver.process.wait(DEADLINE) == -signal.SIGKILL
+    assert saver.wait() == -signal.SIGKILL
     host.await_saved("second")
-    wait_until("its temporary file is removed", lambda: not temporary_files(host))
+    eventually("its temporary file is removed", lambda: not temporary_files(host))
     kill(lab.workers)
     ready(lab.start(host), {"flag": "second", "old": "x"})
 
 
-def all_are_killed_during_a_save(lab: Lab) -> None:
+def test_all_are_killed_during_a_save(lab: Lab) -> None:
     host, saver = interrupt_save(lab, signal.SIGSTOP)
-    wait_until("the saver is frozen", saver.is_frozen)
+    eventually("the saver is frozen", lambda: temporary_files(host) and is_frozen(saver.pid))
     kill(lab.workers)
     assert temporary_files(host)
     ready(lab.start(host), {"flag": "second", "old": "x"})[0].do("put flag third")
@@ -42,25 +51,25 @@ def all_are_killed_during_a_save(lab: Lab) -> None:
     host.script({"flag": "third", "old": "x"})
 
 
-def a_saver_is_frozen_during_a_save(lab: Lab) -> None:
+def test_a_saver_is_frozen_during_a_save(lab: Lab) -> None:
     """When it continues, only the file has the later changes. Its old snapshot must not replace them."""
     host, saver = interrupt_save(lab, signal.SIGSTOP)
-    wait_until("the saver is frozen", saver.is_frozen)
+    eventually("the saver is frozen", lambda: temporary_files(host) and is_frozen(saver.pid))
     begun = time.monotonic()
     # Members send no changes to a dead one, so the saver will find none in its sockets.
     others = host.workers[1:]
-    wait_until("it is declared dead", lambda: all(worker.state()["deaths"] for worker in others))
+    eventually("it is declared dead", lambda: all(worker.state()["deaths"] for worker in others))
     others[0].do("delete old")
     others[0].do("put flag third")
     host.await_saved("third")
-    lab.figures.append(f"another worker saved after {time.monotonic() - begun:.1f} s")
+    print(f"another worker saved after {time.monotonic() - begun:.1f} s")
     kill(others)
     saver.resume()
-    saver.output()
+    saver.finish()
     host.script({"flag": "third"})
 
 
-def scripts_and_generations_that_never_meet(lab: Lab) -> None:
+def test_scripts_and_generations_that_never_meet(lab: Lab) -> None:
     [host] = lab.make(1)
     host.variables = {"GOSSIP_MAP_FILE": "shop.map"}
     host.script({}, "put flag on", "put old x")
@@ -81,7 +90,7 @@ def scripts_and_generations_that_never_meet(lab: Lab) -> None:
     lab.assert_quiet()
 
 
-def eight_workers_write_as_much_as_one(lab: Lab) -> None:
+def test_eight_workers_write_as_much_as_one(lab: Lab) -> None:
     """Two hosts of one pool save the same changes."""
     one, eight = lab.make(2, GOSSIP_MAP_FILE="shop.map")
     ready([one.worker(), *(eight.worker() for _ in range(8))], {})
@@ -91,15 +100,6 @@ def eight_workers_write_as_much_as_one(lab: Lab) -> None:
         # The rate of the writes.
         time.sleep(0.05)
     few, many = (sum(worker.state()["synced_bytes"] for worker in host.workers) for host in lab.hosts)
-    lab.figures.append(f"{many} against {few} bytes")
-    assert 0 < few / 2 < many < few * 2, lab.figures
+    print(f"{many} against {few} bytes")
+    assert 0 < few / 2 < many < few * 2, (few, many)
     lab.assert_quiet()
-
-
-TRIALS = [
-    a_saver_is_frozen_during_a_save,
-    a_saver_is_killed_during_a_save,
-    all_are_killed_during_a_save,
-    scripts_and_generations_that_never_meet,
-    eight_workers_write_as_much_as_one,
-]

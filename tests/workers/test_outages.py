@@ -4,18 +4,28 @@ import resource
 from collections.abc import Callable
 from pathlib import Path
 
-from lab import Host, Lab, kill, ready, refused, stop, wait_until
-from starting import assert_waiting, shorten_ready_timeout
+import pytest
+from lab import (
+    MAP,
+    Host,
+    Lab,
+    assert_waiting,
+    kill,
+    ready,
+    refused,
+    shorten_ready_timeout,
+    stop,
+)
+from rig.waiting import eventually
 
-MAP = {"flag": "on"}
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 def await_mark(host: Host) -> None:
-    wait_until("the host has its mark", lambda: BOOT_ID.read_bytes() in (host.folder / "shop.map.last").read_bytes())
+    eventually("the host has its mark", lambda: BOOT_ID.read_bytes() in (host.folder / "shop.map.last").read_bytes())
 
 
-def the_last_host_reloads(lab: Lab) -> None:
+def test_the_last_host_reloads(lab: Lab) -> None:
     last, other = lab.make(2, GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
     ready(lab.start(last, other), {})
     stop(other.workers)
@@ -27,7 +37,7 @@ def the_last_host_reloads(lab: Lab) -> None:
     refused(other.worker(timeout=2), "TIMEOUT", "min_hosts")
 
 
-def the_mark_of_the_last_host_ends(lab: Lab) -> None:
+def test_the_mark_of_the_last_host_ends(lab: Lab) -> None:
     def reboot(file: Path, _: bytes) -> None:
         note = file.with_name("shop.map.last")
         note.write_bytes(note.read_bytes().replace(BOOT_ID.read_bytes()[:8], b"00000000"))
@@ -35,9 +45,9 @@ def the_mark_of_the_last_host_ends(lab: Lab) -> None:
     def fail_to_save(file: Path, _: bytes) -> None:
         [host] = [host for host in lab.hosts if host.folder == file.parent]
         [worker] = ready([host.worker()], MAP)
-        resource.prlimit(worker.process.pid, resource.RLIMIT_FSIZE, (file.stat().st_size + 100,) * 2)
+        resource.prlimit(worker.pid, resource.RLIMIT_FSIZE, (file.stat().st_size + 100,) * 2)
         worker.do(f"put large {'x' * 120}")
-        wait_until(
+        eventually(
             "the mark has ended", lambda: BOOT_ID.read_bytes() not in file.with_name("shop.map.last").read_bytes()
         )
         kill([worker])
@@ -64,7 +74,8 @@ def the_mark_of_the_last_host_ends(lab: Lab) -> None:
             refused(worker, "TIMEOUT", "min_hosts")
 
 
-def a_host_boots_before_its_network(lab: Lab, other_network: str = "") -> None:
+@pytest.mark.parametrize("other_network", ["", "172.17.0.1/16"], ids=["without any", "with only its second one"])
+def test_a_host_boots_before_its_network(lab: Lab, other_network: str) -> None:
     early, other = lab.make(2, GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
     network = early.run("ip", "-4", "-brief", "address", "show", "dev", "eth0").split()[2]
     early.run("ip", "address", "flush", "dev", "eth0")
@@ -83,29 +94,16 @@ def a_host_boots_before_its_network(lab: Lab, other_network: str = "") -> None:
     assert not any(text in worker.log() for worker in waiting for text in ("claim", "declared this node dead"))
 
 
-def a_host_boots_with_only_its_second_network(lab: Lab) -> None:
-    a_host_boots_before_its_network(lab, "172.17.0.1/16")
-
-
-def a_seed_host_crashes(lab: Lab) -> None:
+def test_a_seed_host_crashes(lab: Lab) -> None:
     lab.size = 2
     first, crashed = lab.make(2)
     ready(lab.start(first, crashed), {})
     lab.expect_one_pool()
     kill(crashed.workers)
     old = list(first.workers)
-    wait_until("the host is named", lambda: all(f"host={crashed.address} " in worker.log() for worker in old))
+    eventually("the host is named", lambda: all(f"host={crashed.address} " in worker.log() for worker in old))
     ready(lab.start(first), {})
     stop(old)
     lab.expect(members_lost=lab.size)
     ready([crashed.worker()], {})
     lab.expect_one_pool()
-
-
-TRIALS: list[Callable[[Lab], None]] = [
-    a_seed_host_crashes,
-    the_last_host_reloads,
-    the_mark_of_the_last_host_ends,
-    a_host_boots_before_its_network,
-    a_host_boots_with_only_its_second_network,
-]

@@ -3,25 +3,21 @@
 import random
 import time
 
-from lab import NAMES, Host, Lab, Process, kill, ready, refused, stop, wait_until
-
-MAP = {"flag": "on"}
-
-
-def shorten_ready_timeout(lab: Lab) -> int:
-    """Returns the `ready_timeout` of the workers that start from now on, in seconds."""
-    if lab.is_full:
-        return 10
-    lab.settings = ["ready_timeout_ms", "2000"]
-    return 2
-
-
-def assert_waiting(workers: list[Process]) -> None:
-    wait_until("the log names min_hosts", lambda: all("min_hosts" in it.log() or it.has_reported() for it in workers))
-    assert not [worker.report() for worker in workers if worker.has_reported()]
+from lab import (
+    MAP,
+    Host,
+    Lab,
+    assert_waiting,
+    kill,
+    ready,
+    refused,
+    shorten_ready_timeout,
+    stop,
+)
+from rig.network import register_names
 
 
-def an_outdated_host_starts_first(lab: Lab) -> None:
+def test_an_outdated_host_starts_first(lab: Lab) -> None:
     outdated, second, third, laptop = lab.make(others=1, GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
     ready(lab.start(outdated, second, third), {})
     outdated.script({}, "put flag on", "put old x")
@@ -48,15 +44,15 @@ def an_outdated_host_starts_first(lab: Lab) -> None:
     ready([outdated.worker()], {"flag": "disabled"})
 
 
-def the_other_hosts_are_down(lab: Lab) -> None:
+def test_the_other_hosts_are_down(lab: Lab) -> None:
     """One of them refuses connections, and one is silent."""
     first, second, silent = lab.make()
-    silent.fall_silent()
+    silent.namespace.cut_off()
     timeout, begun = shorten_ready_timeout(lab), time.monotonic()
     ready(lab.start(first), {})[0].do("put flag on")
     waited = time.monotonic() - begun
     assert waited >= timeout
-    lab.figures.append(f"ready after {waited:.1f} s, with a ready_timeout of {timeout} s")
+    print(f"ready after {waited:.1f} s, with a ready_timeout of {timeout} s")
     lab.expect_one_pool(map=MAP)
     lab.settings = []
     silent.namespace.mend()
@@ -64,7 +60,7 @@ def the_other_hosts_are_down(lab: Lab) -> None:
     lab.expect_one_pool()
 
 
-def a_frozen_seed_port_on_this_host(lab: Lab) -> None:
+def test_a_frozen_seed_port_on_this_host(lab: Lab) -> None:
     [host] = lab.make(1)
     ready(lab.start(host), {})[0].do("put flag on")
     lab.expect_one_pool(map=MAP)
@@ -75,7 +71,7 @@ def a_frozen_seed_port_on_this_host(lab: Lab) -> None:
     lab.expect_one_pool(map={"flag": "off"})
 
 
-def a_source_behind_a_slow_link(lab: Lab) -> None:
+def test_a_source_behind_a_slow_link(lab: Lab) -> None:
     """The new worker has the map of a ready neighbour at once. The other host needs 3 s for its first large response."""
     near, far = lab.make(2, GOSSIP_MAP_FILE="shop.map")
     # Each host becomes ready by itself, and the ready worker doesn't look for the other host.
@@ -92,11 +88,11 @@ def a_source_behind_a_slow_link(lab: Lab) -> None:
     frozen.freeze()
     begun = time.monotonic()
     found = near.worker().report()["map"]
-    lab.figures.append(f"ready after {time.monotonic() - begun:.1f} s")
+    print(f"ready after {time.monotonic() - begun:.1f} s")
     assert len(found) == len(entries | MAP), f"the new worker has started with {len(found)} entries"
 
 
-def two_applications(lab: Lab) -> None:
+def test_two_applications(lab: Lab) -> None:
     [host] = lab.make(1, GOSSIP_MAP_FILE="shop.map")
     host.script({}, "put flag on")
     saver = ready([host.worker()], MAP)
@@ -111,13 +107,11 @@ def two_applications(lab: Lab) -> None:
     lab.expect_one_pool(map=MAP)
 
 
-def a_headless_service(lab: Lab) -> None:
+def test_a_headless_service(lab: Lab) -> None:
     """The seed is a name for all pods, ready or not. Each new pod has a new address, and no file."""
 
     def register(pods: list[Host]) -> None:
-        # One write of a fixed length, so that no lookup finds the file empty.
-        with NAMES.open("r+") as names:
-            names.write("".join(f"{pod.address} shop.test\n" for pod in pods).ljust(200, "\n"))
+        register_names((pod.address, "shop.test") for pod in pods)
 
     pods = lab.make(6, GOSSIP_SEEDS="shop.test", GOSSIP_MIN_HOSTS="2")
     register(pods[:3])
@@ -128,7 +122,7 @@ def a_headless_service(lab: Lab) -> None:
         register(pods[oldest : oldest + 4])
         ready(new, MAP)
         stop(pods[oldest].workers)
-        pods[oldest].fall_silent()
+        pods[oldest].namespace.cut_off()
     lab.expect_one_pool(map=MAP, deaths=0)
 
     # A pod with a wrong seed never becomes ready, which halts the update.
@@ -141,13 +135,3 @@ def a_headless_service(lab: Lab) -> None:
     refused(wrong.worker(timeout=timeout), "TIMEOUT", "min_hosts")
     assert_waiting(waiting)
     assert "shpo.test" in waiting[0].log()
-
-
-TRIALS = [
-    an_outdated_host_starts_first,
-    the_other_hosts_are_down,
-    a_frozen_seed_port_on_this_host,
-    a_source_behind_a_slow_link,
-    two_applications,
-    a_headless_service,
-]

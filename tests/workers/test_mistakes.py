@@ -1,15 +1,25 @@
 """Each step of the checklist for production goes wrong, and a line in the log or the error must name the cause.
 
-Most of these lines follow seconds of waiting, so all mistakes run at the same time, each on two hosts of its own.
+Most of these lines follow seconds of waiting, so many mistakes run at the same time, each on two hosts of its own.
 """
 
 import base64
 import sys
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from lab import KEY, Host, Lab, Process, wait_until
+from lab import (
+    KEY,
+    Host,
+    Lab,
+    Process,
+    kill,
+)
+from rig.waiting import eventually
 
+# More pairs of workers would overload a small machine.
+AT_ONCE = 20
 OTHER_KEY = base64.b64encode(bytes(range(1, 33))).decode()
 OTHER_PROGRAM = """
 import socket, sys
@@ -112,21 +122,21 @@ MISTAKES = [
 
 def lines_of(workers: list[Process]) -> list[str]:
     for worker in workers:
-        if not worker.latest and worker.has_reported():
+        if not worker.latest and worker.has_line():
             worker.report()
     return [line for it in workers for line in (*it.log().splitlines(), it.latest.get("error", ""))]
 
 
 def await_line(mistake: Mistake, workers: list[Process]) -> None:
-    wait_until(f"a line explains: {mistake.name}", lambda: any(mistake.line in line for line in lines_of(workers)))
+    eventually(f"a line explains: {mistake.name}", lambda: any(mistake.line in line for line in lines_of(workers)))
     assert not any(KEY[:20] in line for line in lines_of(workers)), mistake.name
 
 
-def mistakes_in_the_checklist(lab: Lab) -> None:
+def test_mistakes_in_the_checklist(lab: Lab) -> None:
     await_lines(lab, MISTAKES)
 
 
-def only_the_seed_ports_are_open(lab: Lab) -> None:
+def test_only_the_seed_ports_are_open(lab: Lab) -> None:
     """The hosts keep suspecting each other, in an order that differs from pair to pair."""
     mistakes = [mistake for mistake in MISTAKES if mistake.name == "only the seed port is open"]
     await_lines(lab, mistakes * (30 if lab.is_full else 3))
@@ -134,13 +144,18 @@ def only_the_seed_ports_are_open(lab: Lab) -> None:
 
 def await_lines(lab: Lab, mistakes: list[Mistake]) -> None:
     hosts = lab.make(2 * len(mistakes), GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
-    started = []
+    started: deque[tuple[Mistake, list[Process]]] = deque()
+
+    def finish_oldest() -> None:
+        mistake, workers = started.popleft()
+        await_line(mistake, workers)
+        kill(workers)
+
     for mistake, wrong, right in zip(mistakes, hosts[::2], hosts[1::2], strict=True):
+        if len(started) == AT_ONCE:
+            finish_oldest()
         on_both(variables(GOSSIP_SEEDS="{},{}"))(wrong, right)
         mistake.make(wrong, right)
         started.append((mistake, [wrong.worker(mistake.application), right.worker()]))
-    for mistake, workers in started:
-        await_line(mistake, workers)
-
-
-TRIALS = [mistakes_in_the_checklist, only_the_seed_ports_are_open]
+    while started:
+        finish_oldest()

@@ -5,13 +5,20 @@ import shutil
 import sys
 import textwrap
 
-from history import ROOT
-from lab import DEADLINE, Host, Lab, kill, ready, stop, wait_until
-from operating import MAP, use_key_files
-from release_build import SOURCES, released_package
+from lab import (
+    MAP,
+    Host,
+    Lab,
+    kill,
+    ready,
+    stop,
+    use_key_files,
+)
+from rig.paths import ROOT
+from rig.waiting import eventually
 
 PAGE = (ROOT / "docs/operations.md").read_text()
-COMMAND = f'gossip() {{ PYTHONPATH="{ROOT / SOURCES}" "{sys.executable}" -m gossip "$@"; }}\n'
+COMMAND = f'gossip() {{ PYTHONPATH="{ROOT}/bindings/python/src" "{sys.executable}" -m gossip "$@"; }}\n'
 
 
 def blocks(heading: str) -> list[str]:
@@ -22,9 +29,7 @@ def blocks(heading: str) -> list[str]:
 def shell(host: Host, script: str, status: int = 0) -> str:
     """Returns the output and the errors."""
     process = host.spawn("sh", "-ec", COMMAND + script)
-    output = process.process.communicate(timeout=DEADLINE)[0] + process.log()
-    assert process.process.returncode == status, output
-    return output
+    return process.finish(status) + process.log()
 
 
 def follow_the_checklist(lab: Lab, others: int = 0) -> list[Host]:
@@ -40,14 +45,14 @@ def reload(lab: Lab, *hosts: Host) -> None:
     for host in hosts:
         stop(host.workers)
         ready(lab.start(host), MAP)
-    wait_until("all have met", lambda: all(each.state()["members"] == len(lab.workers) for each in lab.workers))
+    eventually("all have met", lambda: all(each.state()["members"] == len(lab.workers) for each in lab.workers))
 
 
 def keys(host: Host) -> list[str]:
     return (host.folder / "keys").read_text().split()
 
 
-def the_procedures_for_hosts(lab: Lab) -> None:
+def test_the_procedures_for_hosts(lab: Lab) -> None:
     first, second, dead, new = follow_the_checklist(lab, others=1)
     [look], [forget] = blocks("Monitor"), blocks("Retire a host")
     output = shell(first, look)
@@ -74,7 +79,7 @@ def the_procedures_for_hosts(lab: Lab) -> None:
     assert "warning" not in output and re.findall(r"(?m)^gossip_pool_hosts_missing.* (\d)", output) == ["0"] * lab.size
 
 
-def the_procedures_for_backups(lab: Lab) -> None:
+def test_the_procedures_for_backups(lab: Lab) -> None:
     hosts = follow_the_checklist(lab)
     while_running, while_stopped = blocks("Back up and restore")
     dump, load = while_running.splitlines()
@@ -95,16 +100,16 @@ def the_procedures_for_backups(lab: Lab) -> None:
     ready(lab.start(*hosts[:2]), MAP)
 
 
-def the_procedures_for_keys(lab: Lab) -> None:
+def test_the_procedures_for_keys(lab: Lab) -> None:
     first, second, third = hosts = follow_the_checklist(lab)
     [rotate], (create, install, rotate_held) = blocks("Rotate the key"), blocks("Replace a leaked key")
     old = keys(first)
 
     stop(third.workers)
     rotation = first.spawn("sh", "-ec", COMMAND + rotate)
-    wait_until("the rotation has begun", lambda: len(keys(second)) == 2)
+    eventually("the rotation has begun", lambda: len(keys(second)) == 2)
     ready(lab.start(third), MAP)
-    assert third.address not in rotation.output() and keys(first) == keys(second) == keys(third) != old
+    assert third.address not in rotation.finish() and keys(first) == keys(second) == keys(third) != old
 
     shell(first, create)
     for host in hosts[1:]:
@@ -124,23 +129,15 @@ def the_procedures_for_keys(lab: Lab) -> None:
     lab.expect_one_pool()
 
 
-def the_procedures_beside_the_last_release(lab: Lab) -> None:
+def test_the_procedures_beside_the_last_release(lab: Lab, released_package: str) -> None:
     first, second, _ = follow_the_checklist(lab)
     program = "import gossip, sys\nwith gossip.connect('shop'):\n print('{}', flush=True)\n sys.stdin.read()"
-    older = first.spawn(sys.executable, "-c", program, PYTHONPATH=str(released_package()))
+    older = first.spawn(sys.executable, "-c", program, PYTHONPATH=released_package)
     older.report()
 
     output = shell(first, blocks("Monitor")[0])
 
-    assert f"-{older.process.pid}-" in output and "warning" not in output, output
+    assert f"-{older.pid}-" in output and "warning" not in output, output
     assert len(re.findall("(?m)^gossip_pool_ready", output)) == lab.size, output
     assert f"all {len(lab.workers) + 2} members" in shell(second, blocks("Rotate the key")[0])
-    older.output()
-
-
-TRIALS = [
-    the_procedures_for_backups,
-    the_procedures_for_hosts,
-    the_procedures_for_keys,
-    the_procedures_beside_the_last_release,
-]
+    older.finish()
