@@ -2,18 +2,17 @@
 
 import socket
 
-from rig import (
+from rig.waiting import eventually
+from serving import (
     HOSTS,
     MODES,
     REQUEST,
     Server,
     Target,
-    Trial,
     failures,
     is_accept_queue_empty,
     response,
     targets,
-    wait_until,
 )
 
 QUESTION = b"\x01\x20\0\x01\0\0\0\0\0\0\x03web\x07example\0\0\x01\0\x01"
@@ -26,25 +25,25 @@ def burst_during_pause(target: Target, count: int) -> list[socket.socket]:
             clients.append(target.connect(REQUEST))
             # A client that finds the kernel's backlog full would wait for a second.
             if not target.is_plain and (number % 500 == 499 or number == count - 1):
-                wait_until("the port has taken the clients", is_accept_queue_empty)
+                eventually("the port has taken the clients", is_accept_queue_empty)
     return clients
 
 
 def expect_lost_client(target: Target) -> None:
-    wait_until("it is logged", lambda: target.is_plain or "that is not gossip begins with 0xfe" in target.server.log())
+    eventually("it is logged", lambda: target.is_plain or "that is not gossip begins with 0xfe" in target.server.log())
 
 
-def bursts_of_400_clients() -> None:
+def test_bursts_of_400_clients() -> None:
     for target in targets("slow", files=1024):
         assert failures([target.connect(REQUEST) for _ in range(400)]) == 0
 
 
-def a_pause_with_1500_clients() -> None:
+def test_a_pause_with_1500_clients() -> None:
     for target in targets():
         assert failures(burst_during_pause(target, 1500)) == 0
 
 
-def a_pause_with_1024_file_descriptors() -> None:
+def test_a_pause_with_1024_file_descriptors() -> None:
     for target in targets(files=1024):
         assert failures(burst_during_pause(target, 650)) == 0
 
@@ -55,7 +54,7 @@ def a_pause_with_1024_file_descriptors() -> None:
         assert "no file descriptor left" not in target.server.log()
 
 
-def idle_connections_of_a_load_balancer() -> None:
+def test_idle_connections_of_a_load_balancer() -> None:
     for mode in MODES:
         server = Server(mode, "greeting")
         clients = [Target(server, host).connect() for host in HOSTS * 100]
@@ -64,32 +63,32 @@ def idle_connections_of_a_load_balancer() -> None:
         for client in clients:
             client.sendall(REQUEST)
         assert failures(clients) == 0
-        server.stop()
+        server.finish()
 
 
-def checks_that_connect_and_close() -> None:
+def test_checks_that_connect_and_close() -> None:
     for target in targets():
         for _ in range(20):
             target.connect().close()
         assert failures([target.connect(REQUEST)]) == 0
-        assert target.server.log() == ""
+        target.server.assert_quiet()
 
 
-def a_half_close_after_the_request() -> None:
+def test_a_half_close_after_the_request() -> None:
     for target in targets():
         client = target.connect(REQUEST)
         client.shutdown(socket.SHUT_WR)
         assert failures([client]) == 0
 
 
-def a_half_close_before_the_greeting() -> None:
+def test_a_half_close_before_the_greeting() -> None:
     for target in targets("greeting"):
         client = target.connect()
         client.shutdown(socket.SHUT_WR)
         assert response(client).startswith(b"220") == target.is_plain
 
 
-def connections_with_every_first_byte() -> None:
+def test_connections_with_every_first_byte() -> None:
     for target in targets():
         lost = [first for first in range(256) if failures([target.connect(bytes([first]) + b"some request")])]
 
@@ -97,7 +96,7 @@ def connections_with_every_first_byte() -> None:
         expect_lost_client(target)
 
 
-def datagrams_with_every_first_byte() -> None:
+def test_datagrams_with_every_first_byte() -> None:
     for target in targets():
         with target.udp() as client:
             for first in range(256):
@@ -107,7 +106,7 @@ def datagrams_with_every_first_byte() -> None:
         expect_lost_client(target)
 
 
-def datagrams_from_empty_to_largest() -> None:
+def test_datagrams_from_empty_to_largest() -> None:
     for target in targets():
         with target.udp() as client:
             for size in (0, 1, 1472, 2048, 2049, 9000, 65507):
@@ -115,7 +114,7 @@ def datagrams_from_empty_to_largest() -> None:
                 assert len(client.recv(65536)) == size
 
 
-def dns_with_every_id_that_begins_like_a_prefix() -> None:
+def test_dns_with_every_id_that_begins_like_a_prefix() -> None:
     for target in targets("dns"):
         with target.udp() as client:
             client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
@@ -124,10 +123,10 @@ def dns_with_every_id_that_begins_like_a_prefix() -> None:
                 for query in queries:
                     client.send(query)
             assert [client.recv(99)[:3] for _ in queries] == [query[:2] + b"\x81" for query in queries]
-        assert target.server.log() == ""
+        target.server.assert_quiet()
 
 
-def a_stop_with_clients_that_have_connected() -> None:
+def test_a_stop_with_clients_that_have_connected() -> None:
     """A plain server would reset those in its backlog."""
     for mode in ("node", "worker"):
         server = Server(mode)
@@ -135,22 +134,6 @@ def a_stop_with_clients_that_have_connected() -> None:
             # This byte could begin a prefix, so the port routes these only after `sniff_timeout`.
             undecided = [Target(server, host).connect(b"\xfe") for host in HOSTS * 5]
             queued = [Target(server, host).connect(REQUEST) for host in HOSTS * 100]
-        server.begin_to_stop()
+        server.close_input()
         assert failures(queued + undecided) == 0
-        server.stop()
-
-
-TRIALS: list[Trial] = [
-    idle_connections_of_a_load_balancer,
-    a_stop_with_clients_that_have_connected,
-    a_pause_with_1500_clients,
-    a_pause_with_1024_file_descriptors,
-    bursts_of_400_clients,
-    checks_that_connect_and_close,
-    a_half_close_after_the_request,
-    a_half_close_before_the_greeting,
-    connections_with_every_first_byte,
-    datagrams_with_every_first_byte,
-    datagrams_from_empty_to_largest,
-    dns_with_every_id_that_begins_like_a_prefix,
-]
+        server.finish()

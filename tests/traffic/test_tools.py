@@ -2,14 +2,23 @@
 
 import re
 import socket
-import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from rig import DEADLINE, PORT, REQUEST, Target, Trial, background, failures, output, targets, wait_until
+import pytest
+from rig.commands import run
+from rig.waiting import DEADLINE, eventually
+from serving import (
+    PORT,
+    REQUEST,
+    Target,
+    background,
+    failures,
+    output,
+    targets,
+)
 
-PROGRAMS = ("ab", "wrk", "curl", "haproxy", "socat", "dig", "dnsperf", "gtlsclient", "gtlsserver", "openssl")
 FRONT_PORT, QUIC_PORT = 8000, 4433
 
 
@@ -36,34 +45,38 @@ def result_of_check() -> str:
         table = output("socat", "-", "UNIX:/run/haproxy.sock", stdin="show stat\n")
         return re.findall(r"^front,one,.*,(L[47][A-Z]+),", table, re.MULTILINE)
 
-    wait_until("haproxy has checked the server", status)
-    return status()[0]
+    return eventually("haproxy has checked the server", status)[0]
 
 
-def curl() -> None:
+@pytest.mark.needs("curl")
+def test_curl() -> None:
     for target in targets():
         assert output("curl", "-sg", "--noproxy", "*", f"http://{target.endpoint}/") == "hello\n"
 
 
-def ab_with_400_at_once() -> None:
+@pytest.mark.needs("ab")
+def test_ab_with_400_at_once() -> None:
     for target in targets("slow", files=1024):
         assert output(*ab(target.endpoint, 400, 1200)).count(" 200 OK") == 1200
 
 
-def wrk_with_400_at_once() -> None:
+@pytest.mark.needs("wrk")
+def test_wrk_with_400_at_once() -> None:
     for target in targets("slow", files=1024):
         report = output("wrk", "-t1", "-c400", "-d2", f"--timeout={DEADLINE}", f"http://{target.endpoint}/")
         assert re.search(r"\b[1-9]\d* requests in", report) and "Socket errors" not in report, report
 
 
-def haproxy_with_http_checks() -> None:
+@pytest.mark.needs("haproxy", "socat", "ab")
+def test_haproxy_with_http_checks() -> None:
     for target in targets():
         with haproxy(target, "mode http", "option httpchk"):
             assert result_of_check() == "L7OK"
             assert output(*ab(f"127.0.0.1:{FRONT_PORT}", 20, 200)).count(" 200 OK") == 200
 
 
-def haproxy_with_idle_connections() -> None:
+@pytest.mark.needs("haproxy")
+def test_haproxy_with_idle_connections() -> None:
     for target in targets("greeting"):
         with haproxy(target, "mode tcp"):
             clients = [socket.create_connection(("127.0.0.1", FRONT_PORT), DEADLINE) for _ in range(200)]
@@ -73,40 +86,45 @@ def haproxy_with_idle_connections() -> None:
             assert failures(clients) == 0
 
 
-def haproxy_checks_a_greeting() -> None:
+@pytest.mark.needs("haproxy", "socat")
+def test_haproxy_checks_a_greeting() -> None:
     """It waits for 2 s, and the shared port for `sniff_timeout`."""
     for target in targets("greeting"):
         with haproxy(target, "mode tcp", "option tcp-check", "tcp-check expect string 220"):
             assert result_of_check() == ("L7OK" if target.is_plain else "L7TOUT")
 
 
-def socat_with_a_half_close() -> None:
+@pytest.mark.needs("socat")
+def test_socat_with_a_half_close() -> None:
     for target in targets():
         assert " 200 OK" in output("socat", f"-t{DEADLINE}", "-", f"TCP:{target.endpoint}", stdin="GET\n")
 
 
-def socat_with_connected_udp() -> None:
+@pytest.mark.needs("socat")
+def test_socat_with_connected_udp() -> None:
     for target in targets():
-        command = ["socat", f"-t{DEADLINE}", "-", f"UDP:{target.endpoint},readbytes=6"]
-        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as socat:
-            assert socat.communicate(b"hello\n", DEADLINE)[0] == b"hello\n"
+        address = f"UDP:{target.endpoint},readbytes=6"
+        assert run("socat", f"-t{DEADLINE}", "-", address, stdin="hello\n", seconds=DEADLINE, check=False) == "hello\n"
 
 
-def dig() -> None:
+@pytest.mark.needs("dig")
+def test_dig() -> None:
     for target in targets("dns"):
         for id in (0x0001, 0xFE01, 0xFE17):
             options = [f"+qid={id}", "+tries=1", f"+time={DEADLINE}", "+noedns"]
             assert "NOERROR" in output("dig", f"-p{PORT}", f"@{target.host}", *options, "a.test")
 
 
-def dnsperf() -> None:
+@pytest.mark.needs("dnsperf")
+def test_dnsperf() -> None:
     """Its ids count up, so these queries use all of them."""
     for target in targets("dns"):
         report = output("dnsperf", f"-s{target.host}", f"-p{PORT}", "-t20", stdin="a.test A\n" * 66000)
         assert re.search(r"Queries completed: +66000 ", report), report
 
 
-def quic() -> None:
+@pytest.mark.needs("gtlsclient", "gtlsserver", "openssl")
+def test_quic() -> None:
     key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "/run/key.pem"]
     output("openssl", "req", "-x509", *key, "-subj", "/CN=localhost", "-out", "/run/cert.pem")
     server = ["gtlsserver", "-q", "-d", "/run", "127.0.0.1", str(QUIC_PORT), "/run/key.pem", "/run/cert.pem"]
@@ -114,18 +132,3 @@ def quic() -> None:
         with background(QUIC_PORT, *server):
             client = ["gtlsclient", "--exit-on-all-streams-close", target.host, str(PORT), "https://localhost/cert.pem"]
             assert ":status: 200" in output(*client)
-
-
-TRIALS: list[Trial] = [
-    haproxy_with_idle_connections,
-    haproxy_checks_a_greeting,
-    dnsperf,
-    wrk_with_400_at_once,
-    ab_with_400_at_once,
-    haproxy_with_http_checks,
-    curl,
-    socat_with_a_half_close,
-    socat_with_connected_udp,
-    dig,
-    quic,
-]

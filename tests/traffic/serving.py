@@ -1,55 +1,33 @@
 """The servers and clients of a trial. Each trial has a network of its own, so all use the default port."""
 
 import socket
-import subprocess
-import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from pathlib import Path
+
+from rig.commands import run
+from rig.process import Process
+from rig.waiting import DEADLINE, eventually
 
 PORT = 7946
-DEADLINE = 45
 REQUEST = b"GET / HTTP/1.0\r\n\r\n"
 HOSTS = ("127.0.0.1", "::1")
 MODES = ("plain", "node", "worker")
 """The plain sockets are the control: they show that the clients work."""
 
-Trial = Callable[[], None]
-
-
-def wait_until(what: str, condition: Callable[[], object]) -> None:
-    end = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < end, f"timed out waiting until {what}"
-        time.sleep(0.01)
-
 
 def output(*command: str, stdin: str = "") -> str:
     """Everything that a program prints, whatever its exit status."""
-    done = subprocess.run(command, input=stdin, capture_output=True, errors="replace", timeout=DEADLINE, check=False)
-    return done.stdout + done.stderr
+    return run(*command, stdin=stdin, seconds=DEADLINE, check=False, with_errors=True)
 
 
-def shell(script: str) -> None:
-    subprocess.run(["sh", "-ec", script], check=True)
-
-
-class Server:
-    """A process of server.c, which run.py has built in the current folder. Its standard error goes to a file."""
+class Server(Process):
+    """A process of server.c, which conftest.py has built in the current folder."""
 
     def __init__(self, mode: str, service: str = "http", files: int = 8192, prefix: Sequence[str] = ()) -> None:
+        super().__init__("prlimit", f"--nofile={files}", *prefix, "./server", mode, service, name=f"{mode} {service}")
         self.mode = mode
-        self._log = Path(f"/run/{time.monotonic_ns()}.log")
-        command = ["prlimit", f"--nofile={files}", *prefix, "./server", mode, service]
-        with self._log.open("w") as log:
-            self.process = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
-            )
-        self._await_line()
-
-    def log(self) -> str:
-        return self._log.read_text()
+        self.says("ready")
 
     @contextmanager
     def paused(self) -> Iterator[None]:
@@ -58,22 +36,11 @@ class Server:
         self._tell("resume")
 
     def holds_port(self) -> bool:
-        return f"pid={self.process.pid}," in output("ss", "-Hnlup", f"sport = :{PORT}")
-
-    def begin_to_stop(self) -> None:
-        assert self.process.stdin
-        self.process.stdin.close()
-
-    def stop(self) -> None:
-        self.begin_to_stop()
-        assert self.process.wait(DEADLINE) == 0, self.log()
+        return f"pid={self.pid}," in output("ss", "-Hnlup", f"sport = :{PORT}")
 
     def _tell(self, command: str) -> None:
-        print(command, file=self.process.stdin, flush=True)
-        self._await_line()
-
-    def _await_line(self) -> None:
-        assert self.process.stdout and self.process.stdout.readline(), f"the server has ended: {self.log()}"
+        self.send(command)
+        self.says("done")
 
 
 @dataclass(frozen=True)
@@ -111,7 +78,7 @@ def targets(service: str = "http", files: int = 8192) -> Iterator[Target]:
         for host in HOSTS:
             print(f"{mode} at {host}", flush=True)
             yield Target(server, host)
-        server.stop()
+        server.finish()
 
 
 def response(client: socket.socket) -> bytes:
@@ -134,8 +101,6 @@ def is_accept_queue_empty() -> bool:
 @contextmanager
 def background(port: int, *command: str) -> Iterator[None]:
     """Runs a program that listens on this port."""
-    with ExitStack() as stack:
-        process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-        stack.callback(process.kill)
-        wait_until(f"{command[0]} listens", lambda: output("ss", "-Hnltu", f"sport = :{port}"))
+    with Process(*command, stdout="log"):
+        eventually(f"{command[0]} listens", lambda: output("ss", "-Hnltu", f"sport = :{port}"))
         yield

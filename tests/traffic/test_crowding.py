@@ -6,11 +6,19 @@ from contextlib import contextmanager
 from itertools import count
 
 import gossip
-from rig import DEADLINE, PORT, Trial, shell, wait_until
+from rig.commands import run
+from rig.waiting import DEADLINE, eventually
+from serving import (
+    PORT,
+)
 
 HERE, OFF = "10.9.0.1", "10.9.0.{}"
 DATAGRAM = bytes(1200)
 SO_SNDBUFFORCE = 32
+
+
+def shell(script: str) -> None:
+    run("sh", "-ec", script)
 
 
 def make_lan() -> None:
@@ -47,7 +55,7 @@ def beside_a_member(node: gossip.Gossip) -> Iterator[gossip.Pool]:
     with node, gossip.Gossip(gossip.Config(name="bob", bind_addr=HERE, bind_port=0)) as bob:
         pool = node.register_pool(gossip.PoolConfig.lan(1))
         bob.register_pool(gossip.PoolConfig.lan(1)).join([(HERE, PORT)], timeout=DEADLINE)
-        wait_until("bob is listed", lambda: len(pool) == 2)
+        eventually("bob is listed", lambda: len(pool) == 2)
         yield pool
 
 
@@ -67,7 +75,7 @@ def node_on(tcp: socket.socket, udp: socket.socket) -> gossip.Gossip:
     return gossip.Gossip(gossip.Config(name="ada"), sockets=[tcp.dup(), udp.dup()])
 
 
-def pings_pass_while_hosts_are_off() -> None:
+def test_pings_pass_while_hosts_are_off() -> None:
     make_lan()
     for datagram in (b"", DATAGRAM, bytes(65507)):
         node = own_node()
@@ -79,7 +87,7 @@ def pings_pass_while_hosts_are_off() -> None:
         empty_the_buffer()
 
 
-def pings_pass_on_a_full_link() -> None:
+def test_pings_pass_on_a_full_link() -> None:
     shell("ip address add 10.9.0.1/32 dev lo; tc qdisc add dev lo root tbf rate 8mbit burst 70k limit 10m")
     node = own_node()
     with beside_a_member(node) as pool, node.packets() as packets, socket.socket(type=socket.SOCK_DGRAM) as sink:
@@ -100,13 +108,13 @@ def expect_room(tcp: socket.socket, udp: socket.socket, room: int) -> None:
         pool = node.register_pool(gossip.PoolConfig.lan(1))
         assert fill(packets, 200) == room
         pool.send((HERE, 9), b"hello")
-        wait_until("the pool has tried", lambda: node.stats().packets_sent > room or pool.stats().send_dropped)
+        eventually("the pool has tried", lambda: node.stats().packets_sent > room or pool.stats().send_dropped)
         empty_the_buffer()
         assert fill(packets, 200) == room
     empty_the_buffer()
 
 
-def a_socket_of_the_program_keeps_its_send_buffer() -> None:
+def test_a_socket_of_the_program_keeps_its_send_buffer() -> None:
     make_lan()
     # Linux limits the first two to `net.core.wmem_max`.
     for option, size in ((socket.SO_SNDBUF, 100_000), (socket.SO_SNDBUF, 5 << 20), (SO_SNDBUFFORCE, 5 << 20)):
@@ -120,7 +128,7 @@ def a_socket_of_the_program_keeps_its_send_buffer() -> None:
             assert send_buffer(udp) == before, "the next node finds the size that the program has set"
 
 
-def the_reserve_ends_with_the_crowding() -> None:
+def test_the_reserve_ends_with_the_crowding() -> None:
     make_lan()
     with own_sockets() as (tcp, udp):
         before, node = send_buffer(udp), node_on(tcp, udp)
@@ -133,12 +141,4 @@ def the_reserve_ends_with_the_crowding() -> None:
             assert send_buffer(udp) > before
 
             empty_the_buffer()
-            wait_until("the buffer shrinks", lambda: pool.ping("bob", timeout=DEADLINE) and send_buffer(udp) == before)
-
-
-TRIALS: list[Trial] = [
-    pings_pass_while_hosts_are_off,
-    pings_pass_on_a_full_link,
-    a_socket_of_the_program_keeps_its_send_buffer,
-    the_reserve_ends_with_the_crowding,
-]
+            eventually("the buffer shrinks", lambda: pool.ping("bob", timeout=DEADLINE) and send_buffer(udp) == before)

@@ -1,0 +1,172 @@
+"""Which process has the seed port. `gossip-core/tests/runtime/seed_port.rs` has the cases that fit into one process."""
+
+import logging
+import os
+import re
+import socket
+import time
+from contextlib import ExitStack, suppress
+from functools import partial
+from pathlib import Path
+
+import gossip
+import pytest
+from rig.process import assert_quiet
+from rig.waiting import eventually
+from serving import (
+    HOSTS,
+    PORT,
+    REQUEST,
+    Server,
+    Target,
+    failures,
+    output,
+)
+
+REFUSAL = "a process of another user asks for the seed port"
+
+WITHOUT_UNIX_SOCKETS = ("./without_unix_sockets",)
+
+
+def as_user(user: int) -> list[str]:
+    return ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
+
+
+def tickets(door: str) -> int:
+    """The number of workers that are connected to the holder's door `ask` or `wait`."""
+    return len(re.findall(rf" 0001 03 .*@gossip-seed-.*-{door}$", Path("/proc/net/unix").read_text(), re.MULTILINE))
+
+
+def is_open() -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((HOSTS[0], PORT)) == 0
+
+
+def serves(server: Server) -> bool:
+    with suppress(ConnectionError):
+        return server.holds_port() and failures([Target(server, host).connect(REQUEST) for host in HOSTS]) == 0
+    return False
+
+
+def test_the_next_server_has_the_port_within_50_ms_of_a_kill() -> None:
+    """Polling would be this quick in one of five handovers, and a busy machine may delay any one."""
+    holder, script = Server("worker"), Server("worker", "nothing")
+    times: list[float] = []
+    while len(times) < 5 or max(times[-5:]) > 0.05:
+        assert len(times) < 100, times
+        successor = Server("worker")
+        eventually("both wait", lambda: (tickets("ask"), tickets("wait")) == (1, 1))
+        holder.kill()
+        begun = time.monotonic()
+        eventually("the port is open", is_open, every=0.01)
+        times.append(time.monotonic() - begun)
+        eventually("the successor serves", partial(serves, successor))
+        holder = successor
+    script.finish()
+
+
+def test_a_restarted_server_gets_the_port_from_scripts() -> None:
+    scripts = [Server("worker", "nothing") for _ in range(3)]
+    for _ in range(3):
+        eventually("a script has the port", lambda: any(script.holds_port() for script in scripts))
+        server = Server("worker")
+        eventually("the server serves", partial(serves, server))
+        server.finish()
+    assert_quiet(scripts)
+
+
+def test_only_the_same_user_and_root_make_a_holder_give_way() -> None:
+    holder = Server("worker", "nothing", prefix=as_user(1001))
+    stranger = Server("worker", prefix=as_user(1002))
+
+    eventually("the holder refuses", lambda: REFUSAL in holder.log())
+    assert holder.holds_port() and "user=1002" in holder.log()
+
+    stranger.finish()
+    for user in (1001, 0):
+        server = Server("worker", prefix=as_user(user))
+        eventually(f"user {user} serves", partial(serves, server))
+        server.finish()
+        eventually("the port returns", holder.holds_port)
+
+
+def test_another_user_cannot_take_all_places_at_the_holder() -> None:
+    holder = Server("worker", "nothing")
+    eventually("it has a door", lambda: "-ask" in Path("/proc/net/unix").read_text())
+    door = re.findall(r"@(gossip-seed-.*-ask)", Path("/proc/net/unix").read_text())[0]
+    with ExitStack() as stack:
+        os.seteuid(1002)
+        try:
+            for _ in range(200):
+                stack.enter_context(socket.socket(socket.AF_UNIX)).connect("\0" + door)
+        finally:
+            os.seteuid(0)
+        eventually("it keeps only a few", lambda: tickets("ask") == 16)
+        assert holder.holds_port()
+
+        eventually("a server of root serves", partial(serves, Server("worker")))
+
+
+def test_a_server_that_cannot_bind_the_port_stops_asking(caplog: pytest.LogCaptureFixture) -> None:
+    """Another program has the port on the server's second address."""
+    caplog.set_level(logging.INFO, "gossip")
+    config, pool = gossip.connect_config("shop", bind_addr=HOSTS[0])
+
+    def times_given_way() -> int:
+        return sum("leaves the seed port" in message for message in caplog.messages)
+
+    with socket.create_server((HOSTS[1], PORT), family=socket.AF_INET6) as other, gossip.Gossip(config) as script:
+        script.register_pool(pool)
+        server = Server("worker")
+        eventually("the server warns", lambda: "cannot open the seed port" in server.log())
+        eventually("it only waits", lambda: (tickets("ask"), tickets("wait")) == (0, 1))
+        assert is_open() and times_given_way() >= 8
+        assert server.log().count("cannot open the seed port") == 1 and f"[{HOSTS[1]}]:{PORT}" in server.log()
+        other.close()
+
+    eventually("the server serves after the holder has ended", lambda: serves(server))
+
+
+def test_the_seed_port_has_the_configured_receive_buffer() -> None:
+    server = Server("worker")
+    eventually("it has the port", server.holds_port)
+
+    sizes = re.findall(r"\brb(\d+)", output("ss", "-Hnlum"))
+
+    assert len(sizes) >= 2 and len(set(sizes)) == 1, sizes
+
+
+def test_a_holder_that_serves_has_no_complaint_about_another_user() -> None:
+    holder, other = Server("worker"), Server("worker", prefix=as_user(1002))
+    eventually("the other one asks", lambda: tickets("ask") == 1)
+    assert serves(holder)
+
+    holder.finish()
+
+    eventually("the other one serves", lambda: serves(other))
+    holder.assert_quiet()
+
+
+def test_a_frozen_server_keeps_the_port_closed_only_briefly() -> None:
+    first, frozen = Server("worker"), Server("worker")
+    script = Server("worker", "nothing")
+    eventually("both wait", lambda: (tickets("ask"), tickets("wait")) == (1, 1))
+    frozen.freeze()
+
+    first.kill()
+
+    eventually("the script has the port", script.holds_port)
+    frozen.resume()
+    eventually("the server serves", lambda: serves(frozen))
+
+
+def test_workers_without_unix_sockets_only_poll() -> None:
+    script = Server("worker", "nothing", prefix=WITHOUT_UNIX_SOCKETS)
+    server = Server("worker", prefix=WITHOUT_UNIX_SOCKETS)
+    eventually("they have met", lambda: output("ss", "-Hnt", "state", "established"))
+    assert script.holds_port() and "gossip-seed" not in Path("/proc/net/unix").read_text()
+
+    script.finish()
+
+    eventually("the server serves", lambda: serves(server))
+    assert_quiet([script, server])
