@@ -1,4 +1,4 @@
-/* A server or a caller for run.py, which describes the input and the output. */
+/* A server or a caller for deployment.py, which describes the input and the output. */
 #define _POSIX_C_SOURCE 200809L
 
 #include <gossip/gossip.h>

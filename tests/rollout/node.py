@@ -1,4 +1,4 @@
-"""A server, a caller or a reader for run.py, which describes the input and the output."""
+"""A server, a caller or a reader for deployment.py, which describes the input and the output."""
 
 import os
 import sys
