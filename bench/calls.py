@@ -6,7 +6,6 @@ It writes the table in design/RELIABILITY.md, and takes about two minutes. With 
 import asyncio
 import logging
 import signal
-import subprocess
 import sys
 import time
 from collections.abc import Awaitable, Callable
@@ -18,6 +17,7 @@ from gossip import aio
 from harness import pages
 from harness.machine import Machine
 from harness.tables import markdown
+from rig.process import Process
 
 COLUMNS = ["", "requests/s", "replies/s", "99th percentile", "not taken", "in doubt"]
 SECONDS = 10
@@ -96,8 +96,7 @@ async def measure(trouble: str | int) -> list[str]:
         with ExitStack() as stack:
             for name in ("healthy", "other"):
                 command = [sys.executable, __file__, name, pool.local_node.endpoint]
-                processes[name] = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE))
-                stack.callback(processes[name].kill)
+                processes[name] = stack.enter_context(Process(*command, stderr=sys.stderr))
             await pool.wait_for(3, timeout=30)
             if trouble == "bursts":
                 tally = await offer(BURST, lambda: pool.request("healthy", "work", b"", timeout=1), BURST)
@@ -106,7 +105,7 @@ async def measure(trouble: str | int) -> list[str]:
                 tally = await offer(round(trouble / WORK), lambda: pool.request("healthy", "work", b"", timeout=1))
                 return tally.row(f"{trouble} times the topic's capacity")
             if number := {"frozen": signal.SIGSTOP, "killed": signal.SIGKILL}.get(trouble):
-                asyncio.get_running_loop().call_later(1, processes["other"].send_signal, number)
+                asyncio.get_running_loop().call_later(1, processes["other"].signal, number)
             tally, _ = await asyncio.gather(
                 offer(250, lambda: pool.request("healthy", "put", LARGE)),
                 offer(250, lambda: pool.request("other", "work" if trouble == "slow" else "put", LARGE)),

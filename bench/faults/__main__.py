@@ -20,9 +20,11 @@ from harness import pages
 from harness.machine import Machine
 from harness.programs import PROFILE, Broken, Missing, Peer, gossip_bench
 from harness.runs import Command
+from rig import namespaces
+from rig.commands import missing
+from rig.network import Host, Network
 
 from . import scenarios, table
-from .hosts import Host, check, enter, make, stop
 from .scenarios import Figures, Run
 
 HOSTS = 20
@@ -87,16 +89,22 @@ def main(options: argparse.Namespace) -> int:
     if options.pages:
         publish()
         return 0
-    check()
+    if lack := namespaces.lacks() or (missing("nft") and "nft (nftables in Debian)"):
+        raise Missing(f"it needs {lack}")
     PROFILE.release = not options.short
     programs: list[Command] = [[gossip_bench(), "member"], [Peer("memberlist").path(), "member"]]
-    enter()
+    namespaces.own_processes()
+    with namespaces.own_network():
+        return run_faults(options, programs)
+
+
+def run_faults(options: argparse.Namespace, programs: list[Command]) -> int:
     chosen = {name: row for name, row in faults(options.short).items() if name in options.fault or not options.fault}
     is_published = options.publish or not (options.fault or options.short or options.hosts != HOSTS)
     measured = "" if options.short else Machine.look().measured()
     networks: SimpleQueue[list[Host]] = SimpleQueue()
     for network in range(min(NETWORKS, len(chosen))):
-        networks.put(make(network, 8 if options.short else options.hosts))
+        networks.put(Network(network).boot(8 if options.short else options.hosts))
 
     def measure(scenario: Callable[[Run], Figures]) -> Figures:
         hosts = networks.get()
@@ -137,4 +145,4 @@ if __name__ == "__main__":
     try:
         sys.exit(main(arguments()))
     except (Missing, Broken) as why:
-        stop(str(why))
+        sys.exit(f"faults: {why}")

@@ -10,8 +10,7 @@ from statistics import mean
 from harness.members import Cluster, wait
 from harness.programs import Broken
 from harness.runs import Command
-
-from .hosts import Host
+from rig.network import Host
 
 PATIENCE = 90.0
 FIRST_PORT = 7946

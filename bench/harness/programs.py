@@ -9,9 +9,12 @@ from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent.parent
+from rig import compiling
+from rig.commands import Failed
+from rig.paths import ROOT as ROOT
+from rig.paths import TARGET as TARGET
+
 BENCH = ROOT / "bench"
-TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 OUT = TARGET / "bench"
 CARGO = os.environ.get("CARGO", "cargo")
 C_PEERS = {
@@ -149,30 +152,24 @@ def python_peer(name: str) -> Path:
 
 def link_c(name: str, library: Path, folder: Path) -> Path:
     """Compiles `bench/c/NAME.c` into `folder`, where it finds `library`."""
-    header = run(["readelf", "-d", library], ROOT).stdout
-    soname = header.partition("soname: [")[2].partition("]")[0]
-    if not soname:
-        raise Broken(f"{library} has no soname, or readelf (binutils) is missing")
-    folder.mkdir(parents=True, exist_ok=True)
-    link = folder / soname
-    link.unlink(missing_ok=True)
-    link.symlink_to(library)
-    return compile_c(name, [f"-I{ROOT}/include", link, f"-Wl,-rpath,{folder}"], folder)
+    try:
+        flags = compiling.link_flags(folder, library)
+    except (Failed, FileNotFoundError) as why:
+        raise Broken(str(why)) from None
+    return compile_c(name, [*flags], folder)
 
 
 def compile_c(name: str, more: list[str | Path], folder: Path = OUT) -> Path:
     """Compiles `bench/c/NAME.c` or `bench/c/NAME.cpp`."""
     folder.mkdir(parents=True, exist_ok=True)
-    out = folder / name
-    source, compiler, standard = BENCH / "c" / f"{name}.c", os.environ.get("CC", "cc"), "-std=c11"
+    source, standard = BENCH / "c" / f"{name}.c", "-std=c11"
     if not source.exists():
-        source, compiler, standard = source.with_suffix(".cpp"), os.environ.get("CXX", "c++"), "-std=c++17"
-        check_wanted(name, compiler)
-    flags = [standard, "-D_GNU_SOURCE", "-O2", "-Wall", "-Wextra", "-Werror"]
-    built = run([compiler, *flags, source, "-o", out, "-pthread", *more, "-lm"], ROOT)
-    if built.returncode != 0:
-        raise Broken(built.stderr)
-    return out
+        source, standard = source.with_suffix(".cpp"), "-std=c++17"
+        check_wanted(name, compiling.compiler(".cpp")[0])
+    try:
+        return compiling.compile_c(source, folder / name, standard, "-D_GNU_SOURCE", "-O2", "-pthread", *more, "-lm")
+    except Failed as why:
+        raise Broken(str(why)) from None
 
 
 class Peer:
