@@ -236,7 +236,7 @@ class Members(unittest.TestCase):
 )
 class Namespaces(unittest.TestCase):
     def test_a_signal_to_the_process_group_ends_the_run_and_not_only_its_members(self) -> None:
-        script = "from faults import hosts; hosts.enter(); print(flush=True); input(); print('still running')"
+        script = "import harness, rig.namespaces as it; it.own_processes(); print(flush=True); input(); print('still running')"
         with subprocess.Popen(
             [sys.executable, "-c", script],
             cwd=BENCH,
@@ -251,7 +251,7 @@ class Namespaces(unittest.TestCase):
             # As `timeout` does.
             os.killpg(run.pid, signal.SIGTERM)
             output, _ = run.communicate("\n", timeout=60)
-        self.assertEqual(output, "faults: stopped by SIGTERM\n")
+        self.assertEqual(output, "stopped by SIGTERM\n")
         self.assertNotEqual(run.returncode, 0)
 
 
