@@ -5,12 +5,16 @@ from __future__ import annotations
 
 import re
 import subprocess
+import sys
 import unittest
 from functools import cache
 from pathlib import Path
 
-from history import RELEASE, ROOT, extract, git, link_flags, require
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from history import RELEASE, ROOT, extract, git, require
 from layout import Layout, differences, layout
+from rig.compiling import compile_c, compiler, link_flags
 
 HEADER = "include/gossip/gossip.hpp"
 # The releases since 0.1.1. The first two share an inline namespace, but have different layouts.
@@ -46,11 +50,8 @@ class Header(unittest.TestCase):
 
     def test_files_of_two_releases_run_in_one_program(self) -> None:
         def compiled(tree: Path, part: str, folder: Path) -> Path:
-            source, made = Path(__file__).with_name("mixed.cpp"), folder / f"{part}.o"
-            subprocess.check_call(
-                ["g++", "-std=c++17", f"-I{tree}/include", f"-DPART={part}", "-c", source, "-o", made]
-            )
-            return made
+            flags = ["-std=c++17", f"-I{tree}/include", f"-DPART={part}", "-c"]
+            return compile_c(Path(__file__).with_name("mixed.cpp"), folder / f"{part}.o", *flags, is_strict=False)
 
         folder = headers_of(RELEASE)
         today, library = compiled(ROOT, "today", folder), link_flags(folder)
@@ -59,7 +60,7 @@ class Header(unittest.TestCase):
             # The linker keeps the first copy of each inline function.
             for objects in ((former, today), (today, former)):
                 with self.subTest(release=release, first=objects[0].stem):
-                    subprocess.check_call(["g++", *objects, *library, "-o", folder / "mixed"])
+                    subprocess.check_call([*compiler(".cpp"), *objects, *library, "-o", folder / "mixed"])
                     subprocess.check_call([folder / "mixed"], timeout=120)
 
 

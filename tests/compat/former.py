@@ -15,8 +15,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
 from changes import PACKAGE, TESTS, Changes, read, tests_in
-from history import RELEASE, ROOT, TARGET, extract, link_flags, require
+from history import RELEASE, ROOT, TARGET, extract, require
+from rig.compiling import link_flags
 
 # Every source in these folders and their subfolders runs, except for plugin.c, which host.c loads.
 PROGRAMS = ("tests/c/**/*", "tests/cpp/**/*", "tests/loops/**/*")

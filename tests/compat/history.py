@@ -15,8 +15,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from rig.paths import ROOT as ROOT
+from rig.paths import TARGET as TARGET
+
 RELEASE: str = re.findall(r"(?m)^RELEASE \?= (\S+)", (ROOT / "Makefile").read_text())[0]
 
 
@@ -40,16 +43,6 @@ def extract(commit: str, name: str, *paths: str) -> Path:
     folder.mkdir(parents=True)
     subprocess.run(["tar", "-x", "-C", folder], input=git("archive", commit, *paths), check=True)
     return folder
-
-
-def link_flags(folder: Path) -> list[str]:
-    """Links a program to today's library. The loader finds it in `folder`, under its soname."""
-    library = TARGET / "debug/libgossip.so"
-    if not library.exists():
-        sys.exit(f"{library} is missing; first run: make built")
-    (soname,) = re.findall(r"SONAME.*\[(.*)\]", subprocess.check_output(["readelf", "-d", library], text=True))
-    (folder / soname).symlink_to(library)
-    return [str(folder / soname), f"-Wl,-rpath,{folder}", "-pthread"]
 
 
 def main(name: str, commit: str = RELEASE) -> None:

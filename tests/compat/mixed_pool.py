@@ -10,10 +10,7 @@ import itertools
 import json
 import os
 import random
-import select
-import signal
 import socket
-import subprocess
 import sys
 import tempfile
 import time
@@ -23,8 +20,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from history import ROOT
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
 from release_build import SOURCES, released_package
+from rig.paths import ROOT
+from rig.process import Process
+from rig.waiting import eventually
 
 PATIENCE = 90
 KEYS = [f"user:{number}" for number in range(40)]
@@ -36,50 +37,38 @@ TEXTS = ["", LARGE, *map(str, range(100))]
 LONGER_THAN_STORED = 75
 
 
-class Member:
+class Member(Process):
     """A process of pool_member.py."""
 
     def __init__(self, name: str, package: Path, map_file: Path, seeds: list[str]) -> None:
-        self.name, self.package = name, package
-        self.process = subprocess.Popen(
-            [sys.executable, Path(__file__).with_name("pool_member.py"), name, map_file, *seeds],
-            env={**os.environ, "PYTHONPATH": str(package)},
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-        )
+        command: list[str | Path] = [sys.executable, Path(__file__).with_name("pool_member.py"), name, map_file, *seeds]
+        variables = {**os.environ, "PYTHONPATH": str(package)}
+        super().__init__(*command, name=name, env=variables, stderr=sys.stderr, deadline=PATIENCE)
+        self.package = package
 
     def ask(self, method: str, *arguments: object) -> Any:
-        assert self.process.poll() is None, f"{self.name} has ended with {self.process.returncode}"
-        assert self.process.stdin and self.process.stdout
-        print(json.dumps([method, *arguments]), file=self.process.stdin, flush=True)
-        assert select.select([self.process.stdout], [], [], PATIENCE)[0], f"{self.name} hangs in {method}"
-        line = self.process.stdout.readline()
-        assert line, f"{self.name} has failed in {method}"
-        return json.loads(line)
+        self.send(json.dumps([method, *arguments]))
+        return json.loads(self.line())
 
     def expect(self, wanted: object, method: str, *arguments: object) -> None:
         """Repeats a command until it has this result."""
-        deadline = time.monotonic() + PATIENCE
-        while (result := self.ask(method, *arguments)) != wanted:
-            assert time.monotonic() < deadline, f"{method} of {self.name}: {result!r:.500} instead of {wanted!r:.500}"
-            time.sleep(0.05)
+        what = f"{method} of {self.name} is {wanted!r:.500}"
+        try:
+            eventually(what, lambda: self.ask(method, *arguments) == wanted, PATIENCE)
+        except AssertionError as error:
+            error.add_note(f"its last result was {self.last_line():.500}")
+            raise
 
     @contextmanager
     def absent(self) -> Iterator[None]:
         """Suspends the process and fills its socket, so that the kernel drops the members' datagrams."""
         host, port = self.ask("address").split(":")
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitpid(self.process.pid, os.WUNTRACED)
+        self.freeze()
         with socket.socket(type=socket.SOCK_DGRAM) as sender:
             for size in [60_000] * 300 + [1] * 300:
                 sender.sendto(bytes(size), (host, int(port)))
         yield
-        self.process.send_signal(signal.SIGCONT)
-
-    def leave(self) -> None:
-        self.process.communicate(timeout=PATIENCE)
-        assert self.process.returncode == 0, f"{self.name} has failed to leave"
+        self.resume()
 
 
 class FourMembers(unittest.TestCase):
@@ -95,9 +84,7 @@ class FourMembers(unittest.TestCase):
     def start(self, name: str, package: Path) -> None:
         """Starts a member, which joins through the newest one."""
         seeds = [member.ask("address") for member in self.members[-1:]]
-        member = Member(name, package, self.folder / name, seeds)
-        self.enterContext(member.process)
-        self.addCleanup(member.process.kill)
+        member = self.enterContext(Member(name, package, self.folder / name, seeds))
         self.assertEqual(Path(member.ask("library")).parents[1], package)
         self.members.append(member)
         self.wait_until_agreed()
@@ -116,11 +103,13 @@ class MixedPool(FourMembers):
                     reply = caller.ask("request", server.name, text)
                     self.assertTrue(reply == f"{server.name} to {caller.name}: {text}", reply[:100])
 
+        def common_owners() -> tuple[str, ...] | None:
+            choices = {tuple(member.ask("call", KEYS)) for member in self.members}
+            return choices.pop() if len(choices) == 1 else None
+
         # A call passes over an owner that is slow for a moment.
-        deadline = time.monotonic() + PATIENCE
-        while len(owners := {tuple(member.ask("call", KEYS)) for member in self.members}) > 1:
-            self.assertLess(time.monotonic(), deadline, f"the members choose different owners: {owners}")
-        self.assertEqual(set(owners.pop()), {member.name for member in self.members})
+        owners = eventually("the members choose the same owners", common_owners, PATIENCE)
+        self.assertEqual(set(owners), {member.name for member in self.members})
 
     def expect_publications(self, *publishers: Member) -> None:
         for member in self.members:
@@ -157,7 +146,7 @@ class MixedPool(FourMembers):
             oldest = self.members.pop(0)
             oldest.ask("publish", TEXTS)
             self.put(oldest, f"last words/{oldest.name}", "goodbye")
-            oldest.leave()
+            oldest.finish()
             self.expect_publications(oldest)
             self.wait_until_agreed()
             self.start(oldest.name, self.other_version[oldest.package])
@@ -173,7 +162,7 @@ class MixedPool(FourMembers):
             oldest = self.members.pop(0)
             subject = subjects[oldest]
             written[subject] = oldest.ask("stop_load")
-            oldest.leave()
+            oldest.finish()
             for member in self.members:
                 member.expect(True, "has_received", subject, written[subject])
             return oldest.name
@@ -206,14 +195,14 @@ class MixedPool(FourMembers):
         for member in self.members:
             member.ask("broadcast", texts[member])
         for member in self.members[:2]:
-            member.leave()
+            member.finish()
         for reader in self.members[2:]:
             wanted = [text for sender in self.members if sender is not reader for text in texts[sender]]
             reader.expect(sorted(wanted), "broadcasts")
 
     def test_each_version_repairs_the_broadcasts_that_the_other_has_missed(self) -> None:
         for _ in range(2):
-            self.members.pop().leave()
+            self.members.pop().finish()
         for sender, reader in itertools.permutations(self.members):
             self.wait_until_agreed()
             texts = [str(number) for number in range(100)]
@@ -226,7 +215,7 @@ class MixedPool(FourMembers):
 
     def test_the_survivors_go_on_after_a_crash_of_each_version(self) -> None:
         for _ in range(2):
-            self.members.pop(0).process.kill()
+            self.members.pop(0).kill()
             self.wait_until_agreed()
             self.check_calls()
             self.check_map()
@@ -237,7 +226,7 @@ class MixedPool(FourMembers):
         writers = self.members[:2]
         for writer in writers:
             while self.members:
-                self.members.pop().leave()
+                self.members.pop().finish()
             self.start(writer.name, self.other_version[writer.package])
             self.assertEqual(self.members[0].ask("entries")["last writer"], "ken")
 

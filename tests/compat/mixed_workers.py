@@ -4,14 +4,16 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-from history import ROOT
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
 from release_build import SOURCES, released_package
+from rig.paths import ROOT
+from rig.process import Process
 
 PATIENCE = 90
 CONNECT = """
@@ -40,27 +42,24 @@ class MixedWorkers(unittest.TestCase):
         self.file = Path(self.enterContext(tempfile.TemporaryDirectory()), "shop.map")
         self.address = "127.{}.{}.{}".format(*(1 + byte % 254 for byte in os.urandom(3)))
 
-    def start(self, program: str, name: int, package: Path) -> subprocess.Popen[str]:
+    def start(self, program: str, name: int, package: Path) -> Process:
         command = [sys.executable, "-c", CONNECT + program, str(name), self.address, str(self.file)]
         variables = {**os.environ, "PYTHONPATH": str(package)}
-        process = subprocess.Popen(command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.enterContext(process)
-        self.addCleanup(process.kill)
-        return process
+        return self.enterContext(Process(*command, env=variables, stderr=sys.stderr, deadline=PATIENCE))
 
     def test_an_upgrade_and_a_rollback_lose_no_write_and_no_deletion(self) -> None:
         former, today = released_package(), ROOT / SOURCES
-        running: dict[int, subprocess.Popen[str]] = {}
+        running: dict[int, Process] = {}
         keys = {"ballast"}
 
         def stop_oldest() -> None:
             name = min(running)
-            count = int(running.pop(name).communicate(timeout=PATIENCE)[0])
+            count = int(running.pop(name).finish())
             keys.update(f"{name}/{number}" for number in range(1, count, 2))
 
         for name, package in enumerate([former] * 3 + [today] * 4 + [former] * 3):
             writer = running[name] = self.start(WRITER, name, package)
-            assert writer.stdout and writer.stdout.readline()
+            writer.line()
             if len(running) > 3:
                 stop_oldest()
         while running:
@@ -68,7 +67,7 @@ class MixedWorkers(unittest.TestCase):
 
         self.assertEqual(list(self.file.parent.glob("*.jnl-*")), [])
         for package in former, today:
-            self.assertEqual(set(self.start(READER, 0, package).communicate(timeout=PATIENCE)[0].split()), keys)
+            self.assertEqual(set(self.start(READER, 0, package).finish().split()), keys)
 
 
 if __name__ == "__main__":
