@@ -12,15 +12,19 @@ import argparse
 import json
 import os
 import subprocess
+import sys
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 
-from installed import System, run
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests"))
 
-DEADLINE = 180
+from installed import System, run
+from rig.waiting import eventually
+
+until = partial(eventually, seconds=180, every=0.5)
 KEY = "/var/lib/gossip/pool-1.key"
 CONFIGURE = """
 sed 's/^# key_file/key_file/' /usr/share/doc/gossip-agent/examples/agent.toml >/etc/gossip/agent.toml
@@ -32,15 +36,6 @@ runuser -u gossip -- gossip agent --config /etc/gossip/agent.toml --check
 systemctl enable gossip-agent
 : >/etc/machine-id
 """
-
-
-def until(condition: Callable[[], object], what: str) -> None:
-    """Waits for a condition."""
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        if time.monotonic() > deadline:
-            raise SystemExit(f"timed out waiting until {what}")
-        time.sleep(0.5)
 
 
 class Host:
@@ -60,7 +55,7 @@ class Host:
 
     def wait_for(self, state: str) -> None:
         """Waits until the service is in a state."""
-        until(lambda: self.unit("SubState") == state, f"the service is {state}")
+        until(f"the service is {state}", lambda: self.unit("SubState") == state)
 
     def members(self) -> set[str]:
         """The addresses of the live members of pool 1."""
@@ -104,8 +99,7 @@ def booted(root: Path) -> Iterator[Host]:
             return subprocess.getoutput(f"pgrep --parent {process.pid} --exact systemd")
 
         try:
-            until(init, "systemd starts")
-            host = Host(root, init())
+            host = Host(root, until("systemd starts", init))
             try:
                 yield host
             except BaseException:
@@ -128,7 +122,7 @@ def connect(ada: Host, bob: Host) -> None:
 
 def together(ada: Host, bob: Host) -> None:
     """Waits until the agents list each other, and sends a message."""
-    until(lambda: ada.members() == bob.members() == {"10.0.0.1:7946", "10.0.0.2:7946"}, "the agents list each other")
+    until("the agents list each other", lambda: ada.members() == bob.members() == {"10.0.0.1:7946", "10.0.0.2:7946"})
     bob.run("gossip send ada hello --reliable --pool 1")
 
 
@@ -136,17 +130,17 @@ def operate(system: System, ada: Host, bob: Host) -> None:
     """Rotation, reload, restart and crash."""
     old = ada.key()
     ada.run("gossip keys rotate --pool 1")
-    until(lambda: ada.key() == bob.key() != old, "both key files have the new key")
+    until("both key files have the new key", lambda: ada.key() == bob.key() != old)
     assert len(bob.key().split()) == 1 and bob.run(f"stat -c '%U %a' {KEY}") == "gossip 600"
     system.say("gossip keys rotate", "both key files have the new key")
 
     bob.run("sed -i s/role=web/role=db/ /etc/gossip/agent.toml; systemctl reload gossip-agent")
-    until(lambda: "role=db" in ada.run("gossip members"), "the new metadata arrives")
+    until("the new metadata arrives", lambda: "role=db" in ada.run("gossip members"))
     bob.run("systemctl restart gossip-agent")
     together(ada, bob)
     assert '"event":"leave"' in ada.run("journalctl --output cat --unit gossip-agent")
     bob.run("systemctl kill --signal KILL gossip-agent")
-    until(lambda: bob.unit("NRestarts") == "1", "systemd restarts the agent")
+    until("systemd restarts the agent", lambda: bob.unit("NRestarts") == "1")
     bob.wait_for("running")
     together(ada, bob)
     assert ada.unit("NRestarts") == "0" and ada.unit("WatchdogTimestampMonotonic") != "0"

@@ -1,18 +1,17 @@
 """`make run` and `make gossip` behave like the programs that they start. Run `make built` before these tests."""
 
 import os
-import select
 import signal
 import subprocess
 import sys
 import tempfile
 import unittest
-from contextlib import suppress
 from pathlib import Path
 
 from demo.terminal import run_first_program
 from first_steps import FILES, STEP
-from jobs import ROOT, TARGET
+from rig.paths import ROOT, TARGET
+from rig.process import Process
 
 PATIENCE = 120
 
@@ -47,12 +46,6 @@ sys.exit(7)
 ECHOES = {"ada's echo.c": ECHO_C, "-echo $1.py": ECHO_PYTHON}
 
 
-def end(make: subprocess.Popen[str]) -> None:
-    if make.returncode is None:
-        with suppress(ProcessLookupError):
-            os.killpg(make.pid, signal.SIGKILL)
-
-
 class Commands(unittest.TestCase):
     def setUp(self) -> None:
         """Makes a clone with a space in its path, which borrows the build. Some systems run no programs from /tmp."""
@@ -70,35 +63,14 @@ class Commands(unittest.TestCase):
         (self.clone / name).write_text(text, encoding="utf-8")
         return f"FILE={name}"
 
-    def start(self, *words: str, is_built: bool = True) -> subprocess.Popen[str]:
-        make = subprocess.Popen(
-            ["make", *(["--old-file=built"] if is_built else []), *words],
-            cwd=self.clone,
-            env=self.variables,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            text=True,
-            process_group=0,
-        )
-        self.enterContext(make)
-        self.addCleanup(end, make)
-        return make
+    def start(self, *words: str, is_built: bool = True) -> Process:
+        command = ["make", *(["--old-file=built"] if is_built else []), *words]
+        make = Process(*command, cwd=self.clone, env=self.variables, own_session=True, deadline=PATIENCE)
+        return self.enterContext(make)
 
-    def output_of(self, make: subprocess.Popen[str]) -> str:
-        output, errors = make.communicate(timeout=PATIENCE)
-        self.assertEqual(make.returncode, 0, errors)
-        return output
-
-    def errors_of(self, make: subprocess.Popen[str]) -> str:
-        output, errors = make.communicate(timeout=PATIENCE)
-        self.assertEqual((make.returncode, output), (2, ""), errors)
-        return errors
-
-    def next_line(self, make: subprocess.Popen[str]) -> str:
-        assert make.stdout
-        self.assertTrue(select.select([make.stdout], [], [], PATIENCE)[0], "the program prints nothing")
-        return str(make.stdout.readline())
+    def errors_of(self, make: Process, output: str = "") -> str:
+        self.assertEqual(make.finish(status=2), output, make.log())
+        return make.log()
 
     def test_the_programs_of_the_readme_run(self) -> None:
         steps = STEP.findall((ROOT / "README.md").read_text(encoding="utf-8"))
@@ -109,16 +81,16 @@ class Commands(unittest.TestCase):
 
     def test_a_cpp_program_gets_the_users_flags(self) -> None:
         text = "#include <gossip/gossip.hpp>\n#include <cstdio>\nint main() { gossip::config c; std::putchar(LETTER); }"
-        self.assertEqual(self.output_of(self.start("run", self.save("a.cc", text), "CXXFLAGS=-DLETTER=65")), "A")
+        self.assertEqual(self.start("run", self.save("a.cc", text), "CXXFLAGS=-DLETTER=65").finish(), "A")
 
     def test_flags_mean_what_they_mean_to_the_rules_of_make(self) -> None:
         self.save("my headers/a.h", "#include <stdio.h>")
         file = self.save("a.c", '#include <a.h>\nint main(void) { printf("%s|%s|%d", ONE, TWO, THREE); return 0; }')
         self.variables["CPPFLAGS"] = '-I"my headers" -DTHREE=`echo 3`'
         flags = [r"""CFLAGS=-DONE='"a,  $$b *"' -DTWO=\"$(WORD)\" $$UNSET""", "WORD=c", "LDFLAGS=-L'my headers'"]
-        self.output_of(self.start("a", *flags))
+        self.start("a", *flags).finish()
         self.assertEqual(subprocess.check_output(self.clone / "a", text=True), "a,  $b *|c|3")
-        self.assertEqual(self.output_of(self.start("run", file, *flags)), "a,  $b *|c|3")
+        self.assertEqual(self.start("run", file, *flags).finish(), "a,  $b *|c|3")
 
     def test_the_users_flags_do_not_reach_the_build_of_the_library(self) -> None:
         self.variables |= {"CARGO": "echo cargo gets [$$CC$$CFLAGS$$CPPFLAGS] >&2; false", "CPPFLAGS": "-DDEBUG"}
@@ -129,24 +101,23 @@ class Commands(unittest.TestCase):
     def test_arguments_input_and_failure_are_passed_on(self) -> None:
         for name, text in ECHOES.items():
             make = self.start("run", self.save(name, text), "ARGS=--one 'two words' '' '$(x #'")
-            output, errors = make.communicate("typed\n", PATIENCE)
-            self.assertEqual((make.returncode, output), (2, "--one\ntwo words\n\n$(x #\ntyped\n"), errors)
-            self.assertIn("Error 7", errors)
+            make.send("typed")
+            self.assertIn("Error 7", self.errors_of(make, "--one\ntwo words\n\n$(x #\ntyped\n"))
 
     def test_two_copies_start_together_and_get_ctrl_c_and_sigterm(self) -> None:
         for name, text in ECHOES.items():
             file = self.save(name, text)
             copies = [self.start("run", file, "ARGS=ready") for _ in range(2)]
-            self.assertEqual([self.next_line(make) for make in copies], ["ready\n"] * 2)
+            self.assertEqual([make.line() for make in copies], ["ready"] * 2)
             # A terminal signals the whole group, but `kill` only make.
             os.killpg(copies[0].pid, signal.SIGINT)
-            copies[1].terminate()
-            self.assertEqual([self.next_line(make) for make in copies], ["stopped\n"] * 2)
+            copies[1].signal(signal.SIGTERM)
+            self.assertEqual([make.line() for make in copies], ["stopped"] * 2)
             for make in copies:
-                make.wait(PATIENCE)
+                make.wait()
 
     def test_the_old_program_does_not_run_after_a_compile_error(self) -> None:
-        self.output_of(self.start("run", self.save("a.c", "int main(void) { return 0; }")))
+        self.start("run", self.save("a.c", "int main(void) { return 0; }")).finish()
         self.assertIn("a.c:1", self.errors_of(self.start("run", self.save("a.c", "int main("))))
 
     def test_the_users_modules_are_found_but_not_another_gossip(self) -> None:
@@ -154,7 +125,7 @@ class Commands(unittest.TestCase):
         self.save("home/mine.py", "print('mine')")
         self.save("home/code/a.py", "import gossip, mine")
         self.variables |= dict.fromkeys(("HOME", "PYTHONPATH"), str(self.clone / "home"))
-        self.assertEqual(self.output_of(self.start("run", "FILE=~/code/a.py")), "mine\n")
+        self.assertEqual(self.start("run", "FILE=~/code/a.py").finish(), "mine\n")
 
     def test_the_library_is_built_first(self) -> None:
         for words in (["run", self.save("a.py", "print('too early')")], ["gossip", "ARGS=--version"]):
@@ -165,7 +136,7 @@ class Commands(unittest.TestCase):
             self.assertIn(message, self.errors_of(self.start("run", f"FILE={name}", is_built=False)))
 
     def test_the_command_gossip_runs_a_cluster(self) -> None:
-        self.assertIn("hello from", self.output_of(self.start("gossip", "ARGS=demo --nodes 2 --port 0 --once")))
+        self.assertIn("hello from", self.start("gossip", "ARGS=demo --nodes 2 --port 0 --once").finish())
         self.assertIn("nonsense", self.errors_of(self.start("gossip", "ARGS=nonsense")))
 
 

@@ -16,10 +16,11 @@ import sys
 import tempfile
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from rig.paths import ROOT, TARGET
 from terminal import run_first_program
 
-ROOT = Path(__file__).resolve().parents[2]
-TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
 SUFFIX = {"c": "c", "cpp": "cpp", "python": "py"}
 PAGES = ("README.md", "docs/cpp.md")
 BLOCK = re.compile(r"<!-- tested: (c|cpp|python) -->\n```\w+\n(.*?)```", re.DOTALL)

@@ -8,20 +8,19 @@ Each program is run beside one in the other language, so that both do both parts
 
 from __future__ import annotations
 
-import os
 import re
-import signal
 import subprocess
 import sys
 import tempfile
-import time
 from contextlib import ExitStack
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from rig.paths import ROOT, TARGET
+from rig.waiting import eventually
 from terminal import PATIENCE, Terminal, new_host
 
-ROOT = Path(__file__).resolve().parents[2]
-TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
 PAGE = ROOT / "docs" / "tutorial.md"
 BLOCK = re.compile(r"<!-- tutorial: (\w+) -->\n```\w+\n(.*?)```", re.DOTALL)
 FILES = {"python": "tutorial.py", "c": "tutorial.c"}
@@ -42,15 +41,15 @@ def call_until(caller: Terminal, server: Terminal, reply: str, *, may_be_late: b
     """Types a name until `server` gives this reply. A test types sooner than a change can spread."""
     if reply not in PAGE.read_text(encoding="utf-8"):
         sys.exit(f"{PAGE.name} doesn't show {reply!r}")
-    deadline = time.monotonic() + PATIENCE
-    while True:
-        caller.type("Alan")
-        line = caller.expect("(.* replies|error): .*")
-        if re.fullmatch(rf"ada-{server.process.pid}-\w+ replies: {reply}", line):
-            return
-        if time.monotonic() > deadline or not (may_be_late or line.endswith(reply)):
-            sys.exit(f"a copy prints {line!r} instead of {reply!r} from process {server.process.pid}")
-        time.sleep(0.02)
+
+    def has_replied() -> bool:
+        caller.send("Alan")
+        line = caller.says("(.* replies|error): .*")
+        if not (may_be_late or line.endswith(reply)):
+            sys.exit(f"a copy prints {line!r} instead of {reply!r}")
+        return bool(re.fullmatch(rf"ada-{server.pid}-\w+ replies: {reply}", line))
+
+    eventually(f"{server} replies {reply!r}", has_replied, PATIENCE, every=0.02)
 
 
 def follow(first: list[str], second: list[str], stack: ExitStack) -> None:
@@ -59,25 +58,25 @@ def follow(first: list[str], second: list[str], stack: ExitStack) -> None:
 
     def start(command: list[str]) -> Terminal:
         copy = stack.enter_context(Terminal(command, folder, host))
-        copy.expect("ready")
+        copy.says("ready")
         return copy
 
     one, other = start(first), start(second)
     call_until(one, other, "Hello, Alan")
     call_until(other, one, "Hello, Alan")
-    one.type("set Welcome")
+    one.send("set Welcome")
     call_until(one, other, "Welcome, Alan", may_be_late=True)
 
-    other.send(signal.SIGKILL)
+    other.kill()
     call_until(one, one, "Welcome, Alan", may_be_late=True)
     other = start(second)
     call_until(other, other, "Welcome, Alan")
 
-    other.press_ctrl_d()
-    one.press_ctrl_d()
+    other.finish()
+    one.finish()
     other = start(second)
     call_until(other, other, "Welcome, Alan")
-    other.press_ctrl_d()
+    other.finish()
 
 
 def main(arguments: list[str]) -> None:

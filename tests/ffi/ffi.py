@@ -8,29 +8,23 @@ missing is skipped in sight of all; with CI=true that is a failure. cffi, koffi 
 from __future__ import annotations
 
 import os
-import re
 import shutil
-import subprocess
 import sys
 import unittest
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from rig.commands import run
+from rig.compiling import link_flags
+from rig.paths import ROOT
+
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
 DECLARATIONS = ROOT / "include/gossip/gossip.cdef.h"
 LIBRARY = Path()
 WORK = Path()
 KOFFI = "koffi@3"
 JNA = "net.java.dev.jna:jna:5.17.0"
-
-
-def run(*command: str | Path, **more: object) -> str:
-    """What a command prints; it must end well."""
-    words = [str(word) for word in command]
-    done = subprocess.run(words, capture_output=True, text=True, timeout=300, check=False, **more)  # type: ignore[call-overload]
-    if done.returncode != 0:
-        raise AssertionError(f"{' '.join(words)} ended with {done.returncode}\n{done.stdout}{done.stderr}")
-    return str(done.stdout)
 
 
 def skip(missing: str) -> None:
@@ -77,17 +71,14 @@ class Smoke(unittest.TestCase):
             f"Name: gossip\nDescription: the build folder\nVersion: 0\nCflags: -I{ROOT / 'include'}\n"
             f"Libs: -L{LIBRARY.parent} -lgossip\n"
         )
-        soname = re.search(r"SONAME.*\[(.*)\]", run(need("readelf"), "-dW", LIBRARY))
-        assert soname
-        link = LIBRARY.parent / soname[1]
-        if not link.exists():
-            link.symlink_to(LIBRARY.name)
+        need("readelf")
+        link_flags(WORK, LIBRARY)
         environment = {
             **os.environ,
             "CGO_ENABLED": "1",
             "GOWORK": "off",
             "PKG_CONFIG_PATH": str(WORK),
-            "LD_LIBRARY_PATH": str(LIBRARY.parent),
+            "LD_LIBRARY_PATH": str(WORK),
         }
         run(go, "vet", ".", cwd=HERE / "go", env=environment)
         run(go, "build", "-o", WORK / "smoke-go", ".", cwd=HERE / "go", env=environment)

@@ -7,11 +7,15 @@ Each is given what it needs to come to an end by itself; without an entry below 
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from rig.paths import ROOT
+from rig.process import Process
 
 # Arguments and standard input.
 NEEDS: dict[str, tuple[list[str], str]] = {
@@ -22,8 +26,8 @@ NEEDS: dict[str, tuple[list[str], str]] = {
     "chat": (["ada", "0"], "hello\n"),
     "pool": (["ada", "0"], "hello\n/quit\n"),
 }
-# Arguments, and the beginning of the line that says that the program runs.
-RUN_UNTIL_SIGTERM: dict[str, tuple[list[str], str]] = {"epoll": ([], "ready\n"), "daemon": (["0"], "up: ")}
+# Arguments, and a pattern for the line that says that the program runs.
+RUN_UNTIL_SIGTERM: dict[str, tuple[list[str], str]] = {"epoll": ([], "ready"), "daemon": (["0"], "up: .*")}
 
 
 def sources() -> list[Path]:
@@ -48,16 +52,12 @@ def run(program: Path, environment: dict[str, str] | None = None) -> None:
 
 
 def stop_when_ready(program: Path, environment: dict[str, str]) -> None:
-    """Runs an example that ends only on SIGTERM, which `timeout` passes on."""
+    """Runs an example that ends only on SIGTERM."""
     arguments, sign = RUN_UNTIL_SIGTERM[program.name]
-    command = ["timeout", "--preserve-status", "--kill-after=60", "60", str(program), *arguments]
-    with subprocess.Popen(
-        command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
-    ) as process:
-        assert process.stdout and any(line.startswith(sign) for line in process.stdout), f"{program.name} isn't ready"
-        process.terminate()
-        output = process.stdout.read()
-        assert process.wait() == 0, f"{program.name} has failed to leave\n{output}"
+    with Process(program, *arguments, env=environment, stderr="lines", deadline=60) as process:
+        process.says(sign)
+        process.signal(signal.SIGTERM)
+        assert process.wait() == 0, f"{program.name} has failed to leave\n{process.output()}"
 
 
 def main(folder: Path) -> None:
