@@ -9,15 +9,12 @@ from __future__ import annotations
 import json
 import sys
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import gossip
 
 TIMEOUT = 60
 TOPIC = "echo"
-# This version can leave a gap among the publications that are older than a subscription. CHANGELOG.md has the correction.
-HAS_EARLY_GAPS = gossip.__version__ == "0.1.7"
 
 
 class Load:
@@ -27,7 +24,6 @@ class Load:
         self._pool, self._subject, self._stopping = pool, subject, threading.Event()
         self._latest: dict[str, int] = {}
         events = pool.subscribe("load:", prefix=True)
-        self._subscribed = time.monotonic()
         threads = ThreadPoolExecutor(2)
         self._reading = threads.submit(self._read, events)
         self._writing = threads.submit(self._write)
@@ -35,8 +31,6 @@ class Load:
     def _read(self, events: gossip.Subscription[gossip.Publication | gossip.PublicationsLost]) -> None:
         for event in events:
             assert isinstance(event, gossip.Publication), event
-            if HAS_EARLY_GAPS and float(event.headers["made"]) < self._subscribed:
-                continue
             number = int(event.data)
             assert self._latest.get(event.subject) in (None, number - 1), event
             self._latest[event.subject] = number
@@ -46,8 +40,7 @@ class Load:
         while not self._stopping.wait(0.01):
             number += 1
             self._pool.publish(f"unwanted:{number}", b"", timeout=TIMEOUT)
-            headers = {"made": str(time.monotonic())}
-            self._pool.publish(self._subject, b"%d" % number, timeout=TIMEOUT, headers=headers)
+            self._pool.publish(self._subject, b"%d" % number, timeout=TIMEOUT)
             self._pool.map[f"{self._subject}/{number}"] = b""
         return number
 

@@ -138,6 +138,6 @@ def test_the_procedures_beside_the_last_release(lab: Lab, released_package: str)
     output = shell(first, blocks("Monitor")[0])
 
     assert f"-{older.pid}-" in output and "warning" not in output, output
-    assert len(re.findall("(?m)^gossip_pool_ready", output)) == lab.size, output
+    assert len(re.findall("(?m)^gossip_pool_ready", output)) == lab.size + 1, output
     assert f"all {len(lab.workers) + 2} members" in shell(second, blocks("Rotate the key")[0])
     older.finish()

@@ -96,13 +96,10 @@ class Play:
         begun, disks = now(), [dict(host.disk) for host in cluster.hosts]
         size = self._deployment.hosts * self._deployment.workers
         wanted = {"members": size, "own": size, "lost": 0, "isolated": 0}
-        has_moved = any(host.interface.namespace.number >= len(cluster.hosts) for host in cluster.hosts)
 
         def is_settled(worker: Worker) -> bool:
             seen = self._checks.observed(worker)
-            # 0.1.7 never forgets the workers at a host's former address.
-            forgiven = {"lost": 0} if worker.is_released and has_moved else {}
-            return seen.state_at > begun and wanted.items() <= (seen.state | forgiven).items()
+            return seen.state_at > begun and wanted.items() <= seen.state.items()
 
         has_settled = self.wait(HEALS_WITHIN + 15, lambda: sum(map(is_settled, cluster.serving)) == size)
         if not has_settled:

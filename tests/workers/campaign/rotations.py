@@ -15,7 +15,7 @@ class Rotation:
     has_begun: bool = False
     has_succeeded: bool = False
     keys_before: list[str] = field(default_factory=list)
-    # The hosts that were down, out of reach or frozen at some moment. With a script of the last release, all count.
+    # The hosts that were down, out of reach or frozen at some moment.
     troubled: set[Host] = field(default_factory=set)
 
 
@@ -64,7 +64,7 @@ class Operator:
         for host in self._cluster.hosts:
             is_running = now() < self._last_running[host] + RESTART
             is_healthy = is_running and origin.reaches(host) and not host.has_frozen_process
-            if not is_healthy or rotation.script.is_released:
+            if not is_healthy:
                 rotation.troubled.add(host)
         if rotation.script not in origin.processes:
             self._rotation = None

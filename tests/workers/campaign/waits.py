@@ -34,9 +34,7 @@ class Waits:
         """Whether the host reaches a majority, including itself, on which workers run."""
 
         def is_healthy(other: Host) -> bool:
-            running = [it for it in other.workers if not it.is_frozen]
-            # The last release doesn't promise that its new workers get anywhere.
-            return any(it.ready is not None or not it.is_released for it in running)
+            return any(not it.is_frozen for it in other.workers)
 
         others = sum(it is not host and host.reaches(it) and is_healthy(it) for it in self._cluster.hosts)
         return 1 + others >= self._cluster.deployment.majority
