@@ -145,9 +145,11 @@ def main(name: str, map_file: str, *seeds: str) -> None:
         if seeds:
             assert pool.wait_ready(TIMEOUT) is gossip.Readiness.JOINED
         commands = Commands(name, node, pool)
-        for line in sys.stdin:
-            method, *arguments = json.loads(line)
-            print(json.dumps(getattr(commands, method)(*arguments)), flush=True)
+        # With PYTHONUNBUFFERED, `sys.stdout` would drop the rest of a long line if a pause interrupts the write.
+        with open(sys.stdout.fileno(), "w", closefd=False) as results:
+            for line in sys.stdin:
+                method, *arguments = json.loads(line)
+                print(json.dumps(getattr(commands, method)(*arguments)), file=results, flush=True)
         pool.leave(TIMEOUT)
 
 
