@@ -39,7 +39,12 @@ class Process(process.Process):
     def __init__(self, host: Host, *command: str, **variables: str) -> None:
         variables = {"PATH": os.environ["PATH"], **host.variables, **variables}
         name = f"{os.path.basename(command[0])} on {host.address}"
-        super().__init__(*host.namespace.inside(*command), name=name, cwd=host.folder, env=variables)
+        if is_urgent := host.lab.is_urgent:
+            command = ("nice", "-n", "-10", *command)
+        # With autogroups, the scheduler divides the CPU time among sessions before it looks at nice values (sched(7)).
+        super().__init__(
+            *host.namespace.inside(*command), name=name, cwd=host.folder, env=variables, own_session=is_urgent
+        )
         self.host = host
         self.latest: Report = {}
         self._lock = threading.Lock()
@@ -109,6 +114,8 @@ class Lab:
         self.is_full = is_full
         # The number of workers on each host.
         self.size = 8 if is_full else 3
+        # Other jobs on the machine must not delay the workers that start from now on.
+        self.is_urgent = False
         # Further arguments of all workers.
         self.settings: list[str] = []
         self.hosts: list[Host] = []

@@ -73,6 +73,8 @@ def test_a_frozen_seed_port_on_this_host(lab: Lab) -> None:
 
 def test_a_source_behind_a_slow_link(lab: Lab) -> None:
     """The new worker has the map of a ready neighbour at once. The other host needs 3 s for its first large response."""
+    # A new worker goes on without a source that has been silent for a second.
+    lab.is_urgent = True
     near, far = lab.make(2, GOSSIP_MAP_FILE="shop.map")
     # Each host becomes ready by itself, and the ready worker doesn't look for the other host.
     [neighbour] = ready([near.worker(GOSSIP_SEEDS=near.address)], {})
