@@ -96,13 +96,10 @@ class Play:
         begun, disks = now(), [dict(host.disk) for host in cluster.hosts]
         size = self._deployment.hosts * self._deployment.workers
         wanted = {"members": size, "own": size, "lost": 0, "isolated": 0}
-        has_moved = any(host.interface.namespace.number >= len(cluster.hosts) for host in cluster.hosts)
 
         def is_settled(worker: Worker) -> bool:
             seen = self._checks.observed(worker)
-            # 0.1.7 never forgets the workers at a host's former address.
-            forgiven = {"lost": 0} if worker.is_released and has_moved else {}
-            return seen.state_at > begun and wanted.items() <= (seen.state | forgiven).items()
+            return seen.state_at > begun and wanted.items() <= seen.state.items()
 
         has_settled = self.wait(HEALS_WITHIN + 15, lambda: sum(map(is_settled, cluster.serving)) == size)
         if not has_settled:
@@ -118,7 +115,7 @@ class Play:
     def _add_ballast(self) -> bool:
         count, serving = self._deployment.ballast, self._cluster.serving
         if count:
-            serving[0].send("ballast", count)
+            serving[0].tell("ballast", count)
             if not self.wait(120, lambda: all(self._checks.observed(it).state["ballast"] == count for it in serving)):
                 self._timeline.fault("a write doesn't spread", "the large entries")
                 return False
@@ -132,7 +129,7 @@ class Play:
         self._checks.calm = (now() + REPORTED_WITHIN, now() + REPORTED_WITHIN + 10)
         self.wait(REPORTED_WITHIN + 10)
         self._checks.check_publications()
-        processes = [f"/proc/{it.process.pid}" for it in self._cluster.serving]
+        processes = [f"/proc/{it.pid}" for it in self._cluster.serving]
         used = {
             "file descriptors": max(len(os.listdir(f"{it}/fd")) for it in processes),
             "threads": max(len(os.listdir(f"{it}/task")) for it in processes),
