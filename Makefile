@@ -205,8 +205,8 @@ python-reference: built
 
 # Redis, nginx, PostgreSQL and Mosquitto with a node in them.
 test-hosts: built
-	$(PYTHON) tests/hosts/run.py $(BUILD)/debug
-	$(PYTHON) tests/hosts/brokers.py $(BUILD)/debug
+	@sh tests/python.sh quick-tools
+	sh tests/python.sh tests tests/hosts
 
 # With the oldest supported Rust: ARM and musl under qemu, and compile checks for this machine and macOS.
 # Only one: make test-platforms PLATFORMS=arm64
@@ -279,10 +279,11 @@ test-compat former: built abi
 
 # Rolling updates of real servers under load, including one from RELEASE to the current library.
 test-upgrade: built
+	@sh tests/python.sh quick-tools
 	former=$$($(PYTHON) tests/compat/history.py upgrade $(RELEASE)) && \
 		(cd "$$former" && export CARGO_TARGET_DIR="$$former/target" && \
 		$(CARGO) build --locked --lib $(TOGETHER) && $(PYTHON) bindings/python/dev_build.py) && \
-		$(PYTHON) tests/rollout/run.py $(BUILD)/debug --full --former "$$former"
+		sh tests/python.sh tests tests/rollout --full --former="$$former"
 
 # Checks the manual's guarantees in simulated deployments. It uses the build of the tests, which has the debug assertions.
 # The output stays in target/promises.txt or target/publications.txt. To measure a failure rate on fresh seeds, and write it

@@ -86,8 +86,8 @@ def script(*words: str | Path) -> list[str | Path]:
     return [PYTHON, "-X", "faulthandler", *words]
 
 
-WORKERS = script("tests/workers/run.py", TARGET / "debug")
-TRAFFIC = script("tests/traffic/run.py", TARGET / "debug")
+WORKERS = python("tests", "tests/workers")
+TRAFFIC = python("tests", "-n", "3", "tests/traffic")
 CAMPAIGN = script("tests/workers/run_campaign.py", TARGET / "debug")
 
 
@@ -142,7 +142,8 @@ def quick(programs: Sequence[Program]) -> Iterator[Job]:
         job = rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
         # The seeds of a simulation in .ci/run include these.
         yield replace(job, included_in=f"{job.name}-seeds") if seeds else job
-    yield Job("project", "runner", python("tests", "tests/runner"), after=VENV)
+    # These tests don't need the namespaces of tests/conftest.py.
+    yield Job("project", "runner", python("tests", "--confcutdir=tests/runner", "tests/runner"), after=VENV)
 
 
 def with_prefix(job: Job) -> Job:
@@ -211,9 +212,9 @@ def _trials() -> Iterator[Job]:
     with_release = [*BOTH, "former-build"]
     for job in (
         Job("c", "traffic", TRAFFIC, after=BOTH),
-        Job("c", "rollout", script("tests/rollout/run.py", TARGET / "debug"), after=BOTH),
+        Job("c", "rollout", python("tests", "tests/rollout"), after=BOTH),
         Job("compat", "campaign", CAMPAIGN, after=with_release),
-        Job("compat", "workers", WORKERS, after=with_release),
+        Job("compat", "workers", [*WORKERS, "-n", "3"], after=with_release),
         Job("compat", "mixed-pool", script("tests/compat/mixed_pool.py"), after=with_release),
         Job("compat", "mixed-workers", script("tests/compat/mixed_workers.py"), after=with_release),
     ):
@@ -279,8 +280,7 @@ def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
     kills = script("bindings/python/tests/journal/killed_writers.py", "1000")
     yield Job("python", "killed-writers", kills, environment=package)
     yield Job("ffi", "languages", script("tests/ffi/ffi.py", TARGET / "debug/libgossip.so"))
-    yield Job("ffi", "hosts", script("tests/hosts/run.py", TARGET / "debug"), lane="hosts")
-    yield Job("ffi", "brokers", script("tests/hosts/brokers.py", TARGET / "debug"), lane="hosts")
+    yield Job("ffi", "hosts", python("tests", "tests/hosts"))
     yield Job("install", "optimise", script("tests/test_optimise.py", "Profiles"))
     yield Job("python", "free-threaded", python("free-threaded"), lane="cargo")
     yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
@@ -295,7 +295,7 @@ def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
 def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
     """Each of these keeps all cores busy, or has deadlines that it would miss beside such a job."""
     yield Job("compat", "fresh-campaign", [*CAMPAIGN, "--fresh", "40", "--at-once", "20"])
-    yield Job("compat", "workers-full", [*WORKERS, "--full"])
+    yield Job("compat", "workers-full", [*WORKERS, "-n", "2", "--full"])
     yield Job("c", "traffic-tools", [*TRAFFIC, "--tools"])
     for program in programs:
         yield from (replace(job, priority=Priority.NORMAL) for job in ignored(program, "release", "-release"))

@@ -139,11 +139,12 @@ types)
         export MYPY_CACHE_DIR="$target/mypy"
         "$venv/bin/python" -m mypy --strict src
         MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
-        (cd ../../bench && MYPYPATH=../bindings/python/src "$venv/bin/python" -m mypy --strict .)
-        (cd ../../tests && MYPYPATH=../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py runner compat/*.py)
-        (cd ../../tests/workers && MYPYPATH=../../bench:../compat "$venv/bin/python" -m mypy --strict .)
-        (cd ../../tests/traffic && MYPYPATH=../../bindings/python/src "$venv/bin/python" -m mypy --strict .)
-        (cd ../../packaging && "$venv/bin/python" -m mypy --strict .)
+        (cd ../../bench && MYPYPATH=../tests:../bindings/python/src "$venv/bin/python" -m mypy --strict .)
+        (cd ../../tests && MYPYPATH=../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py rig runner compat/*.py)
+        for folder in workers traffic rollout hosts; do
+            (cd "../../tests/$folder" && MYPYPATH=..:../compat:../../bindings/python/src "$venv/bin/python" -m mypy --strict .)
+        done
+        (cd ../../packaging && MYPYPATH=../tests "$venv/bin/python" -m mypy --strict .)
         # The stub of the compiled part is what the binary says, name by name and argument by argument.
         PYTHONPATH=src MYPYPATH=src "$venv/bin/python" -m mypy.stubtest gossip._core
     fi
