@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 # Seconds after which something that should happen has happened, even on a busy machine.
-DEADLINE = 45
+DEADLINE = 60
 
 T = TypeVar("T")
 

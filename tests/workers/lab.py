@@ -6,6 +6,7 @@ import base64
 import json
 import os
 import re
+import socket
 import threading
 from collections.abc import Iterable
 from typing import Any
@@ -149,7 +150,10 @@ class Lab:
         self.expect(members=len(self.workers), own=len(self.workers), members_lost=0, **wanted)
 
     def assert_quiet(self, *allowed: str) -> None:
-        process.assert_quiet(self.processes, *allowed)
+        """A worker that is paused as it leaves refuses the calls that have arrived meanwhile, and their caller names it."""
+        paused = [f"{socket.gethostname()}-{each.pid}-" for each in self.processes if process.PAUSED in each.log()]
+        about_them = [f"calls to a member keep failing pool=1 member={name}" for name in paused]
+        process.assert_quiet(self.processes, *allowed, *about_them)
 
 
 def use_key_files(lab: Lab) -> None:
