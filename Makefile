@@ -95,10 +95,10 @@ A release; RELEASING.md has the steps
   make test-release      can be resumed: all seeds and fresh ones, other versions of Python and memberlist, and the following:
   make test-platforms    the oldest Rust: ARM and musl under emulation, and compile checks for this machine and macOS
   make test-compat       programs and nodes of the former RELEASE; make abi compares only the binary interface
-  make test-upgrade      rolling updates under load, also from the former RELEASE
+  make test-upgrade      rolling updates under load, also from the former RELEASE; needs root
   make test-dist         the packages in clean systems
   make test-ffi          other languages that call the C interface
-  make test-hosts        a node in Redis, nginx, PostgreSQL and Mosquitto
+  make test-hosts        a node in Redis, nginx, PostgreSQL and Mosquitto; needs root
   make test-extra        the example for tonic, and the release build: size, order of functions, valgrind
   make planted           whether the campaigns find planted bugs
   make miri              the unsafe code under Miri

@@ -1,9 +1,11 @@
 """Options and fixtures for the trials with real processes in workers, traffic, rollout and hosts. They need root."""
 
 import fcntl
+import os
 import sys
 from collections.abc import Generator, Iterator
 from pathlib import Path
+from typing import NoReturn
 
 import pytest
 from rig import namespaces
@@ -42,12 +44,18 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items[:] = filter(is_chosen, items)
 
 
+def skip(reason: str) -> NoReturn:
+    if os.environ.get("CI") == "true":
+        pytest.fail(reason, pytrace=False)
+    pytest.skip(reason)
+
+
 def pytest_runtest_setup(item: pytest.Item) -> None:
     if {"sandbox", "shared_sandbox"} & set(getattr(item, "fixturenames", ())) and (lack := namespaces.lacks()):
-        pytest.skip(f"needs {lack}")
+        skip(f"needs {lack}")
     for mark in item.iter_markers("needs"):
         if absent := missing(*mark.args):
-            pytest.skip(f"needs {', '.join(absent)}; .ci/install names the packages")
+            skip(f"needs {', '.join(absent)}; .ci/install names the packages")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -85,4 +93,4 @@ def last_release() -> Path:
         try:
             return built_release()
         except SystemExit:
-            pytest.skip("needs a git clone whose history has the last release")
+            skip("needs a git clone whose history has the last release")

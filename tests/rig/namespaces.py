@@ -46,7 +46,7 @@ def own_processes() -> None:
     _call("unshare", _PID | _IPC)
     if child := os.fork():
         _end_with(child)
-    _call("prctl", _PR_SET_PDEATHSIG, signal.SIGKILL)
+    _end_with_parent()
     _own_mounts()
     run("mount", "-t", "proc", "proc", "/proc")
     # The first process gets only the signals that it handles (pid_namespaces(7)). Without this, `timeout` and Ctrl-C
@@ -59,6 +59,8 @@ def own_processes() -> None:
 def own_network() -> Iterator[None]:
     """Gives this thread, and all that it starts during the block, a network with only loopback, and `SCRATCH`."""
     with ExitStack() as stack:
+        # The block may change the user, which clears the signal for the parent's death (prctl(2)).
+        stack.callback(_end_with_parent)
         former = stack.enter_context(open("/proc/thread-self/ns/net"))
         _call("unshare", _NET)
         stack.callback(_call, "setns", former.fileno(), _NET)
@@ -77,6 +79,11 @@ def mounted(place: str | Path, *source: str | Path) -> Iterator[None]:
         yield
     finally:
         run("umount", "--no-mtab", "--lazy", place)
+
+
+def _end_with_parent() -> None:
+    if os.getpid() == 1:
+        _call("prctl", _PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 def _own_mounts() -> None:

@@ -16,9 +16,8 @@ from typing import IO, Literal, Self
 
 from .waiting import DEADLINE, eventually
 
-# A busy machine causes this warning. Paused processes answer probes late, which causes the alarms.
+# A busy machine causes this warning.
 PAUSED = "the process was paused"
-PROBE_ALARM = "swim::alarm"
 
 # Where a stream goes: to the methods that read lines, to `Process.log`, or to a file.
 Sink = Literal["lines", "log"] | IO[str]
@@ -219,12 +218,10 @@ def kill_together(processes: Collection[Process]) -> None:
 
 
 def assert_quiet(processes: Collection[Process], *allowed: str) -> None:
-    """The logs are empty, except for lines with these texts, and for the effects of a pause of one of the processes."""
-    lines = [(process, line) for process in processes for line in process.log().splitlines()]
-    if any(PAUSED in line for _, line in lines):
-        allowed += (PAUSED, PROBE_ALARM)
-    for process, line in lines:
-        assert any(text in line for text in allowed), f"{process} has printed: {line}"
+    """The logs are empty, except for lines with these texts, and for the warning about a paused process."""
+    for process in processes:
+        for line in process.log().splitlines():
+            assert any(text in line for text in (PAUSED, *allowed)), f"{process} has printed: {line}"
 
 
 @contextmanager

@@ -43,6 +43,8 @@ def sandboxed() -> Iterator[Sandbox]:
     """The end of the block kills all instances of `Process` that have started in it."""
     # The developer's own settings of `connect` must not reach the trial.
     variables = {name: value for name, value in os.environ.items() if not name.startswith("GOSSIP_")}
+    # It would outrank the run path, so that a program could load another version of the library.
+    variables.pop("LD_LIBRARY_PATH", None)
     # Some trials run programs as other users.
     umask = os.umask(0o022)
     with (

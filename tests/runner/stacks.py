@@ -52,14 +52,21 @@ def summary(family: list[Task]) -> str:
 
 def abort_python(family: list[Task]) -> None:
     """Ends the Python processes with SIGABRT. Those with `faulthandler`, as under pytest, first print their stacks."""
-    pythons = [process for process in family if process.name.startswith(("python", "pytest"))]
+    # Children come first, because the end of a parent may end its PID namespace before they have printed anything.
+    while youngest := processes.childless(family):
+        _abort([process for process in youngest if process.name.startswith(("python", "pytest"))])
+        family = [process for process in family if process not in youngest]
+
+
+def _abort(pythons: list[Task]) -> None:
     for process in pythons:
         if sys.platform == "linux":
             with suppress(OSError):
                 resource.prlimit(process.id, resource.RLIMIT_CORE, (0, 0))
     processes.send(signal.SIGABRT, pythons)
     processes.send(signal.SIGCONT, pythons)
-    end = time.monotonic() + 30
+    # The first process of a PID namespace prints its stack, but doesn't end.
+    end = time.monotonic() + 10
     while any(map(_is_alive, pythons)) and time.monotonic() < end:
         time.sleep(0.02)
 

@@ -150,10 +150,12 @@ class Lab:
         self.expect(members=len(self.workers), own=len(self.workers), members_lost=0, **wanted)
 
     def assert_quiet(self, *allowed: str) -> None:
-        """A worker that is paused as it leaves refuses the calls that have arrived meanwhile, and their caller names it."""
-        paused = [f"{socket.gethostname()}-{each.pid}-" for each in self.processes if process.PAUSED in each.log()]
-        about_them = [f"calls to a member keep failing pool=1 member={name}" for name in paused]
-        process.assert_quiet(self.processes, *allowed, *about_them)
+        for worker in self.processes:
+            if process.PAUSED in worker.log():
+                # It has answered probes late. If it was leaving, it has also refused the calls that had arrived meanwhile.
+                name = f"{socket.gethostname()}-{worker.pid}-"
+                allowed += ("swim::alarm", f"calls to a member keep failing pool=1 member={name}")
+        process.assert_quiet(self.processes, *allowed)
 
 
 def use_key_files(lab: Lab) -> None:
