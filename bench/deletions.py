@@ -10,7 +10,6 @@ import os
 import re
 import secrets
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -24,6 +23,7 @@ sys.path.insert(0, os.environ.get("BENCH_PACKAGE") or str(Path(__file__).resolve
 import gossip
 from harness import pages
 from harness.machine import Machine
+from rig.process import Process
 
 PAGE = Path(__file__).resolve().parents[1] / "docs/map.md"
 WORKERS = 2
@@ -34,6 +34,8 @@ ROUND = 50_000
 VALUE = bytes(100)
 THREADS = 16
 STARTS = 5
+ORDER_SECONDS = 900
+"""An order may wait until records have grown old."""
 
 
 def work(address: str, file: str) -> None:
@@ -76,18 +78,14 @@ def free_bytes(pool: gossip.Pool) -> int:
 class Worker:
     """A process that runs `work`."""
 
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: Process) -> None:
         self._process = process
-        self.seconds_to_ready = self._answer()
-
-    def _answer(self) -> float:
-        assert self._process.stdout
-        return float(self._process.stdout.readline() or sys.exit("a worker has failed"))
+        self.seconds_to_ready = float(process.line())
 
     def order(self, what: str, first: int = 0, end: int = 0) -> float:
         """Waits until it is done, and returns the bytes of the worker's old records."""
-        print(what, first, end, file=self._process.stdin, flush=True)
-        return self._answer()
+        self._process.send(f"{what} {first} {end}")
+        return float(self._process.line())
 
     def megabytes(self) -> float:
         """Its resident memory."""
@@ -103,8 +101,9 @@ def running(count: int, address: str, file: Path) -> Iterator[list[Worker]]:
     with ExitStack() as stack:
 
         def start() -> Worker:
-            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=variables)
-            return Worker(stack.enter_context(process))
+            process = stack.enter_context(Process(*command, env=variables, deadline=ORDER_SECONDS))
+            stack.callback(process.finish)
+            return Worker(process)
 
         yield [start() for _ in range(count)]
 
