@@ -124,6 +124,21 @@ def test_a_server_that_cannot_bind_an_address_only_waits_until_it_can(start: Sta
     eventually(server.holds_port)
 
 
+@pytest.mark.parametrize("free", [0, 1])
+def test_a_server_that_lacks_file_descriptors_only_waits_until_it_has_them(start: Start, free: int) -> None:
+    holder = start("server", host := new_host())
+    server = start("server", host)
+    eventually(lambda: tickets(host, "ask") == 1)
+    server(f"use_all_files(), [os.close(files.pop()) for _ in range({free})]")
+
+    holder("listener.close()")
+
+    # A connection of the pool that was open a moment ago may have freed what the server lacked.
+    eventually(lambda: (tickets(host, "ask"), tickets(host, "wait")) == (0, 1) or server.holds_port())
+    server("[os.close(file) for file in files]")
+    eventually(server.holds_port)
+
+
 def test_a_holder_hears_a_request_that_came_while_it_had_no_file_descriptor(start: Start) -> None:
     holder = start("idle", host := new_host())
     eventually(lambda: door(host)[1:] in Path("/proc/net/unix").read_text(errors="replace"))
