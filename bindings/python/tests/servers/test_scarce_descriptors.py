@@ -64,6 +64,38 @@ def test_a_busy_listener_keeps_its_clients_until_it_stalls() -> None:
     """)
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="needs sched_setaffinity")
+def test_a_listener_that_was_idle_has_not_stalled() -> None:
+    """On one CPU, a waiting thread often accepts a client before the network thread has finished queueing it."""
+    run("""
+        import threading, time
+
+        cpu = min(os.sched_getaffinity(0))
+        for thread in os.listdir("/proc/self/task"):
+            with suppress(ProcessLookupError):
+                os.sched_setaffinity(int(thread), {cpu})
+        nodes = [gossip.Gossip(config(f"idle-{n}")) for n in range(24)]
+        listeners = [node.listen_tcp() for node in nodes]
+        threads = [threading.Thread(target=lambda it=it: it.accept()[0].close()) for it in listeners]
+        for each in *threads, *nodes:
+            each.start()
+        for node, thread in zip(nodes, threads):
+            with socket.create_connection(node.address) as client:
+                client.sendall(b"GET")
+                thread.join()
+        stalled_at = time.monotonic() + 2
+        leave_free(240)
+        eventually(lambda: time.monotonic() > stalled_at)
+
+        for node, listener in zip(nodes, listeners):
+            clients, begun = 0, time.monotonic()
+            connect(70)
+            connect(70)
+            assert listener.dropped == 0 or time.monotonic() - begun >= 2, listener.stats()
+            listener.close()
+    """)
+
+
 def test_a_busy_listener_leaves_a_reserve() -> None:
     run("""
         leave_free(200)

@@ -64,7 +64,7 @@ pub(super) fn is_silent(connection: &Accepted) -> bool {
 pub(super) fn note_surplus(queue: &Arc<Queue<Accepted>>, counters: &Arc<Counters>, timer: &Notify) {
     // An idle listener's time begins with the first connection that has to wait.
     if queue.limit() > DEFAULT {
-        queue.last_take();
+        queue.last_progress();
     }
     if queue.offered_len() <= DEFAULT || !queue.is_elastic() {
         return;
@@ -124,7 +124,7 @@ fn shed_one() -> Option<SocketAddr> {
 
 /// The connections that a listener keeps while less than a quarter of the file descriptors are free.
 fn room_of(queue: &Queue<Accepted>) -> usize {
-    let is_accepting = queue.last_take().is_some_and(|at| at.elapsed() < STALLED_AFTER);
+    let is_accepting = queue.last_progress().is_some_and(|at| at.elapsed() < STALLED_AFTER);
     if is_accepting { queue.limit().max(DEFAULT) } else { DEFAULT }
 }
 
