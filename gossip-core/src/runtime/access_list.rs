@@ -5,7 +5,7 @@ use std::io;
 
 use rustix::fs::{XattrFlags, fremovexattr, fsetxattr};
 
-use crate::net::failure::answer;
+use crate::net::failure::file_answer;
 
 /// The extended attribute in which Linux keeps the list (acl(5)).
 const ATTRIBUTE: &str = "system.posix_acl_access";
@@ -22,7 +22,7 @@ impl AccessList {
         get_attribute: impl FnOnce(&str, &mut [u8]) -> rustix::io::Result<usize>,
     ) -> io::Result<Self> {
         let mut buffer = vec![0; SIZE_MAX];
-        Ok(Self(answer(get_attribute(ATTRIBUTE, &mut buffer))?.map(|len| buffer[..len].to_vec())))
+        Ok(Self(file_answer(get_attribute(ATTRIBUTE, &mut buffer))?.map(|len| buffer[..len].to_vec())))
     }
 
     pub(super) fn apply(&self, file: &File) -> io::Result<()> {

@@ -1,24 +1,31 @@
 """A check of a file that fails says nothing about the file."""
 
+import errno
 import os
 import shutil
 import struct
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import gossip
 import pytest
-from support import eventually
+from support import DEADLINE, eventually
 
-from .host import Host, host
+from .host import ENVIRONMENT, Host, host
 
 __all__ = ["host"]
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")]
 
 STAT, OPEN = "/stat", "/^open"
+CREATE_KEY_FILE = """
+import gossip, sys
+with gossip.Gossip(gossip.Config(name="a", bind_addr="127.0.0.1", bind_port=0)) as node:
+    node.register_pool(gossip.PoolConfig.lan(1, keys=[bytes(16)], key_file=sys.argv[1]))
+"""
 
 
 def failing(host: Host, calls: str, error: str, *names: object) -> tuple[str, ...]:
@@ -72,10 +79,12 @@ def test_an_unfinished_rescue_that_cannot_be_read_loses_nothing(host: Host, unre
     assert host.start()("list(pool.map)") == ["tea"]
 
 
-def test_a_note_that_cannot_be_read_admits_no_other_application(host: Host) -> None:
+@pytest.mark.parametrize("error", ["EIO", "ESTALE", "EHOSTDOWN", "ENOTCONN", "EUCLEAN"])
+def test_a_note_that_cannot_be_read_admits_no_other_application(host: Host, error: str) -> None:
     save(host, "tea")
+    reason = f"os error {getattr(errno, error)}"
 
-    start_fails(host, failing(host, OPEN, "EIO", "shop.map.saver"), "Input/output", label="other", bind_port=17947)
+    start_fails(host, failing(host, OPEN, error, "shop.map.saver"), reason, label="other", bind_port=17947)
 
 
 def test_the_journal_of_a_crashed_worker_is_read_when_file_descriptors_are_free_again(host: Host) -> None:
@@ -105,6 +114,32 @@ def test_a_save_replaces_no_foreign_file_whose_header_cannot_be_read(host: Host,
         eventually(lambda: pool.stats().counters["map_saves_failed"] or host.file.read_bytes() != foreign)
 
     assert host.file.read_bytes() == foreign
+
+
+@pytest.mark.parametrize("lacks_flags", [False, True], ids=["renameat2", "rename"])
+@pytest.mark.parametrize("is_late", [False, True], ids=["first", "second"])
+def test_a_key_file_is_created_but_not_replaced_where_links_fail(host: Host, lacks_flags: bool, is_late: bool) -> None:
+    keys, own, other = host.folder / "keys", "A" * 22 + "==", "B" * 21 + "A=="
+    under = [
+        "strace",
+        "-D",
+        "-f",
+        "-o",
+        str(host.folder / "trace"),
+        f"--trace-path={keys}",
+        "--inject=/^link:error=EIO",
+    ]
+    if lacks_flags:
+        under.append("--inject=renameat2:error=EINVAL:when=1")
+    if is_late:
+        # Another process creates the file just after this one has looked for it and for a link.
+        keys.write_text(other + "\n")
+        under.append(f"--inject={STAT}:error=ENOENT:when=1..2")
+
+    subprocess.run([*under, sys.executable, "-c", CREATE_KEY_FILE, keys], env=ENVIRONMENT, timeout=DEADLINE, check=True)
+
+    assert keys.read_text().split() == [other if is_late else own]
+    assert not list(host.folder.glob(".gossip-keys-*"))
 
 
 def test_a_key_file_keeps_an_access_list_that_cannot_be_read(host: Host, tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ use gossip_os::Own;
 use rustix::fs::{Access, AtFlags, CWD, OFlags, accessat, getxattr};
 use zeroize::Zeroizing;
 
-use crate::net::failure::{answer, is_inconclusive};
+use crate::net::failure::file_answer;
 use crate::runtime::access_list::AccessList;
 use crate::runtime::entropy;
 use crate::runtime::opening::open;
@@ -25,7 +25,7 @@ pub(super) fn read(path: &Path) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
         // A link without a target must not be replaced: its volume may be missing.
         Err(error)
             if error.kind() == ErrorKind::NotFound
-                && answer(path.symlink_metadata())?.is_none_or(|it| !it.is_symlink()) =>
+                && file_answer(path.symlink_metadata())?.is_none_or(|it| !it.is_symlink()) =>
         {
             return Ok(None);
         }
@@ -57,7 +57,7 @@ pub(super) fn mode_if_writable(path: &Path) -> Option<u32> {
 
 /// The path without symbolic links, if the file exists.
 pub(super) fn real_path(path: &Path) -> io::Result<PathBuf> {
-    Ok(answer(path.canonicalize())?.unwrap_or_else(|| path.to_owned()))
+    Ok(file_answer(path.canonicalize())?.unwrap_or_else(|| path.to_owned()))
 }
 
 /// Replaces or creates a file, and waits until it is on the disk.
@@ -65,7 +65,7 @@ pub(super) fn write(path: &Path, data: &[u8]) -> io::Result<()> {
     check_size(data)?;
     let path = real_path(path)?;
     let rename = |temporary: &Path| fs::rename(temporary, &path);
-    let Some(old) = answer(fs::metadata(&path))? else { return install(&path, data, None, rename) };
+    let Some(old) = file_answer(fs::metadata(&path))? else { return install(&path, data, None, rename) };
     if old.mode() & OWNER_WRITES == 0 {
         return Err(io::Error::other(format!("its mode is {:04o}", old.mode() & 0o7777)));
     }
@@ -81,11 +81,23 @@ pub(super) fn write(path: &Path, data: &[u8]) -> io::Result<()> {
 /// Creates a file, unless another process has just done so.
 pub(super) fn create(path: &Path, data: &[u8]) -> io::Result<()> {
     install(path, data, None, |temporary| match fs::hard_link(temporary, path) {
-        Err(error) if is_inconclusive(&error) => Err(error),
-        // Some file systems have no links.
-        Err(error) if error.kind() != ErrorKind::AlreadyExists => fs::rename(temporary, path),
+        // Some file systems have no links, and some of those report that as an I/O error.
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => rename_or_discard(temporary, path),
         _ => fs::remove_file(temporary),
     })
+}
+
+/// Renames `temporary`, or removes it if `path` exists.
+fn rename_or_discard(temporary: &Path, path: &Path) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if rustix::fs::renameat_with(CWD, temporary, CWD, path, rustix::fs::RenameFlags::NOREPLACE).is_ok() {
+        return Ok(());
+    }
+    // Where that flag is unsupported, another process can still create the file between these two calls.
+    match path.symlink_metadata() {
+        Err(error) if error.kind() == ErrorKind::NotFound => fs::rename(temporary, path),
+        found => found.and_then(|_| fs::remove_file(temporary)),
+    }
 }
 
 /// Writes a temporary file, which `move_in` gives its final name.

@@ -11,7 +11,7 @@ use tracing::warn;
 
 use super::disk::{self, DAMAGED, LockedFile, TEMPORARY};
 use super::turn;
-use crate::net::failure::answer;
+use crate::net::failure::file_answer;
 use crate::pool::machine::map_file::HEADER_LEN;
 
 const SUFFIX: &str = ".rescued";
@@ -43,11 +43,13 @@ fn original_of(map: &LockedFile, copy: &Path) -> io::Result<Option<PathBuf>> {
         (&*file).take(HEADER_LEN as u64).read_to_end(&mut header)?;
         Ok((file.metadata()?.len(), header))
     };
-    let Some((copied, start)) = answer(inspect(copy))? else { return Ok(None) };
+    let Some((copied, start)) = file_answer(inspect(copy))? else { return Ok(None) };
     let mut names = disk::numbered_files(&map.folder, &map.name, turn::INFIX)?;
     names.push(disk::with_suffix(&map.name, TEMPORARY));
     for name in names {
-        if answer(inspect(&name))?.is_some_and(|(len, header)| len > copied && header.starts_with(&start)) {
+        if file_answer(inspect(&name))?
+            .is_some_and(|(len, header)| len > copied && header.starts_with(&start))
+        {
             return Ok(Some(name));
         }
     }

@@ -11,7 +11,7 @@ use rustix::io::Errno;
 use tracing::{info, warn};
 
 use super::{INFIX, length_of, list, open_for_writing, read_header};
-use crate::net::failure::{answer, is_inconclusive, is_shortage};
+use crate::net::failure::{file_answer, is_file_failure, is_shortage};
 use crate::pool::machine::map_file::{JournalHeader, MapSnapshot, RECORDS_AT};
 use crate::runtime::clock::Clock;
 use crate::runtime::map_file::disk::{self, DAMAGED, LockedFile, SaveMark};
@@ -47,7 +47,7 @@ impl MergedJournals {
         clock: Clock,
     ) -> io::Result<Self> {
         let mut journals = Self::default();
-        let mark = answer(SaveMark::at(folder, map))?;
+        let mark = file_answer(SaveMark::at(folder, map))?;
         for (name, len) in list(folder, map)? {
             // A new journal may not have its owner and its mode yet.
             let merged =
@@ -183,9 +183,9 @@ fn base_of(map: &LockedFile) -> Option<u64> {
 }
 
 fn replace_bases(map: &LockedFile, is_wrong: impl Fn(u64) -> bool, new: Option<u64>) -> io::Result<()> {
-    for (name, _) in answer(list(&map.folder, &map.name))?.unwrap_or_default() {
-        if let Some(journal) = answer(open_for_writing(&map.folder, &name))?
-            && let Some(JournalHeader::Base(base)) = answer(read_header(&journal))?
+    for (name, _) in file_answer(list(&map.folder, &map.name))?.unwrap_or_default() {
+        if let Some(journal) = file_answer(open_for_writing(&map.folder, &name))?
+            && let Some(JournalHeader::Base(base)) = file_answer(read_header(&journal))?
             && is_wrong(base)
         {
             let _ = journal.write_all_at(&JournalHeader::encode(new), 0);
@@ -197,12 +197,12 @@ fn replace_bases(map: &LockedFile, is_wrong: impl Fn(u64) -> bool, new: Option<u
 /// The journals whose map file has been deleted, or replaced with an older copy.
 pub(crate) fn orphans(folder: &File, map: &Path) -> io::Result<Vec<PathBuf>> {
     let header =
-        |name: &Path| answer(disk::open(folder, name, OFlags::NOFOLLOW).and_then(|it| read_header(&it)));
+        |name: &Path| file_answer(disk::open(folder, name, OFlags::NOFOLLOW).and_then(|it| read_header(&it)));
     let mut orphans = Vec::new();
     for (name, _) in list(folder, map)? {
         // The header is read before and after the file, so that another worker's save doesn't look like a replacement.
         let is_orphan = match (header(&name)?, SaveMark::at(folder, map)) {
-            (_, Err(error)) if is_inconclusive(&error) => return Err(error),
+            (_, Err(error)) if is_file_failure(&error) => return Err(error),
             (_, Err(error)) => error.kind() == ErrorKind::NotFound,
             (first @ Some(JournalHeader::Base(base)), Ok(file)) => {
                 file.time() < base && header(&name)? == first

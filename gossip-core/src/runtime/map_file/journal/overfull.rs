@@ -11,7 +11,7 @@ use std::io;
 use std::path::Path;
 
 use super::{Appender, INFIX};
-use crate::net::failure::answer;
+use crate::net::failure::file_answer;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::map_file::MapSnapshot;
 use crate::runtime::clock::Clock;
@@ -19,7 +19,7 @@ use crate::runtime::map_file::disk::{self, LockedFile};
 
 /// Whether the file `map` has any journal.
 pub(crate) fn exists(folder: &File, map: &Path) -> io::Result<bool> {
-    Ok(answer(disk::numbered_files(folder, map, INFIX))?.is_some_and(|journals| !journals.is_empty()))
+    Ok(file_answer(disk::numbered_files(folder, map, INFIX))?.is_some_and(|journals| !journals.is_empty()))
 }
 
 /// Call it before `snapshot` replaces the file.
@@ -29,10 +29,14 @@ pub(crate) fn vouch_for(
     config: &PoolConfig,
     clock: Clock,
 ) -> io::Result<()> {
-    if snapshot.is_overfull() && !exists(&map.folder, &map.name)? {
-        add_empty(map, config, clock)?;
+    if !snapshot.is_overfull() {
+        return Ok(());
     }
-    Ok(())
+    match exists(&map.folder, &map.name) {
+        Ok(true) => Ok(()),
+        Err(error) if !map.has_lost_folder(&error) => Err(error),
+        _ => add_empty(map, config, clock),
+    }
 }
 
 pub(crate) fn add_empty(map: &LockedFile, config: &PoolConfig, clock: Clock) -> io::Result<()> {
