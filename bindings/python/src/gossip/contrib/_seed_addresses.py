@@ -1,8 +1,8 @@
 """Finds out which seeds are this host."""
 
+import errno
 import socket
 from collections.abc import Iterable
-from contextlib import suppress
 from ipaddress import ip_address
 from threading import Thread
 
@@ -10,19 +10,28 @@ from .._share import EXHAUSTED
 from .._signal_mask import with_signals_blocked
 from .._wait import monotonic
 
-__all__ = ["is_loopback", "is_this_host", "resolve", "source_towards"]
+__all__ = ["SHORTAGES", "is_loopback", "is_this_host", "resolve", "source_towards"]
+
+SHORTAGES = EXHAUSTED | {errno.EADDRINUSE, errno.EAGAIN}
+"""The errors for a lack of file descriptors, memory or free ports. They say nothing about an address."""
 
 LOOKUP_TIMEOUT = 1.5
 """Seconds to wait for the name servers. One that is down must not keep a host without its seed."""
 
 
 def resolve(hosts: Iterable[str]) -> set[str]:
-    """Returns the addresses of those hosts that resolve in time."""
+    """Returns the addresses of those hosts that resolve in time. Raises `OSError` for one of the `SHORTAGES`."""
     found: list[str] = []
+    shortages: list[OSError] = []
 
     def look_up(host: str) -> None:
-        with suppress(OSError, UnicodeError):
+        try:
             found.extend([str(each[4][0]) for each in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)])
+        except (socket.gaierror, UnicodeError):
+            pass
+        except OSError as error:
+            if error.errno in SHORTAGES:
+                shortages.append(error)
 
     deadline = monotonic() + LOOKUP_TIMEOUT
     threads = [Thread(target=look_up, args=(host,), name="gossip-lookup", daemon=True) for host in hosts]
@@ -30,6 +39,8 @@ def resolve(hosts: Iterable[str]) -> set[str]:
         with_signals_blocked(thread.start)
     for thread in threads:
         thread.join(max(0.0, deadline - monotonic()))
+    if shortages:
+        raise shortages[0]
     return set(found.copy())
 
 
@@ -42,12 +53,12 @@ def is_loopback(host: str) -> bool:
 
 
 def is_this_host(address: str) -> bool:
-    """Whether this host has the address. Raises `OSError` if the process is out of file descriptors or memory."""
+    """Whether this host has the address. Raises `OSError` for one of the `SHORTAGES`."""
     try:
         with _socket_for(address) as probe:
             probe.bind((address, 0))
     except OSError as error:
-        if error.errno in EXHAUSTED:
+        if error.errno in SHORTAGES:
             raise
         return False
     return True
@@ -61,7 +72,7 @@ def source_towards(address: str, port: int) -> str | None:
             probe.connect((address, port))
             return str(probe.getsockname()[0])
     except OSError as error:
-        if error.errno in EXHAUSTED:
+        if error.errno in SHORTAGES:
             raise
         return None
 

@@ -8,13 +8,12 @@ from threading import Event, Thread
 from typing import TypeVar
 
 from .._node import Gossip
-from .._share import EXHAUSTED
 from .._signal_mask import with_signals_blocked
 from .._wait import monotonic
 from ..errors import ClosedError, GossipError
 from ._firewall import watch_firewalls
 from ._port_claim import is_claimed
-from ._seed_addresses import is_loopback, is_this_host, resolve, source_towards
+from ._seed_addresses import SHORTAGES, is_loopback, is_this_host, resolve, source_towards
 from ._worker_settings import WorkerSettings
 
 __all__ = ["SeedPort"]
@@ -65,12 +64,12 @@ class SeedPort:
                     self._check_address()
 
     def _answer(self, check: Callable[[], T]) -> T | None:
-        """Repeats the check while the process is out of file descriptors. Returns `None` if the worker ends first."""
+        """Repeats the check while file descriptors or ports are lacking. Returns `None` if the worker ends first."""
         while True:
             try:
                 return check()
             except OSError as error:
-                if error.errno not in EXHAUSTED:
+                if error.errno not in SHORTAGES:
                     raise
             if self._closing.wait(INTERVAL):
                 return None
@@ -80,7 +79,8 @@ class SeedPort:
 
     def _look_up_seeds(self) -> None:
         """Debian and Ubuntu resolve a host's own name to 127.0.1.1, which says nothing about its networks."""
-        addresses = resolve(host for host in self._settings.seed_hosts() if not is_loopback(host))
+        hosts = [host for host in self._settings.seed_hosts() if not is_loopback(host)]
+        addresses = self._answer(partial(resolve, hosts)) or set()
         loopback = sorted(filter(is_loopback, addresses))
         if {"0.0.0.0", "::"}.intersection(self._addresses):
             self._is_address_a_guess = not self._node.config.advertise_addr and 0 < len(loopback) == len(addresses)
