@@ -54,6 +54,8 @@ pub struct Process {
     pub restarts_notified: BTreeMap<Pid, u32>,
     /// The address under which it last listed each host, unless that member has left.
     pub last_addresses: BTreeMap<HostId, SocketAddr>,
+    /// When it last reported each host's member as dead or left at an address.
+    pub reported_gone: BTreeMap<(HostId, SocketAddr), Time>,
     /// When it first listed another member, since it became one itself.
     pub first_met: Option<Time>,
     /// The last time at which the host of a member that it no longer lists responded.
@@ -117,6 +119,7 @@ impl Process {
             deaths_notified: 0,
             restarts_notified: BTreeMap::new(),
             last_addresses: BTreeMap::new(),
+            reported_gone: BTreeMap::new(),
             first_met: None,
             last_response: Time::ZERO,
             has_published: false,

@@ -1,5 +1,7 @@
 //! Events about members: each must be true when it is delivered.
 
+use std::time::Duration;
+
 use gossip_core::sim::HostId;
 use gossip_core::{Member, State, Time};
 
@@ -50,22 +52,28 @@ fn list(run: &mut Run, pid: Pid, subject: Pid, member: &Member) {
     }
 }
 
-fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
+/// The earliest time at which `subject` can have sent a response that is `valid` for so long, and that `pid` uses now.
+fn earliest_response(run: &Run, pid: Pid, subject: Pid, valid: Duration) -> Time {
     // The response may have waited in a socket while this process was suspended, or in TCP's buffers.
-    let mut earliest = run.now() - run.limits.response_valid;
+    let mut earliest = run.now() - valid;
     if let Some((begin, end)) = run.processes[pid].last_pause
         && end >= earliest
     {
-        earliest = begin - run.limits.response_valid;
+        earliest = begin - valid;
     }
+    if run.is_perfect(&[pid, subject], earliest) { earliest } else { earliest - run.limits.recovery }
+}
+
+fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
     let subject = run.named(member.name());
-    if !run.is_perfect(&[pid, subject], earliest) {
-        earliest = earliest - run.limits.recovery;
-    }
+    let gone = run.processes[pid].reported_gone.get(&(run.processes[subject].host, member.addr()));
+    let is_recent = |ended: Time| {
+        // Rule 7: unless the node is found to be gone from that address. A response may still have been on its way then.
+        let valid = if gone.is_some_and(|&gone| gone >= ended) { secs(2) } else { run.limits.response_valid };
+        ended >= earliest_response(run, pid, subject, valid)
+    };
     let has_run = run.processes.iter().any(|process| {
-        process.name == *member.name()
-            && process.addr == member.addr()
-            && process.ended.is_none_or(|ended| ended >= earliest)
+        process.name == *member.name() && process.addr == member.addr() && process.ended.is_none_or(is_recent)
     });
     if !has_run {
         run.breach(Promise::OnlyRespondersAreListed, |run| {
@@ -204,6 +212,7 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     let responded = run.processes[subject].ended.filter(|_| is_silent).unwrap_or(now);
     run.processes[pid].last_response = run.processes[pid].last_response.max(responded);
     run.processes[pid].listed.remove(&host);
+    run.processes[pid].reported_gone.insert((host, member.addr()), now);
     let is_one_of_several = run.processes[pid].last_death == Some(now);
     if member.state == State::Dead {
         run.processes[pid].lost.insert(host);
