@@ -116,7 +116,8 @@ fn shed_one() -> Option<SocketAddr> {
     if free >= limit / 4 {
         return None;
     }
-    let Surplus { queue, kept, counters } = largest_surplus(room_of).or((free < RESERVE).then_some(of_any))?;
+    let Surplus { queue, kept, counters } =
+        largest_surplus(room_of).or_else(|| (free < RESERVE).then_some(of_any))?;
     let closed = queue.shed(kept, is_silent)?;
     counters.connections_listener_full.raise();
     Some(closed.peer)
