@@ -27,7 +27,7 @@ use gossip_core::runtime::dial::dial;
 use gossip_core::runtime::gossip::Gossip;
 use gossip_core::runtime::pool::Pool;
 use gossip_core::swim::node::Member;
-use gossip_testing::{comes_true, eventually};
+use gossip_testing::{comes_true, eventually, uninterrupted};
 use socket2::{Domain, Socket, Type};
 
 /// Long enough for anything on a busy machine.
@@ -97,7 +97,7 @@ fn serve(listener: Listener) {
     while let Ok((mut stream, _)) = listener.accept(None) {
         thread::spawn(move || {
             let mut bytes = [0; 64];
-            while let Ok(count @ 1..) = stream.read(&mut bytes) {
+            while let Ok(count @ 1..) = uninterrupted(|| stream.read(&mut bytes)) {
                 if stream.write_all(&bytes[..count]).is_err() {
                     return;
                 }
@@ -127,7 +127,7 @@ fn use_everything(to: SocketAddr, udp: &UdpSocket) {
     // The system may drop a datagram of a full socket; it will not drop each.
     let answered = (0..20).any(|_| {
         udp.send_to(b"hello", to).unwrap();
-        udp.recv(&mut [0; 8]).is_ok()
+        uninterrupted(|| udp.recv(&mut [0; 8])).is_ok()
     });
     assert!(answered, "datagrams of the program get through");
 }

@@ -9,7 +9,7 @@ use std::net::{Ipv6Addr, UdpSocket};
 use std::{env, thread};
 
 pub use progress::Progress;
-pub use waiting::{comes_true, eventually};
+pub use waiting::{comes_true, eventually, uninterrupted};
 
 /// Reports that the calling test can't run without the tool or the privilege `missing`. The caller then returns.
 ///

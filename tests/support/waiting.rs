@@ -1,5 +1,6 @@
-//! Waits for a condition that has no event.
+//! Waits in ways that a pause of the process doesn't disturb.
 
+use std::io;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -29,4 +30,15 @@ pub fn comes_true(mut condition: impl FnMut() -> bool) -> bool {
         slept += step;
     }
     true
+}
+
+/// Repeats a call that a pause of the process has interrupted. On a socket with a timeout, Linux fails the call with
+/// `EINTR` after SIGSTOP and SIGCONT, even without a handler (signal(7)).
+pub fn uninterrupted<T>(mut call: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    loop {
+        match call() {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            result => return result,
+        }
+    }
 }

@@ -10,6 +10,7 @@ use gossip_core::mux::prefix::Framing;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::wire::encode::encode_ping;
 use gossip_core::wire::message::Ping;
+use gossip_testing::uninterrupted;
 use support::{PATIENCE, eventually, names, node, quick, started_with};
 
 const HEADER: &[u8] = b"\xF4\x03dc1";
@@ -31,7 +32,7 @@ fn without_the_check_a_label_pool_accepts_unlabelled_traffic_and_responds_with_i
     client.send_to(&ping, gossip.local_addr()).unwrap();
 
     let mut answer = [0; 100];
-    let len = client.recv(&mut answer).unwrap();
+    let len = uninterrupted(|| client.recv(&mut answer)).unwrap();
     assert!(answer[..len].starts_with(HEADER), "{:02x?}", &answer[..len]);
     let stats = pool.stats().unwrap().machine;
     assert_eq!((stats.refused_for("label_double"), stats.refused.total()), (1, 1));

@@ -4,6 +4,7 @@ use gossip_core::base::ids::PoolId;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::mux::routes::{Owner, Routes, Routing};
 use gossip_core::net::error::NetError;
+use gossip_testing::uninterrupted;
 
 use crate::support::{Host, PATIENCE};
 
@@ -45,7 +46,7 @@ fn dns_and_quic_that_begin_with_the_reserved_byte_pass_in_both_directions() {
         packets.send_to(&received.bytes, received.from).unwrap();
 
         let mut echo = [0; 100];
-        let len = client.recv(&mut echo).unwrap();
+        let len = uninterrupted(|| client.recv(&mut echo)).unwrap();
         assert_eq!(echo[..len], datagram);
     }
 }

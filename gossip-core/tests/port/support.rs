@@ -15,6 +15,7 @@ use gossip_core::net::inbound::{Datagram, InboundStream};
 use gossip_core::net::port::{PoolPort, Port, PortConfig};
 use gossip_core::net::tcp::listener::{ListenOptions, Listener};
 use gossip_core::net::wait::clock::TimeSource;
+use gossip_testing::uninterrupted;
 use tokio::runtime::Runtime;
 
 /// Longer than anything here takes; a test that waits so long has failed.
@@ -163,7 +164,7 @@ pub(crate) fn rest(mut stream: &TcpStream) -> Vec<u8> {
 
 /// Whether the other side has closed `stream` without sending anything.
 pub(crate) fn is_closed(mut stream: &TcpStream) -> bool {
-    match stream.read(&mut [0; 1]) {
+    match uninterrupted(|| stream.read(&mut [0; 1])) {
         Ok(0) => true,
         Ok(_) => false,
         Err(error) => error.kind() == std::io::ErrorKind::ConnectionReset,

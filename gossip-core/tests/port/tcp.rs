@@ -11,7 +11,7 @@ use gossip_core::base::ids::PoolId;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::net::error::WaitError;
 use gossip_core::net::tcp::listener::ListenOptions;
-use gossip_testing::eventually;
+use gossip_testing::{eventually, uninterrupted};
 
 #[test]
 fn each_owner_gets_its_connections_without_the_prefix_or_id() {
@@ -386,7 +386,7 @@ fn an_accepted_connection_is_an_ordinary_blocking_socket() {
         }
         server.set_read_timeout(Some(Duration::from_millis(1))).unwrap();
         assert!(matches!(
-            server.read(&mut [0]).unwrap_err().kind(),
+            uninterrupted(|| server.read(&mut [0])).unwrap_err().kind(),
             ErrorKind::WouldBlock | ErrorKind::TimedOut
         ));
         server.write_all(b"?").unwrap();

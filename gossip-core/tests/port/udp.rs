@@ -12,7 +12,7 @@ use gossip_core::mux::prefix::Framing;
 use gossip_core::net::error::{NetError, WaitError};
 use gossip_core::net::port::PortConfig;
 use gossip_core::net::udp::packets::Packets;
-use gossip_testing::eventually;
+use gossip_testing::{eventually, uninterrupted};
 
 /// The bytes of the next datagram.
 fn next(packets: &Packets) -> Vec<u8> {
@@ -71,7 +71,7 @@ fn expect_answers_from_the_address_that_was_asked(addrs: &[&str]) {
         let question = packets.recv(Some(PATIENCE)).unwrap();
         packets.send_to(b"answer", question.from).unwrap();
 
-        let (_, answered) = peer.recv_from(&mut [0; 9]).unwrap();
+        let (_, answered) = uninterrupted(|| peer.recv_from(&mut [0; 9])).unwrap();
 
         assert_eq!(answered, asked, "{addrs:?}");
     }
@@ -282,7 +282,7 @@ fn the_application_sends_from_the_shared_port() {
     packets.send_to(b"answer", question.from).unwrap();
 
     let mut answer = [0; 100];
-    let (len, from) = client.recv_from(&mut answer).unwrap();
+    let (len, from) = uninterrupted(|| client.recv_from(&mut answer)).unwrap();
     assert_eq!((&answer[..len], from), (&b"answer"[..], host.addr()));
     assert_eq!((host.port.stats().packets_sent, host.port.stats().bytes_sent), (1, 6));
 }
@@ -315,12 +315,15 @@ fn datagrams_leave_from_the_socket_of_their_family() {
         let receiver = UdpSocket::bind(SocketAddr::new(local.ip(), 0)).unwrap();
         receiver.set_read_timeout(Some(PATIENCE)).unwrap();
         sender.try_send_to(b"x", receiver.local_addr().unwrap()).unwrap();
-        assert_eq!(receiver.recv_from(&mut [0; 9]).unwrap(), (1, host.port.local_addrs()[at]));
+        assert_eq!(
+            uninterrupted(|| receiver.recv_from(&mut [0; 9])).unwrap(),
+            (1, host.port.local_addrs()[at])
+        );
     }
     let v4 = UdpSocket::bind("127.0.0.1:0").unwrap();
     let mapped = SocketAddr::new("::ffff:127.0.0.1".parse().unwrap(), v4.local_addr().unwrap().port());
     sender.try_send_to(b"x", mapped).unwrap();
-    assert_eq!(v4.recv_from(&mut [0; 9]).unwrap().1, host.port.local_addrs()[0]);
+    assert_eq!(uninterrupted(|| v4.recv_from(&mut [0; 9])).unwrap().1, host.port.local_addrs()[0]);
 }
 
 #[test]
@@ -399,6 +402,6 @@ fn an_empty_receiver_gives_up_in_time() {
     assert_eq!(packets.recv(Some(Duration::ZERO)).map(drop), Err(WaitError::Timeout));
     let client = host.udp();
     client.set_read_timeout(Some(Duration::from_millis(1))).unwrap();
-    let kind = client.recv(&mut [0; 1]).unwrap_err().kind();
+    let kind = uninterrupted(|| client.recv(&mut [0; 1])).unwrap_err().kind();
     assert!(matches!(kind, ErrorKind::WouldBlock | ErrorKind::TimedOut), "nothing was sent either");
 }

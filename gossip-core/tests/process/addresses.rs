@@ -13,6 +13,7 @@ use gossip_core::base::settings;
 use gossip_core::runtime::config::{Config, KEYS};
 use gossip_core::runtime::gossip::Gossip;
 use gossip_core::runtime::pool::Pool;
+use gossip_testing::uninterrupted;
 use support::{PATIENCE, Recorder, eventually, join, loopback, member, names, quick};
 
 const SOON: Duration = Duration::from_millis(200);
@@ -53,7 +54,7 @@ fn expect_served(gossip: &Gossip, to: SocketAddr) {
     let question = packets.recv(Some(PATIENCE)).unwrap();
     assert_eq!(question.from, udp.local_addr().unwrap());
     packets.send_to(b"answer", question.from).unwrap();
-    assert_eq!(udp.recv(&mut [0; 9]).unwrap(), 6);
+    assert_eq!(uninterrupted(|| udp.recv(&mut [0; 9])).unwrap(), 6);
 }
 
 /// `both` speaks both families and is joined by a node of each.
@@ -173,7 +174,7 @@ fn an_explicit_address_is_advertised_and_reachable() {
 fn map_port(outside: UdpSocket, node: SocketAddr) {
     std::thread::spawn(move || {
         let (mut bytes, mut client) = ([0; 2048], node);
-        while let Ok((len, from)) = outside.recv_from(&mut bytes) {
+        while let Ok((len, from)) = uninterrupted(|| outside.recv_from(&mut bytes)) {
             let to = if from == node { client } else { node };
             client = if from == node { client } else { from };
             let _ = outside.send_to(&bytes[..len], to);

@@ -9,7 +9,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
-use gossip_testing::eventually;
+use gossip_testing::{eventually, uninterrupted};
 
 use support::{Host, accept, connect, is_closed};
 
@@ -39,7 +39,7 @@ fn a_process_out_of_descriptors_turns_peers_away_and_recovers() {
     says.find(|line| line.contains("counted")).expect("the child counts who was turned away");
     eventually("it serves again", || {
         let mut client = connect(addr, b"GET");
-        client.read(&mut [0; 2]).is_ok_and(|len| len == 2)
+        uninterrupted(|| client.read(&mut [0; 2])).is_ok_and(|len| len == 2)
     });
     assert!(child.wait().unwrap().success());
 }

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use gossip_core::net::address::source::AdvertisedSource;
 use gossip_core::{Config, Finding, Gossip, LogLevel, Pool, PoolConfig, Record};
+use gossip_testing::uninterrupted;
 use support::{PATIENCE, eventually, join, loopback, on_message, quick, started};
 
 /// Names the test whose process is in a namespace already.
@@ -88,7 +89,7 @@ fn an_answer_leaves_from_the_address_that_was_asked_in_both_families() {
             let question = packets.recv(Some(PATIENCE)).unwrap();
             packets.send_to(b"answer", question.from).unwrap();
 
-            assert_eq!(client.recv(&mut [0; 9]).unwrap(), 6, "{asked}");
+            assert_eq!(uninterrupted(|| client.recv(&mut [0; 9])).unwrap(), 6, "{asked}");
         }
     });
 }
@@ -110,7 +111,7 @@ fn an_answer_leaves_from_the_link_local_address_that_was_asked() {
             let question = packets.recv(Some(PATIENCE)).unwrap();
             packets.send_to(b"answer", question.from).unwrap();
 
-            assert_eq!(client.recv(&mut [0; 9]).unwrap(), 6, "fe80::{last}");
+            assert_eq!(uninterrupted(|| client.recv(&mut [0; 9])).unwrap(), 6, "fe80::{last}");
         }
     });
 }

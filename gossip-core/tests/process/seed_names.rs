@@ -17,6 +17,7 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::{Config, Gossip, LogLevel, Pool, PoolConfig, Readiness, Record};
+use gossip_testing::uninterrupted;
 use support::{PATIENCE, eventually, quick};
 
 /// Set in the process that is in a namespace.
@@ -157,9 +158,9 @@ fn without_tcp_the_records_of_a_truncated_response_are_used() {
     thread::spawn(move || {
         let server = UdpSocket::bind("127.0.0.1:0").unwrap();
         let mut buffer = [0; 4096];
-        while let Ok((len, client)) = relay.recv_from(&mut buffer) {
+        while let Ok((len, client)) = uninterrupted(|| relay.recv_from(&mut buffer)) {
             server.send_to(&buffer[..len], "127.0.0.54:53").unwrap();
-            let len = server.recv(&mut buffer).unwrap();
+            let len = uninterrupted(|| server.recv(&mut buffer)).unwrap();
             relay.send_to(&buffer[..len], client).unwrap();
         }
     });

@@ -10,6 +10,7 @@ use std::time::Duration;
 use gossip_core::{
     CheckKind, Config, Death, Finding, Gossip, LogLevel, Pool, PoolConfig, PoolId, Record, Sockets,
 };
+use gossip_testing::uninterrupted;
 
 use super::support::*;
 
@@ -104,7 +105,7 @@ fn forward(Sockets { tcp, udp }: &Sockets, to: SocketAddr, ends: &AtomicBool) {
     let mut datagram = [0; 2048];
     scope(|threads| {
         while !ends.load(Relaxed) {
-            while let Ok(len) = socket.recv(&mut datagram) {
+            while let Ok(len) = uninterrupted(|| socket.recv(&mut datagram)) {
                 let _ = socket.send_to(&datagram[..len], to);
             }
             while let Ok((client, from)) = listener.accept() {

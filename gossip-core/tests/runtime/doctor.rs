@@ -9,6 +9,7 @@ use gossip_core::{
     CheckKind, CheckResult, CommandError, Diagnosis, Error, Finding, Key, Keyring, PathState, Pool,
     PoolConfig, ProbeEnd, State, StreamPing,
 };
+use gossip_testing::uninterrupted;
 
 use super::support::*;
 
@@ -114,7 +115,7 @@ fn udp_behind_a_firewall_is_found_where_tcp_goes_through() {
     assert_eq!(check(CheckKind::Udp).result, CheckResult::Failed, "{diagnosis}");
     // What arrived there: small ones, and ones as large as this pool's may be.
     sink.set_read_timeout(Some(PATIENCE)).unwrap();
-    let mut sizes: Vec<_> = (0..6).map(|_| sink.recv(&mut [0; 65_536]).unwrap()).collect();
+    let mut sizes: Vec<_> = (0..6).map(|_| uninterrupted(|| sink.recv(&mut [0; 65_536])).unwrap()).collect();
     sizes.sort_unstable();
     let limit = pool_a.config().udp_buffer_size;
     assert!(sizes[2] < 200 && sizes[3] > limit - 100 && sizes[5] <= limit, "{sizes:?} of {limit}");

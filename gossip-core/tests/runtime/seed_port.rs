@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
 use gossip_core::{ConnectSettings, Gossip, Listener, Pool, WaitError};
+use gossip_testing::uninterrupted;
 
 use super::support::*;
 use super::workers::Host;
@@ -62,7 +63,7 @@ fn answers_at_seed_port(host: &Host) {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
     socket.send_to(b"\xfe\x01\xf4\x04shop\x00\x81\xa5SeqNo\x07", seed_port(host)).unwrap();
-    socket.recv(&mut [0; 2048]).unwrap();
+    uninterrupted(|| socket.recv(&mut [0; 2048])).unwrap();
 }
 
 #[test]
@@ -74,7 +75,7 @@ fn a_reply_leaves_from_the_port_that_was_asked() {
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     let source_of_reply = || {
         packets.send_to(b"answer", client.local_addr().unwrap()).unwrap();
-        client.recv_from(&mut [0; 9]).unwrap().1
+        uninterrupted(|| client.recv_from(&mut [0; 9])).unwrap().1
     };
     assert_eq!(source_of_reply(), node.local_addr(), "nothing was asked yet");
 

@@ -13,6 +13,7 @@ use gossip_core::net::error::WaitError;
 use gossip_core::net::wait::queue::QueueStats;
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::error::Error;
+use gossip_testing::uninterrupted;
 
 use super::support::*;
 
@@ -93,7 +94,7 @@ fn connections_that_wait_to_be_accepted_are_closed() {
 
     for client in &mut clients {
         // They are reset if bytes of theirs were never read.
-        let end = client.read(&mut [0; 1]).map_err(|error| error.kind());
+        let end = uninterrupted(|| client.read(&mut [0; 1])).map_err(|error| error.kind());
         assert!(matches!(end, Ok(0) | Err(ErrorKind::ConnectionReset)), "{end:?}");
     }
     assert!(listeners.iter().all(|listener| listener.stats().pending == 0));

@@ -9,6 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::{Config, ConnectedPool, Error, Finding, Gossip, Pool, PoolConfig, Put, Readiness, connect};
+use gossip_testing::uninterrupted;
 
 use super::support::*;
 
@@ -157,7 +158,7 @@ fn a_ping_at_the_seed_port_is_answered_from_there() {
 
     socket.send(b"\xfe\x01\xf4\x04shop\x00\x81\xa5SeqNo\x07").unwrap();
 
-    assert!(socket.recv(&mut [0; 2048]).unwrap() > 0);
+    assert!(uninterrupted(|| socket.recv(&mut [0; 2048])).unwrap() > 0);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use gossip_core::{Config, ConnectSettings, Framing, Gossip, PoolConfig, Readiness};
+use gossip_testing::uninterrupted;
 
 use crate::daemon::{Program, patient_source};
 use crate::support::chatter::{Chatter, WorkerHost, check_rejoin_example, the_registry_works};
@@ -411,7 +412,7 @@ fn the_event_loop_chats_serves_and_answers_in_one_thread() {
     socket.set_read_timeout(Some(Duration::from_secs(20))).expect("it is a socket");
     socket.send_to(b"four", &addr).expect("it is sent");
     let mut answer = [0; 100];
-    let len = socket.recv(&mut answer).expect("it is answered");
+    let len = uninterrupted(|| socket.recv(&mut answer)).expect("it is answered");
     assert_eq!(answer[..len], *b"ada got 4 bytes");
 
     bob.obeys_sigterm();

@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use gossip_testing::eventually;
+use gossip_testing::{eventually, uninterrupted};
 
 use crate::support::chatter::WorkerHost;
 use crate::support::{root, run};
@@ -268,6 +268,6 @@ fn datagram(addr: &str, requests: &[&str]) -> String {
     for request in requests {
         socket.send(request.as_bytes()).expect("it is sent");
     }
-    let len = socket.recv(&mut reply).expect("it is answered");
+    let len = uninterrupted(|| socket.recv(&mut reply)).expect("it is answered");
     String::from_utf8_lossy(&reply[..len]).into_owned()
 }

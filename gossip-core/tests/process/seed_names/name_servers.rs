@@ -24,7 +24,7 @@ fn serve_slowly(records: &str, delay: Duration) {
     let relay = Arc::new(UdpSocket::bind("127.0.0.53:53").unwrap());
     thread::spawn(move || {
         let mut buffer = [0; 4096];
-        while let Ok((len, client)) = relay.recv_from(&mut buffer) {
+        while let Ok((len, client)) = uninterrupted(|| relay.recv_from(&mut buffer)) {
             let relay = Arc::clone(&relay);
             thread::spawn(move || {
                 if buffer[..len].windows(4).any(|part| part == b"slow") {
@@ -32,7 +32,7 @@ fn serve_slowly(records: &str, delay: Duration) {
                 }
                 let server = UdpSocket::bind("127.0.0.1:0").unwrap();
                 server.send_to(&buffer[..len], "127.0.0.54:53").unwrap();
-                let len = server.recv(&mut buffer).unwrap();
+                let len = uninterrupted(|| server.recv(&mut buffer)).unwrap();
                 relay.send_to(&buffer[..len], client).unwrap();
             });
         }

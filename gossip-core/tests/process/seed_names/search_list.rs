@@ -6,6 +6,8 @@
 use std::net::ToSocketAddrs;
 use std::time::Instant;
 
+use gossip_testing::uninterrupted;
+
 use simple_dns::rdata::{A, NS, RData, SRV};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, RCODE, ResourceRecord, TYPE};
 
@@ -80,7 +82,7 @@ fn serve(servers: &[Staging], rest: &str) {
         text += &format!("nameserver {}\n", socket.local_addr().unwrap().ip());
         thread::spawn(move || {
             let mut buffer = [0; 512];
-            while let Ok((len, client)) = socket.recv_from(&mut buffer) {
+            while let Ok((len, client)) = uninterrupted(|| socket.recv_from(&mut buffer)) {
                 let socket = Arc::clone(&socket);
                 thread::spawn(move || {
                     response(&buffer[..len], staging).map(|response| socket.send_to(&response, client))
