@@ -67,7 +67,7 @@ impl Launch {
         self.with("retransmit", &mult.to_string())
     }
 
-    /// For how many probe intervals a member is suspected (`SuspicionMult`); 2 by default.
+    /// For how many probe intervals a member is suspected (`SuspicionMult`); 10 by default.
     pub fn suspicion(self, mult: u32) -> Self {
         self.with("suspicion", &mult.to_string())
     }
@@ -82,7 +82,7 @@ impl Launch {
         self.with("passive", "true")
     }
 
-    /// The protocol version to speak, 1 to 5; 2 by default.
+    /// The protocol version to speak, 1 to 5; 10 by default.
     pub fn protocol(self, version: u8) -> Self {
         self.with("protocol", &version.to_string())
     }

@@ -34,7 +34,8 @@ pub fn pool(id: u8, framing: Framing) -> PoolConfig {
         probe_interval: Duration::from_millis(200),
         probe_timeout: Duration::from_millis(100),
         push_pull_interval: Duration::from_secs(1),
-        suspicion_mult: 2,
+        // 2 s, so that a busy machine doesn't get a member declared dead.
+        suspicion_mult: 10,
         ..PoolConfig::local(id)
     }
 }

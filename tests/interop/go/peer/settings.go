@@ -46,7 +46,7 @@ func SettingsFromFlags() *Settings {
 	flag.BoolVar(&s.VerifyIncoming, "verify-incoming", true, "with keys: refuse clear text")
 	flag.BoolVar(&s.VerifyOutgoing, "verify-outgoing", true, "with keys: encrypt")
 	flag.IntVar(&s.Retransmit, "retransmit", 0, "multiplier of how often a broadcast is sent, if not as in the preset")
-	flag.IntVar(&s.Suspicion, "suspicion", 2, "for how many probe intervals a member is suspected")
+	flag.IntVar(&s.Suspicion, "suspicion", 10, "for how many probe intervals a member is suspected")
 	flag.DurationVar(&s.Remember, "remember", 0, "how long the dead are remembered, if not as in the preset")
 	flag.BoolVar(&s.Passive, "passive", false, "start no probes and no push/pulls")
 	return s

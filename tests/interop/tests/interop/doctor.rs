@@ -47,8 +47,10 @@ fn a_stock_peer_is_found_healthy_and_answers_full_datagrams() {
                 CheckResult::Unknown,
                 "{diagnosis}"
             );
-            eventually("it has answered", || rust.pool().explain("go").unwrap().path == PathState::Direct);
-            assert_eq!(rust.pool().explain("go").unwrap().member.state, State::Alive);
+            eventually("it has answered, and is alive", || {
+                let explanation = rust.pool().explain("go").unwrap();
+                explanation.path == PathState::Direct && explanation.member.state == State::Alive
+            });
             assert_eq!(rust.all_refused(), [], "by {}", go.version());
         }
     }

@@ -60,9 +60,7 @@ fn wait_forgotten(rust: &RustNode) {
 
 fn a_go_seed_is_joined_when_it_comes_and_when_it_comes_back(go: &Program, release: Release) {
     let home = home(release, 0);
-    // A Go peer that is paused for a moment must not be declared dead, because it would then count as returned.
-    let config = PoolConfig { seeds: vec![home.to_string()], suspicion_mult: 15, ..forgetful() };
-    let rust = RustNode::start("ours", config);
+    let rust = RustNode::start("ours", PoolConfig { seeds: vec![home.to_string()], ..forgetful() });
     rust.expect("that it is isolated", |notice| matches!(notice, Notice::Isolated));
 
     let first = go.peer("go").at(home).start();

@@ -131,9 +131,11 @@ fn a_mixed_cluster_moves_from_no_label_to_one() {
 #[test]
 fn a_node_between_two_labels_keeps_both_halves_together() {
     let Some(program) = memberlist_or_skip(Release::V0_7) else { return };
-    let config = PoolConfig { next_label: Some("blue".into()), ..bare() };
+    // A suspicion lasts only 400 ms, so that a false one would soon end in a death.
+    let config = PoolConfig { next_label: Some("blue".into()), suspicion_mult: 2, ..bare() };
     let between = RustNode::start("between", config);
-    let go = [program.peer("plain").start(), program.peer("blue").label("blue").start()];
+    let go =
+        [program.peer("plain"), program.peer("blue").label("blue")].map(|peer| peer.suspicion(2).start());
     go.iter().for_each(|peer| meet(&between, peer));
 
     // They reach each other only through the Rust nodes, but neither declares the other dead.
