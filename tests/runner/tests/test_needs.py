@@ -3,18 +3,28 @@
 import shutil
 import subprocess
 import sys
+import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from rig.paths import ROOT
+from rig.paths import ROOT, TARGET
 
 RUSTUP = "https://sh.rustup.rs"
 
 
 @pytest.fixture
-def machine(tmp_path: Path) -> Path:
+def home() -> Iterator[Path]:
+    """Some systems run no programs from /tmp."""
+    TARGET.mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=TARGET) as folder:
+        yield Path(folder)
+
+
+@pytest.fixture
+def machine(home: Path) -> Path:
     """The only folder on the PATH. Its cargo succeeds only in printing its version."""
-    folder = tmp_path / "bin"
+    folder = home / "bin"
     folder.mkdir()
     for name in ("sh", "make", "sed", "head", "env"):
         (folder / name).symlink_to(shutil.which(name) or name)
