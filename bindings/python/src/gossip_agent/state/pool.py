@@ -40,6 +40,7 @@ class PoolView:
         self.trips: dict[str, deque[float]] = {}
         self.history: deque[tuple[str, int, int]] = deque(maxlen=HISTORY)
         self.publication_history: deque[tuple[str, int, int]] = deque(maxlen=HISTORY)
+        self._created = now()
         self.gone: dict[str, Event] = {}
         self.suspects: set[str] = set()
         self.shown_suspects: dict[str, Member] = {}
@@ -161,6 +162,10 @@ class PoolView:
 
     def sample_traffic(self) -> None:
         at, stats = now(), self.pool.stats()
+        if not self.history:
+            # A rate needs two samples. The counters of a new pool are zero.
+            self.history.append((self._created, 0, 0))
+            self.publication_history.append((self._created, 0, 0))
         self.history.append((at, stats.packets_received, stats.packets_sent))
         counters = stats.counters
         self.publication_history.append((at, counters["publications_received"], counters["publications_sent"]))

@@ -101,9 +101,10 @@ export class Curve {
     const last = this.rates.at(-1);
     this.value.textContent = last === undefined ? "–" : `${last < 10 ? last.toFixed(1) : Math.round(last)}/s`;
     const top = Math.max(...this.rates, 1);
-    // The samples fill the whole width, also during the first minute.
-    const step = (SECONDS - 1) / Math.max(this.rates.length - 1, 1);
-    const points = this.rates.map((rate, index) => `${(index * step).toFixed(2)} ${(28 - (26 * rate) / top).toFixed(2)}`);
+    // The samples fill the whole width, also during the first minute. A single one is a level line.
+    const rates = this.rates.length === 1 ? [last, last] : this.rates;
+    const step = (SECONDS - 1) / Math.max(rates.length - 1, 1);
+    const points = rates.map((rate, index) => `${(index * step).toFixed(2)} ${(28 - (26 * rate) / top).toFixed(2)}`);
     this.line.setAttribute("d", points.length > 1 ? `M${points.join("L")}` : "");
     this.area.setAttribute("d", points.length > 1 ? `M0 30L${points.join("L")}L${SECONDS - 1} 30Z` : "");
   }
