@@ -98,7 +98,9 @@ def test_after_sigterm_a_handler_can_rely_on_a_background_loop(host: Host, loop:
             pool.map.own['busy'] = b''
             threading.Thread(target=follow, args=[pool.events(gossip.EntryChanged, gossip.ServersChanged)]).start()
             pool.serve('order', handle)
-            threading.Event().wait()
+            # Python would miss a signal that arrives just before a wait without a time limit.
+            while True:
+                time.sleep(0.05)
     """)
     with ThreadPoolExecutor() as threads:
         call = threads.submit(pool.call, "order", b"", timeout=DEADLINE / 2)
