@@ -104,7 +104,8 @@ class Member:
                 await flush()
                 await asyncio.sleep(start + self.gap * sent - monotonic())
             now = monotonic()
-            is_last = now >= start + seconds
+            # A publisher with a gap catches up after a late start, so its sample always has the same size.
+            is_last = self.gap * sent >= seconds if self.gap else now >= start + seconds
             await publish(SUBJECT, HEAD.pack(0, is_last, self.next, now) + next(self.noise))
             self.next += 1
             if is_last:

@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """Tests of the tables and pictures: python3 bench/test_harness.py."""
 
+import asyncio
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 import xml.dom.minidom
 from collections.abc import Sequence
@@ -14,7 +17,7 @@ from contextlib import closing, nullcontext
 from dataclasses import replace
 from math import inf
 from pathlib import Path
-from unittest.mock import Mock, patch
+from unittest.mock import AsyncMock, Mock, patch
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
@@ -22,16 +25,20 @@ import campaigns
 from cases import CASES, HEADLINES, chats
 from cases.broadcast import delays
 from cases.join import storm
+from cases.map_redis import measure as measure_workers
+from cases.port import under_load
 from cases.publishers import BOARD_BYTES, Group, Load, check_unsaturated
 from faults import table as fault_table
 from harness import builds, document, pages, plot, store
+from harness.case import Options
 from harness.machine import Machine
 from harness.members import Cluster, wait
 from harness.peers import FORMER, GO
 from harness.programs import BENCH, Broken, Missing, compile_c, former_library
-from harness.runs import Command, Figures, interleaved, serving, with_best
+from harness.runs import Command, Figures, interleaved, lines, serving, with_best
 from harness.tables import Goal, Row, Table, ratio, value
 from harness.units import cost, duration, number, rate
+from publish_peer import Member, nothing
 
 QUIET = Machine(0.1, 2, "a machine", "a compiler", "2030-01-01", "abc1234")
 
@@ -168,6 +175,59 @@ for number in [0, 1, *[2] * int(sys.argv[1]), 3]:
                 command = [sys.executable, "-c", self.IN_PYTHON, copies, board.name]
                 ended = subprocess.run(command, cwd=BENCH, capture_output=True, text=True, timeout=60)
                 self.assertEqual((ended.returncode != 0, self.FAULT in ended.stderr), (copies != "1",) * 2)
+
+
+class Pauses(unittest.TestCase):
+    """A process that is paused during a short sample doesn't make the sample fail."""
+
+    # It reports the datagrams that it has served only when it is asked for the third time, and then only this share.
+    LATE_SERVER = """
+import json, sys
+print(json.dumps({"addr": "127.0.0.1:0"}), flush=True)
+for asked, _ in enumerate(sys.stdin, 1):
+    print(json.dumps({"served": float(sys.argv[1]) * 100 * (asked >= 3)}), flush=True)
+"""
+
+    def test_a_publisher_with_a_gap_makes_all_publications_after_a_late_start(self) -> None:
+        with tempfile.NamedTemporaryFile() as board:
+            board.truncate(BOARD_BYTES)
+            member = Member(board.name, "0", "2", "1", "1", "100", "0.002", "0")
+        asyncio.run(member.publish_for(publish := AsyncMock(), nothing, time.monotonic() - 2, 0.02))
+        self.assertEqual(publish.await_count, 11)
+
+    def test_the_loads_of_a_port_are_never_empty(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        datagrams, connections = (compile_c(name, [], folder) for name in ("datagrams", "load"))
+        with socket.socket(type=socket.SOCK_DGRAM) as sink:
+            sink.bind(("127.0.0.1", 0))
+            self.assertEqual(lines([datagrams, *map(str, sink.getsockname()), "0"]), [{"sent": 1}])
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(60)
+            command: Command = [connections, *map(str, listener.getsockname()), "1", "0"]
+            with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as load, listener.accept()[0] as client:
+                client.sendall(b"k")
+                self.assertEqual(load.communicate(timeout=60)[0], '{"answered": 1, "failed": 0}\n')
+
+    def test_a_server_may_catch_up_but_must_not_drop_datagrams(self) -> None:
+        def measure(share: str) -> Figures:
+            with patch("cases.port.lines", return_value=[{"sent": 100}]):
+                return under_load(lambda: [sys.executable, "-c", self.LATE_SERVER, share], "sink", Path())
+
+        self.assertIn("cpu", measure("1"))
+        with patch("harness.runs.CATCH_UP", 0.1), self.assertRaisesRegex(Missing, "it served only"):
+            measure("0.9")
+
+    def test_the_delay_of_a_write_is_awaited(self) -> None:
+        writer = Mock(**dict.fromkeys(["cpu", "field", "proportional"], lambda *_: 0))
+        script = """
+import json, sys
+print(json.dumps({"addr": "127.0.0.1:0"}), flush=True)
+for asked, _ in enumerate(sys.stdin, 1):
+    print(json.dumps({"delay": 2, "count": int(asked >= 4)}), flush=True)
+"""
+        with serving([sys.executable, "-c", script]) as observer:
+            figures = measure_workers([writer, observer], Options(None, short=True), 1, 1, is_observed=True)
+        self.assertEqual(figures["delay"], 2)
 
 
 class Rooms(unittest.TestCase):

@@ -1,7 +1,7 @@
 /* datagrams HOST PORT SECONDS
  *
  * Sends datagrams of 200 bytes, with a pause of 100 µs after each, and reads any echoes. It prints their number as a line
- * of JSON.
+ * of JSON. It sends at least one.
  */
 #include "basics.h"
 
@@ -24,7 +24,8 @@ int main(int argc, char **argv)
     int fd = socket(AF_INET, SOCK_DGRAM, 0);
     if (connect(fd, (void *)&server, sizeof server) < 0)
         die("connect");
-    for (double end = seconds_on(CLOCK_MONOTONIC) + atof(argv[3]); seconds_on(CLOCK_MONOTONIC) < end; sent++) {
+    const double end = seconds_on(CLOCK_MONOTONIC) + atof(argv[3]);
+    for (; sent == 0 || seconds_on(CLOCK_MONOTONIC) < end; sent++) {
         if (send(fd, datagram, sizeof datagram, 0) < 0)
             die("send");
         usleep(PAUSE_US);

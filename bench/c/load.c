@@ -1,6 +1,7 @@
 /* load HOST PORT CLIENTS SECONDS
  *
- * Each client connects, sends a request, awaits a byte, and starts again. It prints the counts as a line of JSON.
+ * Each client connects, sends a request, awaits a byte, and starts again. It prints the counts as a line of JSON. If no
+ * connection has ended after SECONDS, it waits for the first one.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { BATCH = 64, CLIENTS_MAX = 1024 };
+enum { BATCH = 64, CLIENTS_MAX = 1024, TIMEOUT_SECONDS = 30 };
 
 static double seconds_now(void)
 {
@@ -108,7 +109,7 @@ static void tcp(int clients, double seconds)
     for (int i = 0; i < clients; i++)
         begin(&all[i]);
     double begun = seconds_now(), now = begun;
-    while (now < begun + seconds) {
+    while (now < begun + seconds || answered + failed == 0) {
         struct epoll_event events[BATCH];
         int ready = epoll_wait(polled, events, BATCH, 100);
         for (int i = 0; i < ready; i++)
@@ -116,7 +117,7 @@ static void tcp(int clients, double seconds)
         now = seconds_now();
         /* One that is never answered is a failure, too. */
         for (int i = 0; i < clients; i++)
-            if (now - all[i].begun > 1)
+            if (now - all[i].begun > TIMEOUT_SECONDS)
                 end(&all[i], 0);
     }
     printf("{\"answered\": %zu, \"failed\": %lu}\n", answered, failed);

@@ -186,9 +186,11 @@ static void fill(void)
     await_pending(NOTICES);
 }
 
+/* Each half fits in the publisher's log, so the subscription that is read loses nothing while this process is paused. */
 static void overflow(void)
 {
-    fetch((struct order){1, FLOOD_COUNT, FLOOD_SIZE, false});
+    for (int half = 0; half < 2; half++)
+        fetch((struct order){1, FLOOD_COUNT / 2, FLOOD_SIZE, false});
 }
 
 /* Empties the queues. It times out unless each subscription has overflowed. */

@@ -3,9 +3,8 @@
 import socket
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from functools import partial
-from itertools import count
 from secrets import token_hex
 from signal import SIGSTOP
 from typing import NamedTuple
@@ -13,6 +12,7 @@ from typing import NamedTuple
 from harness.case import Options
 from harness.members import Cluster, wait
 from harness.peers import GO, erlang
+from harness.ports import free_port
 from harness.programs import Missing, erlang_modules
 from harness.runs import Command, Figures, Samples, attempt, note
 from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, label, ratio, value
@@ -27,8 +27,6 @@ HOW = ("killed", "silent")
 REST = 1.5
 START_LIMIT = 60.0
 PATIENCE = 170.0
-# Below the ports that the system chooses for outgoing connections.
-PORTS = count(22_000)
 # The default settings that decide how long a peer needs.
 GO_TIMEOUTS = "`ProbeInterval` 1 s, `SuspicionMult` 4"
 ERLANG_TIMEOUT = "`net_ticktime` 60 s"
@@ -225,13 +223,3 @@ def is_listening(address: str) -> bool:
     host, _, port = address.rpartition(":")
     with socket.socket() as client:
         return client.connect_ex((host, int(port))) == 0
-
-
-def free_port() -> int:
-    """A port that no member has had before, and that nothing listens on."""
-    while True:
-        port = next(PORTS)
-        with suppress(OSError), ExitStack() as sockets:
-            for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
-                sockets.enter_context(socket.socket(type=kind)).bind(("127.0.0.1", port))
-            return port

@@ -24,8 +24,8 @@ def build_map_redis() -> None:
     build_available({"Redis": partial(c_peer, "redis", "prices_redis")})
 
 
-def measure(processes: list[Server], options: Options, reads: int, writes: int) -> Figures:
-    """The first process reads and writes, and the second one notes the delays."""
+def measure(processes: list[Server], options: Options, reads: int, writes: int, *, is_observed: bool) -> Figures:
+    """The first process reads and writes. If that `is_observed`, the second one notes the delays."""
 
     def cost_of(command: str, count: int) -> tuple[float, float]:
         def usage() -> tuple[float, float]:
@@ -41,7 +41,7 @@ def measure(processes: list[Server], options: Options, reads: int, writes: int) 
     cost_of("write", 200)
     processes[1].ask("delay 0")
     write, disk = cost_of("write", writes)
-    delays = processes[1].ask("delay 0")
+    delays = processes[1].ask_until("delay 0", lambda noted: noted["count"] > 0 or not is_observed)
     memory = sum(each.proportional() for each in processes)
     figures = {"read": cost_of("read", reads)[0], "write": write, "disk": disk, "memory": memory}
     return figures | ({"delay": delays["delay"]} if delays["count"] else {})
@@ -54,7 +54,8 @@ def own(options: Options, build: Build) -> Figures:
     with TemporaryDirectory(dir=OUT) as folder, ExitStack() as running:
         command = [str(c_with_library("prices", build)), address, f"{folder}/bench.map"]
         roles = ["observes" if number == 1 else "quiet" for number in range(WORKERS)]
-        return measure([running.enter_context(serving([*command, role])) for role in roles], options, 500_000, WRITES)
+        workers = [running.enter_context(serving([*command, role])) for role in roles]
+        return measure(workers, options, 500_000, WRITES, is_observed=True)
 
 
 def redis(options: Options, publishes: bool) -> Figures:
@@ -65,7 +66,7 @@ def redis(options: Options, publishes: bool) -> Figures:
         command = [str(program), server.port, "publishes" if publishes else "stores"]
         roles = ["subscribes" if publishes and number else "quiet" for number in range(WORKERS)]
         clients = [running.enter_context(serving([*command, role])) for role in roles]
-        return measure([*clients, server], options, 10_000, WRITES // 4)
+        return measure([*clients, server], options, 10_000, WRITES // 4, is_observed=publishes)
 
 
 def map_redis(table: Table, options: Options) -> None:

@@ -4,7 +4,6 @@ A server prints its address. It answers each line with the sum of its pools' mem
 or datagrams that it has served. If the line has an address, it first joins that node in all pools.
 """
 
-import socket
 import time
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, ExitStack
@@ -14,6 +13,7 @@ from pathlib import Path
 from harness.builds import Build, build_plain, c_with_library, each_build
 from harness.case import Options
 from harness.peers import FORMER, FORMER_COMMIT, module
+from harness.ports import free_port
 from harness.programs import Missing, Peer, build_available, c, c_with_former_library
 from harness.runs import Command, Figures, Samples, Server, attempt, interleaved, lines, serving
 from harness.tables import HEADLINE_SAMPLES, Table, ratio
@@ -54,10 +54,7 @@ def programs(*peers: str) -> dict[str, Program]:
 
 def start(program: Program, work: str, pools: int = 1) -> AbstractContextManager[Server]:
     """euforia/gossip can't choose a free port itself."""
-    command = program()
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    return serving([*command, work, str(port), str(pools)])
+    return serving([*program(), work, str(free_port()), str(pools)])
 
 
 def under_load(program: Program, work: str, load: Path, *arguments: float) -> Figures:
@@ -65,8 +62,13 @@ def under_load(program: Program, work: str, load: Path, *arguments: float) -> Fi
     with start(program, work) as server:
         before = server.cpu()
         [offered] = lines([load, server.host, server.port, *map(str, arguments)])
+        needed = 0.95 * offered.get("sent", 1)
         used, served = server.cpu() - before, server.ask("")["served"]
-    if offered.get("failed") or served < 0.95 * offered.get("sent", 1):
+        if served < needed:
+            # The rest may still be in the queue of a server that was paused.
+            served = server.ask_until("", lambda counts: counts["served"] >= needed)["served"]
+            used = server.cpu() - before
+    if offered.get("failed") or served < needed:
         raise Missing(f"it served only {served:.0f}: {offered}")
     return {"cpu": used / served}
 
@@ -105,7 +107,8 @@ def idle_pools(contenders: Mapping[str, Program], pools: int, options: Options) 
 
 def port(table: Table, options: Options) -> None:
     """the CPU time of a server on the shared port, in C"""
-    unit, seconds = cost("µs", 1e6), options.of(0.2, 0.05)
+    # The datagrams of a short run fit in the receive buffer of a paused server.
+    unit, seconds = cost("µs", 1e6), options.of(0.2, 0.01)
 
     def measure(peers: list[str], work: str, load: str, *arguments: float) -> Samples:
         contenders = {

@@ -120,8 +120,10 @@ def publish(table: Table, options: Options) -> None:
 
 def rates(table: Table, options: Options, peers: list[Peer]) -> None:
     """One publisher in a tight loop."""
+    # In no time, a publisher makes 64 publications. They fit in its log, so a paused subscriber loses none.
+    seconds = options.of(0.3, 0)
     for figure, load, goals in RATES:
-        samples = compare(load, peers, options.of(0.3, 0.02), options.rounds(PAIRED_ROUNDS))
+        samples = compare(load, peers, seconds, options.rounds(PAIRED_ROUNDS))
         for peer, goal in zip(peers, goals, strict=True):
             table.add(figure, rate("k/s", 1e-3), samples, "rate", peer.title, ratio(goal) if goal else None)
             if load == Load(2, 1, 1):

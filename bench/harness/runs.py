@@ -18,6 +18,8 @@ Figures = dict[str, float]
 
 # Seconds that a program may take to finish, or to answer.
 TIMEOUT = 90.0
+# Seconds that a program which has fallen behind gets to finish its work.
+CATCH_UP = 20.0
 CPUS = sorted(os.sched_getaffinity(0))
 
 
@@ -92,6 +94,13 @@ class Server:
         """Sends it a line and reads its answer."""
         self.send(question)
         return self.receive()
+
+    def ask_until(self, question: str, is_done: Callable[[Figures], bool]) -> Figures:
+        """Repeats a question until the answer is the expected one, or for `CATCH_UP` seconds. Returns the last answer."""
+        deadline = time.monotonic() + CATCH_UP
+        while not is_done(figures := self.ask(question)) and time.monotonic() < deadline:
+            time.sleep(0.01)
+        return figures
 
     def send(self, question: str) -> None:
         """Sends it a line."""

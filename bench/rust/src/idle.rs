@@ -12,6 +12,8 @@ use crate::node;
 /// A pool with one member stops its timers, so it would cost nothing.
 const MEMBERS: usize = 3;
 const PATIENCE: Duration = Duration::from_secs(20);
+/// The wait between two checks.
+const AGAIN: Duration = Duration::from_millis(10);
 
 /// Measures three nodes that are members of the same `count` pools, `rest` after their joins.
 /// It reports the cost of one node.
@@ -33,10 +35,16 @@ pub(crate) fn pools(count: u16, rest: Duration, span: Duration) {
         }
     }
     thread::sleep(rest);
+    // The first node to join learns of the second one by gossip, which takes longer than the rest of a short run.
+    let is_complete = || pools.iter().all(|pool| pool.num_members() == MEMBERS);
+    let rested = Since::now();
+    while !is_complete() && rested.wall() < PATIENCE.as_secs_f64() {
+        thread::sleep(AGAIN);
+    }
 
     let begun = Since::now();
     thread::sleep(span);
     let cpu_ms = begun.cpu() / begun.wall() * 1e3 / MEMBERS as f64;
-    assert!(pools.iter().all(|pool| pool.num_members() == MEMBERS), "a pool lacks members");
+    assert!(is_complete(), "a pool lacks members");
     tell("idle", &[("cpu_ms", cpu_ms), ("memory", (resident() - resident_before) / pools.len() as f64)]);
 }

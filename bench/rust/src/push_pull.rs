@@ -1,6 +1,6 @@
 //! A client that reports many invented members to a server in a push/pull. It is the same for every contender.
 
-use std::io::{Read, Write, stdin};
+use std::io::{ErrorKind, Read, Write, stdin};
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};
 use std::sync::Arc;
 use std::thread;
@@ -73,7 +73,11 @@ fn exchange(to: &str, request: &Arc<[u8]>) {
     let mut reader = FrameReader::response(Arc::new(Wire::plain()));
     let mut chunk = vec![0; 256 * 1024];
     loop {
-        let len = stream.read(&mut chunk).expect("it answers");
+        let len = match stream.read(&mut chunk) {
+            // A read with a timeout fails like this when the process continues after a stop (signal(7)).
+            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+            result => result.expect("it answers"),
+        };
         assert!(len > 0, "it ends before it has answered");
         if reader.push(&chunk[..len]).expect("it speaks memberlist").is_some() {
             break;
