@@ -164,7 +164,6 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield from _trials()
     yield from _rust_tests(programs, others)
 
-    yield Job("compat", "former-python", script("tests/compat/former.py", "python"), after=BOTH, lane="pytest")
     yield Job("compat", "former-c", script("tests/compat/former.py", "c"), after=LIBRARY)
     yield Job("compat", "cpp-header", script("tests/compat/cpp_header.py"), after=LIBRARY)
     yield Job("compat", "compat-checks", script("tests/compat/test_checks.py"))
@@ -174,6 +173,8 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     # It also compiles the Go packages, which `interop` and the benchmarks then find in Go's cache.
     yield Job("project", "lint", ["sh", "tests/lint.sh"], priority=Priority.LOW, after=VENV)
     yield from (replace(job, priority=Priority.IDLE) for job in _without_deadlines())
+    # Released tests keep their races, and many of them fail if a process is paused for half a second.
+    yield Job("compat", "former-python", script("tests/compat/former.py", "python"), after=BOTH, alone=True)
     for program in others:
         if program.name == "valgrind":
             # It uses all cores, and its programs could miss their deadlines beside other jobs.

@@ -67,11 +67,12 @@ def run_python(tree: Path, excepted: list[str], options: argparse.Namespace) -> 
         shutil.rmtree(tree / folder)
         (tree / folder).symlink_to(ROOT / folder)
     shutil.copy(ROOT / "Cargo.toml", tree)
+    plugin = Path(shutil.copy(Path(__file__).with_name("awaited_stops.py"), tree / PACKAGE))
     # For exceptions that name one parameter of a test.
     left_out = tree / "left-out.txt"
     left_out.write_text("\n".join(name.removeprefix(f"{PACKAGE}/") for name in excepted))
     workers = ["-n", "4", "--dist", "worksteal"] if len(chosen) > 20 else []
-    pytest = [str(TARGET / "venv/bin/python"), "-m", "pytest", "-q", *workers, f"--rest={left_out}"]
+    pytest = [str(TARGET / "venv/bin/python"), "-m", "pytest", "-q", "-p", plugin.stem, *workers, f"--rest={left_out}"]
     command = [*pytest, *(name.removeprefix(f"{PACKAGE}/") for name in chosen)]
     print(ADVICE, flush=True)
     return subprocess.call(command, cwd=tree / PACKAGE, env={**os.environ, "CARGO_TARGET_DIR": str(TARGET)})

@@ -1,12 +1,16 @@
 """The checks of this folder notice what can break a program, and ignore what can't."""
 
 import os
+import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 from pathlib import Path
+from unittest.mock import patch
 
+import awaited_stops
 from changes import TESTS, Changes
 from former import exceptions
 from layout import differences, layout
@@ -96,6 +100,21 @@ class Choosing(unittest.TestCase):
         for ci, status in (("", 0), ("true", 1)):
             ended = subprocess.run(command, env={**os.environ, "CI": ci}, capture_output=True, text=True, check=False)
             self.assertEqual((ended.returncode, "needs a git clone" in ended.stdout), (status, True))
+
+
+@unittest.skipUnless(sys.platform == "linux", "needs /proc")
+class Stopping(unittest.TestCase):
+    def test_a_stop_that_takes_effect_late_is_awaited(self) -> None:
+        def stop_later(pid: int, number: int) -> None:
+            threading.Timer(0.05, os.kill, [pid, number]).start()
+
+        with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
+            try:
+                with patch("awaited_stops._kill", stop_later):
+                    awaited_stops.kill(process.pid, signal.SIGSTOP)
+                self.assertEqual(awaited_stops.states(process.pid), {"T"})
+            finally:
+                process.kill()
 
 
 class Comparing(unittest.TestCase):
