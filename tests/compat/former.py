@@ -67,7 +67,7 @@ def run_python(tree: Path, excepted: list[str], options: argparse.Namespace) -> 
         shutil.rmtree(tree / folder)
         (tree / folder).symlink_to(ROOT / folder)
     shutil.copy(ROOT / "Cargo.toml", tree)
-    plugin = Path(shutil.copy(Path(__file__).with_name("awaited_stops.py"), tree / PACKAGE))
+    plugin = Path(shutil.copy(Path(__file__).with_name("released_races.py"), tree / PACKAGE))
     # For exceptions that name one parameter of a test.
     left_out = tree / "left-out.txt"
     left_out.write_text("\n".join(name.removeprefix(f"{PACKAGE}/") for name in excepted))

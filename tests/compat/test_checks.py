@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 from unittest.mock import patch
 
-import awaited_stops
+import released_races
 from changes import TESTS, Changes
 from former import exceptions
 from layout import differences, layout
@@ -110,9 +110,9 @@ class Stopping(unittest.TestCase):
 
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
             try:
-                with patch("awaited_stops._kill", stop_later):
-                    awaited_stops.kill(process.pid, signal.SIGSTOP)
-                self.assertEqual(awaited_stops.states(process.pid), {"T"})
+                with patch("released_races._kill", stop_later):
+                    released_races.kill(process.pid, signal.SIGSTOP)
+                self.assertEqual(released_races.states(process.pid), {"T"})
             finally:
                 process.kill()
 
