@@ -43,7 +43,7 @@ NEEDS = $(foreach name,CARGO CC PYTHON,$(name)=$(call quoted,$($(name)))) sh tes
 
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
-.PHONY: wheel dist test-dist version former seeds promises publications planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
+.PHONY: wheel dist test-dist version former seeds promises publications planted soak relay-table tunnel-tables bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
 .PHONY: function-order header abi calls-table overload-table lifeguard test-compat test-upgrade test-scale licences docs lint lint-rust clean
 
 demo: demo-node
@@ -118,7 +118,7 @@ Measurements
   make faults            real processes on hosts with faults; needs root
   make calls-table       real requests beside a bad member, and under overload
   make overload-table    simulated healthy loads and overloads of one topic
-  make lifeguard         a table from the simulator; also relay-table
+  make lifeguard         a table from the simulator; also relay-table and tunnel-tables
 endef
 help:
 	@: $(info $(HELP))
@@ -138,7 +138,7 @@ linkable: built
 compilers:
 	@$(NEEDS) cargo cc
 abi advisories bench bench-build bench-core dist docs faults function-order header licences lifeguard lint-rust loom miri planted \
-	promises publications relay-table soak test-extra test-scale version: compilers
+	promises publications relay-table tunnel-tables soak test-extra test-scale version: compilers
 
 # It prints only to standard error, because standard output belongs to the program of make run.
 .PHONY: built
@@ -341,6 +341,10 @@ RELAY_NODES ?= 3,30,300,3000
 RELAY_LOSS ?= 0,0.05,0.2
 relay-table:
 	CARGO=$(CARGO) $(PYTHON) bench/relay.py $(RELAY_NODES) $(RELAY_LOSS)
+
+# Writes the simulated tables of bench/tunnels.md.
+tunnel-tables:
+	CARGO=$(CARGO) $(PYTHON) bench/tunnels.py
 
 # Compares the library with others, in about half an hour, and writes bench/results.md, docs/performance.md and the README's table.
 # A single case only prints its figures, unless PUBLISH is set: make bench CASE=crash ROUNDS=9 PUBLISH=1

@@ -138,7 +138,8 @@ const LOG_TARGETS: &str = "
     pool::parts::publications::subscriber pool::parts::publications::subscriptions pool::parts::push_pull
     pool::parts::push_pull::joins pool::parts::rejoin::blocked_ports pool::parts::rejoin::isolation
     pool::parts::rejoin::lost pool::parts::rejoin::lost_hosts pool::parts::rejoin::seed_hints
-    pool::parts::rejoin::seeds pool::parts::services runtime::address runtime::answer runtime::callbacks
+    pool::parts::rejoin::seeds pool::parts::services pool::parts::tunnels::blocks
+    runtime::address runtime::answer runtime::callbacks
     runtime::driver runtime::driver::inbound runtime::driver::keys runtime::driver::map_saves
     runtime::driver::metrics runtime::driver::seeds runtime::key_file runtime::launch runtime::map_file
     runtime::map_file::journal::merging runtime::map_file::journal::write_queue runtime::map_file::rescue

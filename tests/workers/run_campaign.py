@@ -51,6 +51,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--steps", type=int, help=f"the length of a random plan; {STEPS} unless the seeds are fixed")
     overriding = parser.add_argument_group("overriding the seed's choices")
     overriding.add_argument("--plan")
+    overriding.add_argument("--preparation", help="the steps before the first start, such as drop_udp 0")
     overriding.add_argument("--hosts", type=int, default=0)
     overriding.add_argument("--workers", type=int)
     overriding.add_argument("--min-hosts", type=int, help="below a majority, waits are only measured")
@@ -69,7 +70,7 @@ def choose(options: argparse.Namespace) -> list[Deployment]:
     if unknown := [name for name in names if name not in written and not name.isdigit()]:
         sys.exit(f"{unknown[0]} is neither a seed nor one of these plans: {', '.join(written)}")
     chosen = [written.get(name) or plans.from_seed(int(name), options.steps or steps, options.hosts) for name in names]
-    fields = ("plan", "workers", "min_hosts", "ballast", "released_hosts", "deletes_journals")
+    fields = ("plan", "preparation", "workers", "min_hosts", "ballast", "released_hosts", "deletes_journals")
     changes = {field: getattr(options, field) for field in fields if getattr(options, field) is not None}
     return [replace(deployment, **changes) for deployment in chosen]
 

@@ -19,8 +19,19 @@ pub struct OutgoingPacket {
     pub to: SocketAddr,
     /// The receiver checks checksums (protocol version 5).
     pub crc: bool,
+    /// It shows whether UDP passes, so it never uses a tunnel.
+    pub needs_udp: bool,
     /// The message, to which broadcasts may be added.
     pub body: Body,
+}
+
+/// How a datagram travels.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Way {
+    #[default]
+    Udp,
+    /// Over TCP, because UDP doesn't reach its receiver.
+    Tunnel,
 }
 
 /// The contents of a datagram. Broadcasts are added unless it says otherwise.

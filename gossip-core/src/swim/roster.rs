@@ -14,6 +14,7 @@ use hashbrown::HashTable;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
+use crate::swim::Way;
 use crate::swim::boot_ids::BootIds;
 use crate::swim::diagnosis::evidence::{Death, ProbeEnd, Rtt, SuspicionHistory};
 use crate::swim::node::{Member, Node, State};
@@ -44,9 +45,9 @@ pub struct Record {
     pub state: State,
     /// When it entered that state.
     pub since: Time,
-    /// When its last datagram came; [`Time::ZERO`] is never.
+    /// When its last datagram came over UDP; [`Time::ZERO`] is never.
     pub(super) heard: Time,
-    /// When it last acknowledged a probe itself; [`Time::ZERO`] is never.
+    /// When it last acknowledged a probe itself over UDP; [`Time::ZERO`] is never.
     pub(super) acked: Time,
     pub(super) rtt: Rtt,
     /// Set if it was ever silent, suspected or restarted.
@@ -130,6 +131,14 @@ impl Record {
         silence.is_some_and(|silence| silence.end == ProbeEnd::Stream && silence.sent > self.acked)
     }
 
+    /// Whether it has responded to this node's last probe, but only over TCP or through another member.
+    pub(super) fn has_missed_udp(&self) -> bool {
+        let silence = self.history.as_ref().and_then(|history| history.silence.as_ref());
+        silence.is_some_and(|it| {
+            matches!(it.end, ProbeEnd::Stream | ProbeEnd::Relayed(_)) && it.sent > self.acked
+        })
+    }
+
     /// How its death was established, if it is dead.
     pub(crate) fn death(&self) -> Option<Death> {
         let death = self.history.as_ref().map(|history| history.death);
@@ -141,12 +150,21 @@ impl Record {
         self.history.as_ref().map_or(Time::ZERO, |history| history.suspected)
     }
 
-    pub(crate) fn last_heard(&self) -> Time {
-        self.heard
+    pub(super) fn note_heard(&mut self, now: Time, way: Way) {
+        match way {
+            Way::Udp => self.heard = now,
+            Way::Tunnel => self.history_mut().tunnel_heard = now,
+        }
     }
 
+    /// When its last ping or ack came, over UDP or through a tunnel.
+    pub(crate) fn last_heard(&self) -> Time {
+        self.history.as_ref().map_or(self.heard, |history| history.tunnel_heard.max(self.heard))
+    }
+
+    /// When it last acknowledged a probe, over UDP or through a tunnel.
     pub(crate) fn last_acked(&self) -> Time {
-        self.acked
+        self.history.as_ref().map_or(self.acked, |history| history.tunnel_acked.max(self.acked))
     }
 
     pub(super) fn history_mut(&mut self) -> &mut SuspicionHistory {

@@ -7,7 +7,7 @@ use crate::swim::node::Versions;
 use crate::wire::message::feature;
 
 /// The shortest pause between two rounds of messages, however short the configured intervals are.
-pub(super) const PAUSE_MIN: Duration = Duration::from_millis(10);
+pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(10);
 
 /// Protection against wrong suspicions. Pools have both; the simulator turns them off to measure their effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 use gossip_core::{Put, Time};
 
 use crate::checks::{failures, map};
+use crate::firewalls;
 use crate::manual::{millis, secs};
 use crate::mix::{SeedList, pick, some_of};
 use crate::process::{Ending, Pid};
@@ -92,6 +93,16 @@ impl Episode {
 
 /// Starts the pool, and puts the episodes and the traffic on the agenda.
 pub fn plan(run: &mut Run) {
+    firewalls::plan_sometimes(run);
+    plan_episodes(run);
+}
+
+pub fn plan_with_firewall(run: &mut Run) {
+    firewalls::plan(run);
+    plan_episodes(run);
+}
+
+fn plan_episodes(run: &mut Run) {
     let spread = if run.mix.start_together { millis(2) } else { secs(3) };
     run.start_pool(spread);
     let mut time = spread + run.rng.up_to(secs(8));

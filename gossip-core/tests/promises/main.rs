@@ -16,6 +16,7 @@ mod campaign;
 mod checks;
 mod episodes;
 mod findings;
+mod firewalls;
 mod judging;
 mod manual;
 mod mix;
@@ -38,6 +39,12 @@ use crate::table::Promise;
 #[test]
 fn deployments_keep_the_promises() {
     check_seeds(Promise::ALL, |seed, is_replay| run::play(seed, is_replay, episodes::plan), starts::play);
+}
+
+#[test]
+#[ignore = "make test-release"]
+fn pools_behind_firewalls_keep_the_promises() {
+    check_seeds(&[], |seed, is_replay| run::play(seed, is_replay, episodes::plan_with_firewall), |_, _| {});
 }
 
 /// These parts of a seed are cheap, so many more can be played without the rest.

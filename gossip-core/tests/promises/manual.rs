@@ -37,6 +37,10 @@ pub struct Limits {
     pub recovery: Duration,
     /// After a cut, suspicions and health scores may last this long.
     pub aftermath: Duration,
+    /// TUNNELS.md: until the nodes have noticed a new firewall
+    pub firewall_noticed: Duration,
+    /// TUNNELS.md: until a new node has noticed it
+    pub tunnel_found: Duration,
     pub gossip_interval: Duration,
     /// How much longer than with the preset `lan` it takes to find a failure.
     slowness: f64,
@@ -58,6 +62,8 @@ impl Limits {
             attempt: config.tcp_timeout * 3 + secs(1),
             recovery: config.tcp_timeout,
             aftermath: secs(60).mul_f64(slowness),
+            firewall_noticed: config.probe_interval * 2 + config.probe_timeout * 2,
+            tunnel_found: config.probe_timeout * 3,
             gossip_interval: config.gossip_interval,
             slowness,
         }

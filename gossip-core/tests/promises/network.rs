@@ -8,6 +8,7 @@ use gossip_core::base::rng::Rng;
 use gossip_core::sim::HostId;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, Rule};
 
+use crate::firewalls::Firewall;
 use crate::manual::secs;
 
 /// When a packet was lost, between which hosts, and how it travelled.
@@ -43,6 +44,7 @@ struct Period {
 pub struct Network {
     /// How long it takes until a lost datagram is repeated or made up for: a second with the preset `lan`.
     pub datagram_delay: Duration,
+    pub firewall: Firewall,
     periods: Vec<Period>,
     /// The packets that light loss has hit, in order of time, with their two hosts.
     losses: Arc<Mutex<Vec<LostPacket>>>,

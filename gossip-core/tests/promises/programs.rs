@@ -8,6 +8,7 @@ use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::{Asks, EventKind, EventKinds, Key, Keyring, NodeName, PoolConfig, Target};
 
 use crate::checks::{failures, joins, leaves, reunions};
+use crate::firewalls;
 use crate::manual::{Limits, millis, secs};
 use crate::mix::{DAY, Joining, SeedList};
 use crate::network::{Scope, Trouble};
@@ -48,6 +49,7 @@ impl Run {
         let name = NodeName::from(format!("n{index}").as_str());
         let id = self.world.spawn_guest(name.clone(), self.config().check().unwrap(), Asks::default());
         self.world.crash(id);
+        firewalls::equip(self, id);
         self.world.set_wants(id, EventKinds::ALL.without(EventKind::Pinged).with(EventKind::Servers));
         let is_seed = match self.mix.seed_list {
             SeedList::Addresses(count) => index < count,

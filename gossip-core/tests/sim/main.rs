@@ -43,6 +43,7 @@ mod services;
 mod sites;
 mod slow;
 mod takeover;
+mod tunnels;
 mod workers;
 
 use std::cell::Cell;

@@ -85,7 +85,8 @@ class Checks:
                 self._fault("a call of the library has failed", line)
         has_failed = line.what == "result" and not words[1].endswith("OK")
         is_trouble = has_failed or line.what in ("warning", "gap", "unpublished")
-        if is_trouble and self.calm[0] < line.at < self.calm[1] and "was paused" not in line.details:
+        is_true = "was paused" in line.details or "not over udp" in line.details and self._cluster.network.blocks_udp
+        if is_trouble and self.calm[0] < line.at < self.calm[1] and not is_true:
             self._fault("trouble in a calm pool", line)
 
     def _on_state(self, worker: Worker, line: Line) -> None:

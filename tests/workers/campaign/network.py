@@ -11,6 +11,17 @@ from .timeline import LONG_AGO, now
 ADDRESSES = 30
 # Per cent of the packets. A host that loses more isn't healthy.
 LIGHT_LOSS = 5
+# It comes before the stateful firewall, which would take the other side's datagrams for responses.
+UDP_FILTER = """
+    table inet udp_filter
+    delete table inet udp_filter
+    table inet udp_filter {
+        chain arriving {
+            type filter hook input priority -10
+            iif != lo udp dport 7946-7999 %s
+        }
+    }
+"""
 
 
 class Lan(Network):
@@ -18,6 +29,10 @@ class Lan(Network):
         super().__init__()
         self.neighbours = [Host(self, number) for number in range(ADDRESSES)] if is_cloud else []
         self.interfaces = [Interface(self, f"web{number}", number) for number in range(count)]
+
+    @property
+    def blocks_udp(self) -> bool:
+        return any(it.udp_verdict != "accept" for it in self.interfaces)
 
 
 class Interface:
@@ -32,6 +47,8 @@ class Interface:
         self.is_isolated = False
         self.loss = 0
         self.healed = LONG_AGO
+        # What happens to arriving datagrams. Tunnels make up for them, so the host stays healthy.
+        self.udp_verdict = "accept"
 
     def reaches(self, other: Interface) -> bool:
         """Whether the path between the two hosts is healthy."""
@@ -47,6 +64,14 @@ class Interface:
         self.namespace.boot(self.network.neighbours)
         self.namespace.run("nft", FIREWALL)
         self.has_power = True
+        if self.udp_verdict != "accept":
+            self.filter_udp(self.udp_verdict)
+
+    def filter_udp(self, verdict: str) -> None:
+        """Sets a verdict of nftables, which outlasts a reboot."""
+        self.udp_verdict = verdict
+        if self.has_power:
+            self.namespace.run("nft", UDP_FILTER % verdict)
 
     def power_off(self) -> None:
         self.namespace.power_off()

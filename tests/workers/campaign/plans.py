@@ -58,6 +58,8 @@ class Deployment:
     name: str
     seed: int
     plan: str
+    # The steps before the first start.
+    preparation: str = ""
     hosts: int = 3
     # On each host.
     workers: int = 2
@@ -103,6 +105,24 @@ def _bursts(rng: Random, hosts: int, count: int) -> Iterator[str]:
         yield "rest 70"
 
 
+def _with_firewalls(seed: int, hosts: int, steps: list[str]) -> tuple[list[str], list[str]]:
+    """In a third of the seeds, all or some hosts get no UDP, from the start or for a part of the plan.
+
+    Returns the preparation and the steps. The choices don't change the rest of the seed.
+    """
+    rng = Random(f"firewalls {seed}")
+    if rng.random() >= 1 / 3:
+        return [], steps
+    behind = rng.sample(range(hosts), rng.choice([hosts, rng.randint(1, hosts)]))
+    verdict = rng.choice(["drop", "reject"])
+    closing, opening = [f"{verdict}_udp {it}" for it in behind], [f"allow_udp {it}" for it in behind]
+    begin, end = sorted(rng.choices(range(len(steps) + 1), k=2))
+    rest = steps[begin:end] + (opening if rng.random() < 0.3 else []) + steps[end:]
+    if rng.random() < 0.5:
+        return closing, steps[:begin] + rest
+    return [], steps[:begin] + closing + rest
+
+
 def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     """Odd seeds have coinciding steps. `hosts` overrides the seed's choice."""
     rng = Random(seed)
@@ -114,10 +134,14 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     is_cloud = rng.random() < 0.5
     ballast = rng.choice([0, 0, LARGE_MAP])
     make_steps = _bursts if seed % 2 else _ordinary_steps
+    plan = list(make_steps(rng, hosts, steps))
+    # The last release has no tunnels.
+    preparation, plan = ([], plan) if is_mixed else _with_firewalls(seed, hosts, plan)
     return Deployment(
         name=str(seed),
         seed=seed,
-        plan="; ".join(make_steps(rng, hosts, steps)),
+        plan="; ".join(plan),
+        preparation="; ".join(preparation),
         hosts=hosts,
         workers=workers,
         released_hosts=released_hosts if is_mixed else 0,
@@ -162,6 +186,12 @@ WRITTEN = [
         "rotations-during-reloads",
         seed=0,
         plan="stop 1; rotate 0; wait 1; repair 1; wait 4; rest 70; rotate 1; deploy 0; wait 4; rest 70; rotate 2; oom 0",
+    ),
+    Deployment(
+        "without-udp",
+        seed=0,
+        preparation="drop_udp 0; drop_udp 1; reject_udp 2",
+        plan="deploy 0; rest 70; kill 1; rest 70; rotate 2; wait 4; allow_udp 0; overlap 2; rest 70",
     ),
     Deployment("deleted-journals", seed=0, plan="wait 1", hosts=1, ballast=LARGE_MAP, deletes_journals=True),
 ]

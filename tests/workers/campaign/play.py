@@ -34,6 +34,7 @@ class Play:
         self._counts: Counter[str] = Counter()
 
     def run(self) -> Result:
+        self._execute(self._deployment.preparation)
         if self._settle("at the start") and self._add_ballast():
             self._execute(self._deployment.plan)
             if self._settle("after the plan"):
@@ -135,7 +136,10 @@ class Play:
             "threads": max(len(os.listdir(f"{it}/task")) for it in processes),
             "files": max(len(os.listdir(host.folder)) for host in self._cluster.hosts),
         }
-        if any(used[kind] > most for kind, most in USE_MAX.items()):
+        # Each other worker may have a tunnel in each direction.
+        tunnels = 2 * len(processes) if self._cluster.network.blocks_udp else 0
+        limits = USE_MAX | {"file descriptors": USE_MAX["file descriptors"] + tunnels}
+        if any(used[kind] > most for kind, most in limits.items()):
             self._timeline.fault("growth", used)
 
     def _kill_all_after_writes(self) -> None:

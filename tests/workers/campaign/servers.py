@@ -160,7 +160,8 @@ class Cluster:
         self.min_hosts = deployment.min_hosts or deployment.majority
         # All processes of the run, by their ids.
         self.everyone: dict[str, Worker] = {}
-        interfaces = Lan(deployment.hosts, deployment.is_cloud).interfaces
+        self.network = Lan(deployment.hosts, deployment.is_cloud)
+        interfaces = self.network.interfaces
         first_released = deployment.hosts - deployment.released_hosts
         self.hosts = [Host(self, it, number >= first_released) for number, it in enumerate(interfaces)]
 

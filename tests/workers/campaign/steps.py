@@ -139,6 +139,17 @@ class Steps:
         if host.interface.has_power:
             host.interface.lose(int(percent))
 
+    def drop_udp(self, host: Host) -> None:
+        """The host's firewall drops arriving datagrams until `allow_udp`. `repair` doesn't change that."""
+        host.interface.filter_udp("drop")
+
+    def reject_udp(self, host: Host) -> None:
+        """Like `drop_udp`, with an ICMP error for each datagram."""
+        host.interface.filter_udp("reject")
+
+    def allow_udp(self, host: Host) -> None:
+        host.interface.filter_udp("accept")
+
     def move(self, host: Host) -> None:
         """The host will boot with another address."""
         self.power_cut(host)

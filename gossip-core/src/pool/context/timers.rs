@@ -26,6 +26,7 @@ pub(crate) enum Timer {
     MemberLog,
     Services,
     Publications,
+    Tunnels,
 }
 
 /// Each timer has one deadline.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::base::ids::{AskId, ExchangeId};
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Question;
 use crate::pool::context::{Context, Purpose, target};
@@ -15,8 +16,8 @@ use crate::swim::node::Node;
 pub(crate) struct TcpPings {
     /// Pings that wait for the consent of the application.
     waiting: BTreeMap<AskId, TcpPing>,
-    /// The numbers of pings in progress.
-    running: BTreeMap<ExchangeId, u32>,
+    /// The numbers and the receivers of pings in progress.
+    running: BTreeMap<ExchangeId, (u32, NodeName)>,
 }
 
 #[derive(Debug)]
@@ -53,11 +54,15 @@ impl TcpPings {
     fn send(&mut self, context: &mut Context, TcpPing { seq, node, deadline }: TcpPing) {
         let opening = Opening::Ping { seq, node: node.name.clone() };
         let id = context.open(Purpose::TcpPing, target(&node), opening, deadline);
-        self.running.insert(id, seq);
+        self.running.insert(id, (seq, node.name.clone()));
+    }
+
+    pub(crate) fn receiver_of(&self, id: ExchangeId) -> Option<&NodeName> {
+        self.running.get(&id).map(|(_, name)| name)
     }
 
     pub(crate) fn on_ack(&self, context: &mut Context, id: ExchangeId) {
-        if let Some(&seq) = self.running.get(&id) {
+        if let Some(&(seq, _)) = self.running.get(&id) {
             if context.stats.streams_accepted > 0 {
                 context.swim.note_reached();
             }
@@ -66,7 +71,7 @@ impl TcpPings {
     }
 
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId, error: Option<ExchangeError>) {
-        let Some(seq) = self.running.remove(&id) else { return };
+        let Some((seq, _)) = self.running.remove(&id) else { return };
         let Some(error) = error else { return };
         if matches!(&error, ExchangeError::Connect(broken) if broken.is_refusal()) {
             context.swim.stream_ping_refused(context.now(), seq);

@@ -1,4 +1,4 @@
-//! The budget of file descriptors that the links of all nodes in this process share.
+//! The budget of file descriptors that the links and tunnels of all nodes in this process share.
 
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
@@ -7,7 +7,7 @@ use rustix::process::{Resource, getrlimit};
 
 use crate::pool::machine::links::{DescriptorLedger, LinkLimits};
 
-static LEDGERS: [DescriptorLedger; 2] = [const { DescriptorLedger::new() }; 2];
+static LEDGERS: [DescriptorLedger; 4] = [const { DescriptorLedger::new() }; 4];
 
 /// The process whose pools the ledgers count, or 0 before the first pool.
 static PROCESS: AtomicU32 = AtomicU32::new(0);

@@ -46,6 +46,9 @@ pub struct SuspicionHistory {
     pub(in crate::swim) silence: Option<Silence>,
     /// When the first such probe since its last ack was sent.
     pub(in crate::swim) silent_since: Time,
+    /// When its last ping or ack came through a tunnel, and when a tunnel last answered a probe of it.
+    pub(in crate::swim) tunnel_heard: Time,
+    pub(in crate::swim) tunnel_acked: Time,
     /// The members that shared the last suspicion, the one that began it first.
     pub(in crate::swim) suspecters: Vec<NodeName>,
     /// The member that declared it dead.
@@ -130,7 +133,7 @@ pub enum ProbeEnd {
     Late(Duration),
     /// With an ack by way of this member.
     Relayed(NodeName),
-    /// With an answer only to the stream ping.
+    /// With an answer only over TCP: to the stream ping, or through a tunnel.
     Stream,
     /// Without any answer: the member is suspected.
     Silent,

@@ -23,10 +23,12 @@ pub struct Explanation {
     pub is_self: bool,
     /// How long the member has been in its state.
     pub since: Duration,
-    /// The time since the last ping or ack arrived in a datagram from the member's own address.
+    /// The time since the last ping or ack arrived over UDP from the member's own address.
     pub heard: Option<Duration>,
     /// The last probe that the member acknowledged directly.
     pub acked: Option<Acked>,
+    /// The time since a probe was last answered through a tunnel over TCP, if that was later.
+    pub tunnelled: Option<Duration>,
     /// The last probe that the member did not acknowledge directly within `probe_timeout`. It may still be running.
     pub silence: Option<UnansweredProbe>,
     /// The members that raised or confirmed the current or last suspicion, beginning with the one that raised it. If
@@ -80,7 +82,8 @@ pub struct Refutations {
 pub struct UnansweredProbe {
     /// The time since the ping was sent.
     pub ago: Duration,
-    /// How long this node waited for the ack: `probe_timeout`, or less in a short round.
+    /// How long this node waited for the ack: `probe_timeout`, or less in a short round. It is zero if the ping
+    /// went straight into a tunnel, because UDP was known to be blocked.
     pub patience: Duration,
     /// Members that were asked to ping it.
     pub asked: Vec<NodeName>,
@@ -90,6 +93,12 @@ pub struct UnansweredProbe {
     pub stream: StreamPing,
     /// How the probe ended.
     pub end: ProbeEnd,
+}
+
+impl UnansweredProbe {
+    fn is_tunnelled(&self) -> bool {
+        self.patience.is_zero() && self.end == ProbeEnd::Stream
+    }
 }
 
 /// How long an answer counts as evidence of a good path.
@@ -249,7 +258,10 @@ impl Explanation {
             Some(heard) => writeln!(f, "; its last datagram arrived {} ago", Span(heard))?,
             None => writeln!(f, "; no datagram has ever arrived from it")?,
         }
-        let Some(silence) = &self.silence else { return Ok(()) };
+        if let Some(ago) = self.tunnelled {
+            writeln!(f, "its last ack came {} ago through a tunnel over tcp, not over udp", Span(ago))?;
+        }
+        let Some(silence) = self.silence.as_ref().filter(|it| !it.is_tunnelled()) else { return Ok(()) };
         let UnansweredProbe { ago, patience, asked, nacked, stream, end } = silence;
         write!(f, "a ping sent {} ago got no answer within {}", Span(*ago), Span(*patience))?;
         if asked.is_empty() {
@@ -319,6 +331,9 @@ impl Explanation {
             }
             PathState::Relayed => {
                 "other members reach it, but this node does not: udp between the two is blocked or lossy, in one or both directions"
+            }
+            PathState::StreamOnly if silence.is_some_and(UnansweredProbe::is_tunnelled) => {
+                "tcp reaches it and datagrams do not: udp between the two is blocked or lossy"
             }
             PathState::StreamOnly => {
                 "tcp reaches it and datagrams do not: udp to it is blocked or lossy, from other members too"

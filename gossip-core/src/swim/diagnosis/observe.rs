@@ -15,7 +15,7 @@ impl Swim {
     pub(in crate::swim) fn heard_from(&mut self, now: Time, name: &[u8], from: SocketAddr) -> Option<State> {
         let record = self.roster.get_mut(name)?;
         if record.node.addr.socket_addr() == from {
-            record.heard = now;
+            record.note_heard(now, self.probes.way());
         }
         Some(record.state)
     }
@@ -60,6 +60,9 @@ impl Swim {
             since: now.since(record.since),
             heard: ago(record.heard),
             acked: ago(record.acked).map(|ago| Acked { ago, rtt: record.rtt.into() }),
+            tunnelled: history
+                .filter(|it| it.tunnel_acked > record.acked)
+                .and_then(|it| ago(it.tunnel_acked)),
             silence: running.as_ref().or(kept).map(|silence| silence.report(now)),
             accusers: suspicion.map(|suspicion| &*suspicion.suspecters).or(past).unwrap_or_default().to_vec(),
             dead_in: suspicion.map(|suspicion| suspicion.ends().since(now)),

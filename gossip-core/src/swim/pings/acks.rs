@@ -22,7 +22,7 @@ impl Swim {
             self.pings.get(ack.seq)
             && let Some(record) = self.roster.get_mut(node.name.as_bytes())
         {
-            record.heard = now;
+            record.note_heard(now, self.probes.way());
         }
         match self.pings.get(ack.seq) {
             None => self.counters.acks_unmatched += 1,

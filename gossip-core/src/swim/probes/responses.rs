@@ -53,7 +53,7 @@ impl Swim {
         } else {
             Body::Welcome { seq, boot_id }
         };
-        self.post(to, false, ack);
+        self.post_for_ping(to, ack);
         if state == Some(State::Suspect) {
             self.remind_suspect(&ping.source.node, from);
         }
@@ -127,14 +127,14 @@ impl Swim {
         let member = self.roster.get(&ping.node).filter(|record| record.state != State::Left);
         let member = member.map(|record| &record.node);
         if let Some(node) = member.filter(|node| node.addr.socket_addr() == target).cloned() {
-            self.post(target, false, Body::Ping { seq, node: node.name.clone() });
+            self.post_for_ping(target, Body::Ping { seq, node: node.name.clone() });
         }
     }
 
-    /// Pings `to` for the application; `Effect::PingDone` reports the result.
+    /// Pings `to` over UDP for the application; `Effect::PingDone` reports the result.
     pub fn ping(&mut self, now: Time, task: TaskId, to: SocketAddr, node: NodeName, timeout: Duration) {
         let seq = self.expect_ack(PingFor::Application { task, sent: now }, Some(now + timeout));
-        self.post(to, false, Body::Ping { seq, node });
+        self.post_over_udp(to, false, Body::Ping { seq, node });
     }
 
     /// The caller of the application's ping has given up.

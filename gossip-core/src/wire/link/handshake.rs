@@ -11,6 +11,12 @@ pub type Random = [u8; 16];
 /// A bit of the key `Can` in the ack that carries a welcome: the receiver reads requests with headers.
 pub const CAN_READ_HEADERS: u8 = 1;
 
+/// The instance in the hello of a tunnel. That hello has the sender's own address in place of the dialled one.
+pub const TUNNEL_INSTANCE: u64 = 0;
+
+/// The number of the last call in a welcome that accepts a tunnel. Versions without tunnels send 0.
+pub const TUNNEL_ACCEPTED: u64 = u64::MAX;
+
 /// The value of the key `Link` in a TCP ping. A node without links ignores the key, and sends an ordinary ack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hello {

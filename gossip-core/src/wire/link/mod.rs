@@ -18,7 +18,7 @@ mod write_buffer;
 mod writer;
 
 pub use cipher::{Direction, FrameCipher};
-pub use handshake::{CAN_READ_HEADERS, Hello, Random, Welcome};
+pub use handshake::{CAN_READ_HEADERS, Hello, Random, TUNNEL_ACCEPTED, TUNNEL_INSTANCE, Welcome};
 pub use reader::LinkReader;
 pub use record::{Batch, Head, LinkRecord, REQUEST_MAX, Status, TOPIC_MAX};
 pub use write_buffer::WriteBuffer;

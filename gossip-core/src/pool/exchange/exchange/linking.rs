@@ -13,7 +13,7 @@ use crate::pool::exchange::news::ExchangeNews;
 use crate::pool::exchange::stage::{ExchangeStage, Expected, Greeting};
 use crate::wire::encode::{encode_hello, encode_welcome};
 use crate::wire::error::Refused;
-use crate::wire::link::{CAN_READ_HEADERS, Hello, Random, Welcome, WriteBuffer};
+use crate::wire::link::{CAN_READ_HEADERS, Hello, Random, TUNNEL_ACCEPTED, Welcome, WriteBuffer};
 
 impl Exchange {
     /// Lets the peer of an inbound exchange open a link. Otherwise its hello gets an ordinary ack.
@@ -89,6 +89,9 @@ impl Exchange {
                 encode_welcome(seq, &welcome, boot_id, &mut plain);
                 self.put(Position::Later, &plain);
                 self.begin_link(now, [echo, random], None);
+                if let (ExchangeStage::Linked(channel), TUNNEL_ACCEPTED) = (&mut self.stage, highest) {
+                    channel.set_tunnel();
+                }
             }
             (ExchangeStage::Linked(channel), input) => {
                 channel.handle_input(now, input);

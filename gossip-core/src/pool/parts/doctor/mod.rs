@@ -430,7 +430,7 @@ impl DoctorRun {
         for helper in swim.pick(HELPERS, eligible) {
             let seq = swim.fresh_seq();
             let body = Body::IndirectPing { seq, node: Arc::clone(node), nack: true };
-            swim.post_to(&helper, body);
+            swim.post_over_udp(helper.addr.socket_addr(), helper.understands(5), body);
             self.facts.helpers.push(Helper { seq, node: helper, answered: None });
         }
     }
@@ -461,7 +461,7 @@ impl DoctorRun {
             let seq = context.swim.fresh_seq();
             let node = self.target.name.clone().filter(|_| !full).unwrap_or_else(|| "".into());
             let body = Body::Check { seq, node, full };
-            context.swim.post(self.target.addr, self.node.understands(5), body);
+            context.swim.post_over_udp(self.target.addr, self.node.understands(5), body);
             self.facts.pings.push(Pinged { seq, sent: context.now(), full, rtt: None });
         }
     }

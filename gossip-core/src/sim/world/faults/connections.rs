@@ -49,8 +49,14 @@ impl World {
         self.hosts[host.index()].has_links = has_links;
     }
 
+    /// Sets whether a host has tunnels, from its next start on. Without them it treats members that UDP doesn't reach
+    /// as version 0.1.8 does.
+    pub fn set_tunnels(&mut self, host: HostId, has_tunnels: bool) {
+        self.hosts[host.index()].link_limits.has_tunnels = has_tunnels;
+    }
+
     /// Sets the limit on a host's file descriptors, from its next start on. The default is 1,024. Links use up to half
-    /// of them for outbound connections, and a quarter for inbound ones.
+    /// of them for outbound connections, and a quarter for inbound ones. Tunnels use a sixteenth in each direction.
     pub fn set_descriptors(&mut self, host: HostId, limit: usize) {
         self.hosts[host.index()].link_limits.descriptors = limit;
     }

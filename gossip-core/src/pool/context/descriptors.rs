@@ -1,4 +1,4 @@
-//! Divides the file descriptors for links between the pools of a process.
+//! Divides the file descriptors for links, or those for tunnels, between the pools of a process.
 //!
 //! Half of a budget is reserved, in equal parts for all pools. The other half goes to the pools that need it first. So
 //! no pool ever waits for another one to close a connection.
@@ -28,7 +28,7 @@ impl DescriptorLedger {
 
 /// One pool's part of a budget.
 #[derive(Debug)]
-pub(super) struct Descriptors {
+pub(crate) struct Descriptors {
     /// `None` if the pool has the budget to itself.
     ledger: Option<&'static DescriptorLedger>,
     budget: usize,
@@ -36,7 +36,7 @@ pub(super) struct Descriptors {
 }
 
 impl Descriptors {
-    pub(super) fn new(budget: usize, ledger: Option<&'static DescriptorLedger>) -> Self {
+    pub(crate) fn new(budget: usize, ledger: Option<&'static DescriptorLedger>) -> Self {
         if let Some(ledger) = ledger {
             ledger.pools.fetch_add(1, Relaxed);
         }
@@ -44,7 +44,7 @@ impl Descriptors {
     }
 
     /// How many connections the pool may have now.
-    pub(super) fn allowed(&self) -> usize {
+    pub(crate) fn allowed(&self) -> usize {
         let Some(ledger) = self.ledger else { return self.budget };
         let reserved = self.reserved(ledger);
         let unreserved =
@@ -54,7 +54,7 @@ impl Descriptors {
     }
 
     /// Lets the other pools know how many connections this one has.
-    pub(super) fn report(&mut self, connections: usize) {
+    pub(crate) fn report(&mut self, connections: usize) {
         let Some(ledger) = self.ledger else { return };
         let borrowed = connections.saturating_sub(self.reserved(ledger));
         if borrowed != self.borrowed {

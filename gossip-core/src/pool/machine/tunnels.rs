@@ -1,0 +1,70 @@
+//! Passes datagrams and the news of connections to the tunnels, and their datagrams back to the machine.
+
+// Without a host in this crate, nothing turns tunnels on.
+#![cfg_attr(not(any(feature = "net", feature = "sim")), allow(dead_code))]
+
+use std::net::SocketAddr;
+
+use crate::base::ids::ExchangeId;
+use crate::base::time::Time;
+use crate::pool::context::Context;
+use crate::pool::exchange::link::LinkNews;
+use crate::pool::machine::{Machine, Received};
+use crate::pool::parts::tunnels::{Arrived, Tunnels};
+use crate::swim::Way;
+use crate::wire::error::Refused;
+
+/// The longest payload of a UDP datagram, which it has with IPv6.
+const DATAGRAM_MAX: usize = 65_527;
+
+impl Machine {
+    pub(super) fn on_link_news(&mut self, id: ExchangeId, news: LinkNews) {
+        let Some(tunnels) = self.tunnels.as_mut().filter(|tunnels| tunnels.is_concerned(id, &news)) else {
+            return self.with_links(|links, context| links.on_news(context, id, news));
+        };
+        let Some(Arrived { from, datagrams }) = tunnels.on_news(&mut self.context, id, news) else { return };
+        let now = self.context.now();
+        for datagram in datagrams {
+            self.context.stats.tunnel_datagrams_received += 1;
+            if datagram.data.len() > DATAGRAM_MAX {
+                self.refuse(now, from, Refused::RecordRange);
+                continue;
+            }
+            self.at(now);
+            self.open_datagram(
+                now,
+                Received { from, at: now, bytes: &mut datagram.data.to_vec() },
+                Way::Tunnel,
+            );
+        }
+    }
+
+    /// Appends the next datagram that has waited for a tunnel in vain.
+    pub(super) fn returned_datagram(&mut self, out: &mut Vec<u8>) -> Option<SocketAddr> {
+        let (to, datagram) = self.tunnels.as_mut()?.poll_returned()?;
+        out.extend_from_slice(&datagram);
+        Some(to)
+    }
+
+    /// Returns false if there was nothing to do.
+    pub(super) fn flush_tunnels(&mut self, now: Time) -> bool {
+        if !self.tunnels.as_ref().is_some_and(|tunnels| tunnels.has_changed()) {
+            return false;
+        }
+        self.at(now);
+        self.with_tunnels(Tunnels::flush);
+        true
+    }
+
+    /// Whether datagrams may arrive as the frames of connections.
+    #[cfg(feature = "net")]
+    pub(crate) fn has_inbound_tunnels(&self) -> bool {
+        self.tunnels.as_ref().is_some_and(|tunnels| tunnels.has_inbound())
+    }
+
+    pub(super) fn with_tunnels(&mut self, act: impl FnOnce(&mut Tunnels, &mut Context)) {
+        if let Some(tunnels) = &mut self.tunnels {
+            act(tunnels, &mut self.context);
+        }
+    }
+}
