@@ -134,8 +134,10 @@ impl Record {
     /// Whether it has responded to this node's last probe, but only over TCP or through another member.
     pub(super) fn has_missed_udp(&self) -> bool {
         let silence = self.history.as_ref().and_then(|history| history.silence.as_ref());
-        silence.is_some_and(|it| {
-            matches!(it.end, ProbeEnd::Stream | ProbeEnd::Relayed(_)) && it.sent > self.acked
+        silence.filter(|silence| silence.sent > self.acked).is_some_and(|silence| match silence.end {
+            ProbeEnd::Stream => true,
+            ProbeEnd::Relayed(_) => !silence.helpers.is_tunnelled,
+            _ => false,
         })
     }
 

@@ -31,6 +31,8 @@ enum Direction {
     Arriving,
     Leaving,
     Both,
+    /// UDP passes among the hosts on each side.
+    Across,
 }
 
 fn generator(seed: u64, purpose: u64) -> Rng {
@@ -49,7 +51,10 @@ pub fn plan(run: &mut Run) {
     let rng = &mut generator(run.findings.seed, 2);
     // The episodes take about this long.
     let length = secs(10) + run.mix.gap * run.mix.episodes.len() as u32 / 2;
-    let direction = pick(&[Direction::Both, Direction::Both, Direction::Arriving, Direction::Leaving], rng);
+    let direction = pick(
+        &[Direction::Both, Direction::Both, Direction::Arriving, Direction::Leaving, Direction::Across],
+        rng,
+    );
     let every = pick(&[1, 1, 2, 3, 1000], rng);
     let begin = if rng.chance(0.6) { Duration::ZERO } else { rng.up_to(length) };
     let end = rng.chance(0.3).then(|| begin + secs(5) + rng.up_to(length));
@@ -61,6 +66,7 @@ pub fn plan(run: &mut Run) {
             Direction::Arriving => is_behind(packet.to),
             Direction::Leaving => is_behind(packet.from),
             Direction::Both => is_behind(packet.to) || is_behind(packet.from),
+            Direction::Across => is_behind(packet.to) != is_behind(packet.from),
         };
         // Processes on one computer reach each other over loopback.
         let is_dropped = is_dropped && packet.carrier == Carrier::Datagram && packet.from != packet.to;

@@ -136,10 +136,16 @@ impl Run {
         if self.network.is_cut(&hosts, since) || self.network.lacks_datagrams(&hosts, since) {
             return None;
         }
-        let has_firewall = self.network.firewall.has_begun(self.now());
-        let by_tunnels = if has_firewall { self.limits.tunnel_found } else { Duration::ZERO };
         // An exchange that began a little earlier may still be waiting for a lost packet.
-        Some(by_tunnels + self.network.delay_by_losses(&hosts, begun - self.limits.about_a_second))
+        Some(
+            self.delay_by_tunnels()
+                + self.network.delay_by_losses(&hosts, begun - self.limits.about_a_second),
+        )
+    }
+
+    /// TUNNELS.md, rule 1: a node may first have to notice a firewall
+    pub fn delay_by_tunnels(&self) -> Duration {
+        if self.network.firewall.has_begun(self.now()) { self.limits.tunnel_found } else { Duration::ZERO }
     }
 
     /// Whether every packet between these processes has arrived since `begun`.

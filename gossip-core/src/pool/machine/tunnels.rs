@@ -39,6 +39,15 @@ impl Machine {
         }
     }
 
+    /// A leave begins a push/pull with a member that misses its goodbyes. No probe may have shown the firewall yet.
+    pub(super) fn note_push_pull_of_leave(&mut self, peer: SocketAddr) {
+        if self.context.swim.has_announced_leave()
+            && let Some(name) = self.context.record_at(peer).map(|record| record.node.name.clone())
+        {
+            self.with_tunnels(|tunnels, context| tunnels.on_tcp_ack(context, peer, name));
+        }
+    }
+
     /// Appends the next datagram that has waited for a tunnel in vain.
     pub(super) fn returned_datagram(&mut self, out: &mut Vec<u8>) -> Option<SocketAddr> {
         let (to, datagram) = self.tunnels.as_mut()?.poll_returned()?;

@@ -101,6 +101,8 @@ pub(in crate::swim) struct Helpers {
     /// The addresses of those that got no answer either.
     pub(in crate::swim) nacks: Vec<SocketAddr>,
     pub(in crate::swim) stream: StreamPing,
+    /// The relayed ack has come through a tunnel, so it doesn't show that UDP reaches the member from elsewhere.
+    pub(in crate::swim) is_tunnelled: bool,
 }
 
 impl Helpers {

@@ -67,16 +67,13 @@ impl Swim {
         }
     }
 
-    /// The ping or the ack of a probe has passed a tunnel. `is_direct` is false if a helper has relayed the ack.
-    pub(super) fn probe_answered_over_tcp(&mut self, now: Time, probe: &Probe, is_direct: bool) {
-        self.counters.probes_saved_by_stream += 1;
+    /// The member itself has acknowledged a probe, and the ping or the ack has passed a tunnel.
+    pub(super) fn probe_answered_over_tcp(&mut self, now: Time, probe: &Probe) {
         self.alarms.on_stream_answer(now, &probe.node);
         let Some(record) = self.roster.get_mut(probe.node.name.as_bytes()) else { return };
         let (has_evidence, acked) = (record.has_missed_udp(), record.acked);
         let history = record.history_mut();
-        if is_direct {
-            history.tunnel_heard = now;
-        }
+        history.tunnel_heard = now;
         history.tunnel_acked = now;
         // The last probe over UDP says more: it has shown whether other members reach this one.
         if has_evidence {

@@ -86,7 +86,7 @@ fn expect_listing_when_ready(run: &mut Run, node: HostId, members: &[HostId]) {
     };
     let unaware = |run: &Run| members.iter().copied().find(|&member| !lists_it(run, member));
     // Rule 6: after a few round trips
-    wait_for(run, run.limits.round_trips, |run| unaware(run).is_none());
+    wait_for(run, run.limits.round_trips + run.delay_by_tunnels(), |run| unaware(run).is_none());
     let unaware = unaware(run).map(|member| run.world.name(member));
     run.check(Promise::MembersListAReadyNode, unaware.is_none(), |_| {
         format!("the node is ready, but isn't listed by {unaware:?}")

@@ -61,23 +61,6 @@ fn a_recorded_tunnel_delivers_nothing_and_blocks_no_address() {
 }
 
 #[test]
-fn without_a_key_the_source_of_a_datagram_is_the_host_that_has_connected() {
-    for_each_seed(2, |world| {
-        let nodes = cluster(world, 3, &PoolConfig::lan(1));
-        let writes = record_a_tunnel(world, nodes[0], nodes[1]);
-
-        world.replay(nodes[2], nodes[1], &writes[..1]);
-        // The frames must follow the welcome.
-        let sources =
-            |world: &World| world.app(nodes[1]).messages.iter().map(|it| it.from).collect::<Vec<_>>();
-        world.replay(nodes[2], nodes[1], &writes);
-        world.run_for(5 * SECOND);
-
-        assert!(!sources(world)[1..].contains(&world.addr(nodes[0])), "{:?}", sources(world));
-    });
-}
-
-#[test]
 fn a_removed_key_ends_its_tunnels_at_once() {
     for_each_seed(2, |world| {
         let (nodes, _firewall) = pool_without_udp(world, 2, &encrypted());

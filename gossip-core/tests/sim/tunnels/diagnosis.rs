@@ -3,6 +3,7 @@
 use gossip_core::pool::action::Outcome;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::swim::diagnosis::explanation::PathState;
+use gossip_core::swim::node::State;
 
 use super::{MINUTE, SECOND, drop_datagrams, pool_without_udp, stats};
 use crate::{cluster, for_each_seed};
@@ -64,5 +65,22 @@ fn a_ping_and_its_ack_stay_on_udp() {
             world.run_until(MINUTE, |world| world.outcome(from, ping).is_some());
             assert!(matches!(world.outcome(from, ping), Some(Outcome::TimedOut)));
         }
+    });
+}
+
+#[test]
+fn a_member_that_only_a_helpers_tunnel_reaches_is_not_said_to_answer_over_tcp() {
+    for_each_seed(2, |world| {
+        let (nodes, _firewall) = pool_without_udp(world, 5, &PoolConfig::lan(1));
+        let _cut = world.partition(&[&nodes[..1], &nodes[1..2]]);
+        world.run_for(MINUTE);
+
+        let explanation = world.machine(nodes[0]).explain(world.now(), &world.name(nodes[1])).unwrap();
+        assert_eq!(
+            (explanation.member.state, explanation.path),
+            (State::Alive, PathState::Relayed),
+            "{explanation}"
+        );
+        assert!(explanation.tunnelled.is_none_or(|ago| ago >= MINUTE), "{explanation}");
     });
 }

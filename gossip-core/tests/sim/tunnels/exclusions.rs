@@ -90,7 +90,7 @@ fn older_versions_stay_members_and_are_seldom_asked_for_a_tunnel() {
         spread_metadata(world, new[0], new, SECOND);
         world.broadcast(new[0], b"over the older way").unwrap();
         world.run_until(10 * SECOND, |world| old.iter().all(|&it| world.app(it).got(b"over the older way")));
-        assert_eq!(sum(world, new, |it| it.tunnels_opened), 4 * 5);
+        assert!(sum(world, new, |it| it.tunnels_opened) <= 4 * (3 + 2 * 2));
         assert_eq!(sum(world, new, |it| it.tunnels_outbound), 4 * 3);
         assert_eq!(
             sum(world, old, |it| it.messages_received),

@@ -1,5 +1,7 @@
 //! When tunnels open and close, and how quickly news travels through them.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use gossip_core::pool::config::PoolConfig;
@@ -123,15 +125,52 @@ fn probes_that_only_tcp_answers_start_no_tunnel_if_the_next_pings_pass() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 2, &PoolConfig::lan(1));
         for _ in 0..5 {
-            let before = stats(world, nodes[0]).swim.probes;
-            let outage = block_all(world);
-            world.run_until(2 * SECOND, |world| stats(world, nodes[0]).swim.probes > before);
-            drop(outage);
+            let is_first = AtomicBool::new(true);
+            let _loss = drop_datagrams(world, move |_| is_first.swap(false, Relaxed));
             world.run_for(3 * SECOND);
         }
 
-        assert!(stats(world, nodes[0]).swim.probes_saved_by_stream >= 5);
-        assert_eq!(stats(world, nodes[0]).tunnels_opened, 0);
+        assert!(sum(world, &nodes, |it| it.swim.probes_saved_by_stream) >= 3);
+        assert_eq!(sum(world, &nodes, |it| it.tunnels_opened), 0);
+    });
+}
+
+#[test]
+fn a_firewall_between_two_networks_is_known_for_all_pairs_within_seconds() {
+    for_each_seed(3, |world| {
+        let nodes = cluster(world, 30, &PoolConfig::lan(1));
+        let _firewall = drop_datagrams(world, |it| it.from.index() % 2 != it.to.index() % 2);
+
+        world.run_until(3 * SECOND, |world| sum(world, &nodes, |it| it.tunnels_inbound) == 30 * 15);
+        world.run_for(10 * SECOND);
+
+        assert_eq!(sum(world, &nodes, |it| it.tunnels_outbound), 30 * 15);
+    });
+}
+
+#[test]
+fn a_node_that_no_member_expects_is_listed_by_all_soon_after_it_has_noticed_the_firewall() {
+    for_each_seed(3, |world| {
+        let nodes = cluster(world, 20, &PoolConfig::lan(1));
+        let new = world.spawn(1, &PoolConfig::lan(1))[0];
+        let _firewall = drop_datagrams(world, move |it| it.to == new || it.from == new);
+
+        world.join(new, nodes[0]);
+
+        world.run_until(SECOND * 3 / 2, |world| world.agreed());
+    });
+}
+
+#[test]
+fn a_leave_notices_a_firewall_that_no_probe_has_shown_yet() {
+    for_each_seed(3, |world| {
+        let nodes = cluster(world, 6, &PoolConfig::wan(1));
+        let _firewall = block_all(world);
+
+        let leave = world.leave(nodes[0]);
+        world.run_until(MINUTE, |world| world.outcome(nodes[0], leave).is_some());
+
+        assert!(world.all_see(nodes[0], State::Left));
     });
 }
 

@@ -22,8 +22,15 @@ const TRIAL_PINGS: u32 = 6;
 /// They are this part of `probe_timeout` apart.
 const TRIAL_PAUSE_DIVISOR: u32 = 16;
 
-/// The limit on trials at a time. The result of one usually covers the addresses that have to wait.
-const TRIALS_MAX: usize = 4;
+/// The limit on trials at a time. Further ones wait, unless the result of one covers them.
+const TRIALS_MAX: usize = 16;
+
+/// A new block makes the node test its other members, at most this often.
+const SURVEY_INTERVAL: Duration = Duration::from_secs(30);
+
+/// About so many members ping a blocked address in each pause. In a larger pool, the pauses grow up to the limit.
+const RETRYING_MEMBERS: usize = 16;
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// The limit on the addresses in a table, in addition to one for each known node.
 const STRANGERS_MAX: usize = 1024;
@@ -36,11 +43,13 @@ pub(super) struct Blocks {
     blocked: BTreeMap<SocketAddr, Block>,
     /// The addresses that UDP reaches, although their host has a blocked address.
     reached: BTreeSet<SocketAddr>,
-    /// All other hosts count as blocked.
+    /// All other hosts count as blocked. That outlasts their members, so it still holds after a partition.
     has_all_hosts: bool,
-    /// That has become true since the last flush.
-    is_news: bool,
+    /// The firewall of a new block may concern other members too.
+    is_survey_due: bool,
+    next_survey: Time,
     trials: BTreeMap<SocketAddr, Trial>,
+    waiting_trials: BTreeMap<SocketAddr, NodeName>,
     /// The number of the pings for each address that is blocked or on trial.
     pings: BTreeMap<u32, SocketAddr>,
     /// The number of the pings to other hosts during a trial.
@@ -73,12 +82,12 @@ struct Trial {
 impl Blocks {
     /// Whether no address is blocked.
     pub(super) fn is_empty(&self) -> bool {
-        self.blocked.is_empty()
+        self.blocked.is_empty() && !self.has_all_hosts
     }
 
     /// Whether no address is blocked or on trial.
     pub(super) fn is_idle(&self) -> bool {
-        self.pings.is_empty()
+        self.pings.is_empty() && !self.has_all_hosts
     }
 
     pub(super) fn contains(&self, addr: SocketAddr) -> bool {
@@ -89,8 +98,12 @@ impl Blocks {
         self.has_all_hosts
     }
 
-    pub(super) fn take_news_of_all_hosts(&mut self) -> bool {
-        std::mem::take(&mut self.is_news)
+    pub(super) fn is_survey_due(&self) -> bool {
+        self.is_survey_due
+    }
+
+    pub(super) fn take_survey(&mut self) -> bool {
+        std::mem::take(&mut self.is_survey_due)
     }
 
     /// Whether the datagrams for `addr` need a tunnel. An address without evidence of its own is judged by its host.
@@ -119,12 +132,13 @@ impl Blocks {
             return false;
         }
         if self.blocked.is_empty() {
-            self.next_retry = now + retry_pause(context);
+            self.next_retry = now + self.retry_pause(context);
         }
         let seq = self.seq_for(context, addr);
         self.reached.remove(&addr);
         self.blocked.insert(addr, Block { seq, used: now, on_udp_until: Time::ZERO });
         ping(context, addr, seq);
+        announce(context, addr);
         true
     }
 
@@ -165,7 +179,13 @@ impl Blocks {
     // Trials
 
     pub(super) fn begin_trial(&mut self, context: &mut Context, addr: SocketAddr, name: NodeName) {
-        if self.trials.len() >= TRIALS_MAX || self.trials.contains_key(&addr) {
+        if self.trials.contains_key(&addr) {
+            return;
+        }
+        if self.trials.len() >= TRIALS_MAX {
+            if self.waiting_trials.len() < table_max(context) {
+                self.waiting_trials.insert(addr, name);
+            }
             return;
         }
         if self.trials.is_empty() {
@@ -178,7 +198,17 @@ impl Blocks {
     /// Sends the pings that are due. Returns the nodes that have missed all of theirs, and must now respond over TCP.
     pub(super) fn advance_trials(&mut self, context: &mut Context) -> Vec<(SocketAddr, NodeName)> {
         let (now, timeout) = (context.now(), probe_timeout(context));
-        let (mut silent, mut expired) = (Vec::new(), Vec::new());
+        self.end_expired_trials(now);
+        while self.trials.len() < TRIALS_MAX
+            && let Some((addr, name)) = self.waiting_trials.pop_first()
+        {
+            if self.contains(addr) || self.wants_tunnel(context, addr) {
+                self.note_use(context, addr);
+            } else {
+                self.begin_trial(context, addr, name);
+            }
+        }
+        let mut silent = Vec::new();
         for (&addr, trial) in self.trials.iter_mut().filter(|(_, trial)| trial.due <= now) {
             if trial.pings < TRIAL_PINGS {
                 ping(context, addr, trial.seq);
@@ -190,18 +220,20 @@ impl Blocks {
                     ping(context, witness, self.witness_seq);
                 }
                 trial.due = now + timeout / TRIAL_PAUSE_DIVISOR;
-            } else if trial.pings == TRIAL_PINGS {
+            } else {
                 silent.push((addr, trial.name.clone()));
                 trial.due = now + timeout * OPENING_TIMEOUTS;
-            } else {
-                expired.push(addr);
             }
             trial.pings += 1;
         }
-        for addr in expired {
+        silent
+    }
+
+    fn end_expired_trials(&mut self, now: Time) {
+        let expired = self.trials.iter().filter(|(_, trial)| trial.pings > TRIAL_PINGS && trial.due <= now);
+        for addr in expired.map(|(addr, _)| *addr).collect::<Vec<_>>() {
             self.end_trial(addr);
         }
-        silent
     }
 
     /// The node at `addr` has responded to the hello of a tunnel. If it has missed all pings of a trial, it is blocked.
@@ -209,9 +241,14 @@ impl Blocks {
         let Some(trial) = self.trials.get(&addr).filter(|trial| trial.pings > TRIAL_PINGS) else { return };
         let has_all_hosts = !context.is_own_host(addr.ip()) && self.other_host_acked < Some(trial.begun);
         debug!(member = %trial.name, %addr, has_all_hosts, "udp is blocked; datagrams use a tunnel over tcp");
-        if self.note_use(context, addr) && has_all_hosts && !self.has_all_hosts {
-            (self.has_all_hosts, self.is_news) = (true, true);
+        let is_blocked = self.note_use(context, addr);
+        let is_news = is_blocked && has_all_hosts && !self.has_all_hosts;
+        if is_news {
+            self.has_all_hosts = true;
             self.reached.retain(|addr| context.is_own_host(addr.ip()));
+        }
+        if is_news || is_blocked && self.next_survey <= context.now() {
+            (self.is_survey_due, self.next_survey) = (true, context.now() + SURVEY_INTERVAL);
         }
         self.end_trial(addr);
     }
@@ -261,18 +298,27 @@ impl Blocks {
         if !self.has_block_on(addr.ip()) {
             self.reached.retain(|other| other.ip() != addr.ip());
         }
-        self.has_all_hosts &= !self.blocked.is_empty();
         true
     }
 
     /// Pings the next blocked address if that is due, and returns when there is more to do.
     pub(super) fn review(&mut self, context: &mut Context) -> Time {
-        if !self.is_empty() && self.next_retry <= context.now() {
-            self.next_retry = context.now() + retry_pause(context);
+        if !self.blocked.is_empty() && self.next_retry <= context.now() {
+            self.next_retry = context.now() + self.retry_pause(context);
             self.retry_next(context);
         }
-        let retry = if self.is_empty() { Time::FAR } else { self.next_retry };
-        self.trials.values().map(|trial| trial.due).fold(retry, Time::min)
+        let retry = if self.blocked.is_empty() { Time::FAR } else { self.next_retry };
+        // A trial may have ended since the waiting ones were looked at.
+        let has_room = !self.waiting_trials.is_empty() && self.trials.len() < TRIALS_MAX;
+        let waiting =
+            if has_room { context.now() + probe_timeout(context) / TRIAL_PAUSE_DIVISOR } else { Time::FAR };
+        self.trials.values().map(|trial| trial.due).fold(retry.min(waiting), Time::min)
+    }
+
+    fn retry_pause(&self, context: &Context) -> Duration {
+        let shortest = probe_timeout(context) * 2;
+        let factor = context.swim.roster().len() / (RETRYING_MEMBERS * self.blocked.len().max(1));
+        shortest.saturating_mul(factor.try_into().unwrap_or(u32::MAX)).min(RETRY_PAUSE_MAX).max(shortest)
     }
 
     /// Pings the blocked address whose turn it is, and forgets those on the way that are no longer needed.
@@ -294,13 +340,17 @@ fn table_max(context: &Context) -> usize {
     context.swim.roster().len() + STRANGERS_MAX
 }
 
-fn retry_pause(context: &Context) -> Duration {
-    probe_timeout(context) * 2
-}
-
 /// The ping has no name, because a block concerns the address, whichever node has it.
 fn ping(context: &mut Context, addr: SocketAddr, seq: u32) {
     context.swim.post_over_udp(addr, true, Body::Check { seq, node: "".into(), full: false });
+}
+
+/// A member at a newly blocked address may have missed this node's greeting, or its latest change.
+fn announce(context: &mut Context, addr: SocketAddr) {
+    if let Some(node) = context.record_at(addr).map(|record| record.node.name.clone()) {
+        let seq = context.random_seq();
+        context.swim.post(addr, true, Body::Changed { seq, node });
+    }
 }
 
 /// A random member on a third host, whose ack would show that UDP passes elsewhere.

@@ -144,3 +144,51 @@ impl Inbound {
         self.welcomed.remove(&id).is_some()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::pool::api::config::PoolConfig;
+    use crate::wire::keyring::Keyring;
+    use crate::wire::link::TUNNEL_INSTANCE;
+
+    const PEER: ([u8; 4], u16) = ([10, 0, 0, 2], 40_000);
+
+    /// The sender of the first frame on a connection from [`PEER`], whose hello has the address `claimed`.
+    fn sender(config: PoolConfig, claimed: &str) -> (String, bool) {
+        let key = config.keyring.keys().first().cloned();
+        let (context, inputs) = (&mut Context::of(config), &mut Inputs::new());
+        let mut inbound = Inbound::new(Descriptors::new(4, None));
+        let id = context.add_stream(Purpose::Inbound, PEER.into());
+        let hello = Hello {
+            random: [0; 16],
+            instance: TUNNEL_INSTANCE,
+            dialled: claimed.parse().unwrap(),
+            from: "n1".into(),
+        };
+        inbound.on_hello(context, id, hello, key, inputs);
+        let sender = inbound.on_frames(context, id, &Batch::default(), inputs).unwrap();
+        (sender.addr.to_string(), sender.name.is_some())
+    }
+
+    fn encrypted() -> PoolConfig {
+        PoolConfig {
+            keyring: Keyring::new([], Some(Key::new(&[7; 16]).unwrap())).unwrap(),
+            ..PoolConfig::lan(1)
+        }
+    }
+
+    #[test]
+    fn only_a_sender_with_the_key_can_name_another_host_as_its_source() {
+        assert_eq!(sender(PoolConfig::lan(1), "10.0.0.2:7946"), ("10.0.0.2:7946".into(), true));
+        assert_eq!(sender(PoolConfig::lan(1), "10.0.0.9:7946"), ("10.0.0.2:7946".into(), false));
+        assert_eq!(sender(encrypted(), "10.0.0.9:7946"), ("10.0.0.9:7946".into(), true));
+    }
+
+    #[test]
+    fn a_source_outside_of_the_allowed_networks_gets_no_tunnel_back() {
+        let config = PoolConfig { cidrs_allowed: vec!["10.0.0.0/24".parse().unwrap()], ..encrypted() };
+
+        assert_eq!(sender(config, "10.9.0.9:7946"), ("10.9.0.9:7946".into(), false));
+    }
+}

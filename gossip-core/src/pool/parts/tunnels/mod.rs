@@ -106,6 +106,12 @@ impl Tunnels {
         true
     }
 
+    /// Whether a datagram for `to` would probably be lost over UDP.
+    #[inline]
+    pub(crate) fn is_blocked(&self, context: &Context, to: SocketAddr) -> bool {
+        !self.blocks.is_empty() && self.blocks.wants_tunnel(context, to)
+    }
+
     /// The name of the node at `to`, if it may get a tunnel.
     fn receiver(&self, context: &Context, to: SocketAddr, body: &Body) -> Option<NodeName> {
         let name = match (context.record_at(to), body) {
@@ -126,12 +132,12 @@ impl Tunnels {
 
     // Evidence
 
-    /// The node `name` at `addr` has answered a TCP ping, after it had missed a ping over UDP.
+    /// The node `name` at `addr` has responded over TCP, after it had missed a ping over UDP.
     pub(crate) fn on_tcp_ack(&mut self, context: &mut Context, addr: SocketAddr, name: NodeName) {
         let is_go = context
             .record_at(addr)
             .is_some_and(|record| !record.runs_this_library() && !record.is_stripped());
-        if !is_go && !self.blocks.contains(addr) {
+        if !is_go && allows_tunnel(context, &name) && !self.blocks.contains(addr) {
             self.blocks.begin_trial(context, addr, name);
             self.is_dirty = true;
         }
@@ -243,15 +249,15 @@ impl Tunnels {
     /// Does what has become due or possible. The datagrams of one turn of the host share a frame.
     pub(crate) fn flush(&mut self, context: &mut Context) {
         self.is_dirty = false;
+        if self.blocks.take_survey() {
+            self.survey(context);
+        }
         for (addr, name) in self.blocks.advance_trials(context) {
             if self.outbound.connect(context, addr, name) {
                 self.blocks.on_tcp_response(context, addr);
             }
         }
-        // The members can't know that this node gets no datagrams, unless they probe it.
-        if self.blocks.take_news_of_all_hosts() && context.swim.roster().len() <= self.outbound.allowed() {
-            self.connect_to_all(context);
-        }
+        self.is_dirty |= self.blocks.is_survey_due();
         let due = self.blocks.review(context).min(self.outbound.flush(context, &mut self.inputs));
         // The timer is only moved forward, because setting the host's timer costs a system call.
         if due < context.timers.get(Timer::Tunnels).unwrap_or(Time::FAR) {
@@ -259,14 +265,21 @@ impl Tunnels {
         }
     }
 
-    fn connect_to_all(&mut self, context: &mut Context) {
-        let addresses: Vec<_> = context.swim.roster().iter().map(|it| it.node.addr.socket_addr()).collect();
-        for addr in addresses {
-            if self.blocks.wants_tunnel(context, addr)
-                && let Some(name) = self.receiver(context, addr, &Body::Gossip)
-                && self.blocks.note_use(context, addr)
-            {
+    /// Tests the members on other hosts, so that neither side has to wait for its next probe of the other. Those that
+    /// count as blocked already learn of it from a tunnel. A pool with more such members than tunnels leaves it to the probes.
+    fn survey(&mut self, context: &mut Context) {
+        let live = context.swim.roster().iter().filter(|record| record.state.is_live());
+        let addresses = live.map(|record| record.node.addr.socket_addr());
+        let elsewhere: Vec<_> = addresses.filter(|addr| !context.is_own_host(addr.ip())).collect();
+        if elsewhere.len() > self.outbound.allowed() {
+            return;
+        }
+        for addr in elsewhere {
+            let Some(name) = self.receiver(context, addr, &Body::Gossip) else { continue };
+            if self.blocks.wants_tunnel(context, addr) && self.blocks.note_use(context, addr) {
                 self.outbound.connect(context, addr, name);
+            } else if !self.blocks.contains(addr) {
+                self.blocks.begin_trial(context, addr, name);
             }
         }
     }

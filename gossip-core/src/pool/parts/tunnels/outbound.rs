@@ -175,7 +175,7 @@ impl Outbound {
     pub(super) fn on_reply(&mut self, context: &Context, id: AskId, is_allowed: bool) -> Option<SocketAddr> {
         let addr = self.questions.remove(&id)?;
         if let Some(tunnel) = self.tunnels.get_mut(&addr) {
-            tunnel.allowed_until = context.now() + CONSENT_FOR;
+            tunnel.allowed_until = if is_allowed { context.now() + CONSENT_FOR } else { context.now() };
             if is_allowed && tunnel.stage == Stage::Asking(id) {
                 tunnel.stage = Stage::Queued;
                 self.queue.push_back(addr);
