@@ -24,6 +24,8 @@ pub struct Firewall {
     guard: Option<RuleGuard>,
     /// So few descriptors that the tunnels have to take turns.
     is_scarce: bool,
+    /// UDP still passes between some hosts.
+    is_for_some: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -58,8 +60,8 @@ pub fn plan(run: &mut Run) {
     let every = pick(&[1, 1, 2, 3, 1000], rng);
     let begin = if rng.chance(0.6) { Duration::ZERO } else { rng.up_to(length) };
     let end = rng.chance(0.3).then(|| begin + secs(5) + rng.up_to(length));
-    run.network.firewall =
-        Firewall { since: Some(run.now() + begin), guard: None, is_scarce: rng.chance(0.15) };
+    let (since, is_scarce) = (Some(run.now() + begin), rng.chance(0.15));
+    run.network.firewall = Firewall { since, guard: None, is_scarce, is_for_some: every > 1 };
     let rule = move |packet: &Packet<'_>| {
         let is_behind = |host: HostId| host.index() % every == 1 % every;
         let is_dropped = match direction {
@@ -76,9 +78,7 @@ pub fn plan(run: &mut Run) {
         run.step(|_| format!("a firewall drops UDP: {direction:?}, at one host in {every}"));
         run.network.firewall.guard = Some(run.world.rule(rule));
         if !begin.is_zero() {
-            // TUNNELS.md, rule 1: the nodes notice it with their probes
-            let noticed = run.now() + run.limits.firewall_noticed;
-            run.network.begin(Trouble::NoDatagrams, Scope::All, run.now(), noticed);
+            let_nodes_notice(run);
         }
     });
     if let Some(end) = end {
@@ -87,6 +87,23 @@ pub fn plan(run: &mut Run) {
             run.network.firewall.guard = None;
         });
     }
+}
+
+/// TUNNELS.md, rule 1: the nodes notice a new firewall with their probes, which need TCP.
+fn let_nodes_notice(run: &mut Run) {
+    let (begun, time) = (run.now(), run.limits.firewall_noticed);
+    run.network.begin(Trouble::NoDatagrams, Scope::All, begun, begun + time);
+    run.after(time, move |run| {
+        let hosts: Vec<_> = run.hosts.iter().map(|host| host.id).collect();
+        if let Some(healed) = run.network.end_of_cuts(&hosts).filter(|end| *end > begun) {
+            run.network.begin(
+                Trouble::NoDatagrams,
+                Scope::All,
+                run.now(),
+                healed + run.limits.reunion + time,
+            );
+        }
+    });
 }
 
 /// Decides which version a new host runs. Older versions have other rules for members without UDP, and those need tests too.
@@ -101,6 +118,11 @@ pub fn equip(run: &mut Run, host: HostId) {
 }
 
 impl Firewall {
+    /// Whether the members can't tell that a new host needs tunnels, so that it has to find that out itself.
+    pub fn surprises_new_nodes(&self) -> bool {
+        self.guard.is_some() && self.is_for_some
+    }
+
     /// Whether a datagram may have needed a tunnel by `now`.
     pub fn has_begun(&self, now: Time) -> bool {
         self.since.is_some_and(|since| since <= now)

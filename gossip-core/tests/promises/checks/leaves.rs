@@ -102,6 +102,7 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
     // messages.md: up to 64 KiB more in each following `gossip_interval`
     limit += run.limits.gossip_interval * (leave.queued * 1400).div_ceil(64 << 10) as u32;
     limit += run.network.delay_by_losses(&[process.host], leave.begun - run.limits.about_a_second);
+    limit += run.delay_by_tunnels();
     // messages.md: `leave` waits for the messages that you began before it
     limit += reliable::held_up_until(run, leave.leaver, leave.begun).since(leave.begun);
     if limit >= TIMEOUT {

@@ -268,6 +268,9 @@ impl Tunnels {
     /// Tests the members on other hosts, so that neither side has to wait for its next probe of the other. Those that
     /// count as blocked already learn of it from a tunnel. A pool with more such members than tunnels leaves it to the probes.
     fn survey(&mut self, context: &mut Context) {
+        if self.blocks.has_all_hosts() {
+            context.swim.greet_pending_again();
+        }
         let live = context.swim.roster().iter().filter(|record| record.state.is_live());
         let addresses = live.map(|record| record.node.addr.socket_addr());
         let elsewhere: Vec<_> = addresses.filter(|addr| !context.is_own_host(addr.ip())).collect();
