@@ -26,6 +26,8 @@ pub struct Firewall {
     is_scarce: bool,
     /// UDP still passes between some hosts.
     is_for_some: bool,
+    /// No host runs an older version, whatever the seed would choose.
+    pub all_have_tunnels: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -61,7 +63,8 @@ pub fn plan(run: &mut Run) {
     let begin = if rng.chance(0.6) { Duration::ZERO } else { rng.up_to(length) };
     let end = rng.chance(0.3).then(|| begin + secs(5) + rng.up_to(length));
     let (since, is_scarce) = (Some(run.now() + begin), rng.chance(0.15));
-    run.network.firewall = Firewall { since, guard: None, is_scarce, is_for_some: every > 1 };
+    run.network.firewall =
+        Firewall { since, guard: None, is_scarce, is_for_some: every > 1, all_have_tunnels: true };
     let rule = move |packet: &Packet<'_>| {
         let is_behind = |host: HostId| host.index() % every == 1 % every;
         let is_dropped = match direction {
@@ -110,7 +113,7 @@ fn let_nodes_notice(run: &mut Run) {
 pub fn equip(run: &mut Run, host: HostId) {
     let rng = &mut generator(run.findings.seed, 3);
     let (has_older, every) = (rng.chance(OLDER_VERSIONS), pick(&[1, 1, 2], rng));
-    if run.network.firewall.since.is_none() {
+    if !run.network.firewall.all_have_tunnels {
         run.world.set_tunnels(host, !has_older || host.index() % every != 0);
     } else if run.network.firewall.is_scarce {
         run.world.set_descriptors(host, 64);

@@ -93,3 +93,16 @@ fn a_node_that_was_cut_off_during_its_join_gets_the_broadcasts_since_then() {
 
     assert!(findings.broken.is_empty(), "{:#?}", findings.broken);
 }
+
+/// Without tunnels, a node in these seeds accepts a false death from across a partition (rule 11).
+#[test]
+fn a_large_pool_with_tunnels_checks_reported_deaths_without_udp() {
+    for seed in [1_461_356_587, 3_771_985_307, 3_666_132_047] {
+        let findings = run::play(seed, false, |run| {
+            run.network.firewall.all_have_tunnels = true;
+            episodes::plan(run);
+        });
+
+        assert!(findings.broken.is_empty(), "seed {seed}: {:#?}", findings.broken);
+    }
+}
