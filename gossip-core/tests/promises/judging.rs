@@ -137,7 +137,15 @@ impl Run {
             return None;
         }
         // An exchange that began a little earlier may still be waiting for a lost packet.
-        Some(self.network.delay_by_losses(&hosts, begun - self.limits.about_a_second))
+        Some(
+            self.delay_by_tunnels()
+                + self.network.delay_by_losses(&hosts, begun - self.limits.about_a_second),
+        )
+    }
+
+    /// TUNNELS.md, rule 1: a node may first have to notice a firewall
+    pub fn delay_by_tunnels(&self) -> Duration {
+        if self.network.firewall.has_begun(self.now()) { self.limits.tunnel_found } else { Duration::ZERO }
     }
 
     /// Whether every packet between these processes has arrived since `begun`.

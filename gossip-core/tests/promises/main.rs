@@ -16,6 +16,7 @@ mod campaign;
 mod checks;
 mod episodes;
 mod findings;
+mod firewalls;
 mod judging;
 mod manual;
 mod mix;
@@ -38,6 +39,12 @@ use crate::table::Promise;
 #[test]
 fn deployments_keep_the_promises() {
     check_seeds(Promise::ALL, |seed, is_replay| run::play(seed, is_replay, episodes::plan), starts::play);
+}
+
+#[test]
+#[ignore = "make test-release"]
+fn pools_behind_firewalls_keep_the_promises() {
+    check_seeds(&[], |seed, is_replay| run::play(seed, is_replay, episodes::plan_with_firewall), |_, _| {});
 }
 
 /// These parts of a seed are cheap, so many more can be played without the rest.
@@ -85,4 +92,17 @@ fn a_node_that_was_cut_off_during_its_join_gets_the_broadcasts_since_then() {
     let findings = run::play(771_122_751, false, episodes::plan);
 
     assert!(findings.broken.is_empty(), "{:#?}", findings.broken);
+}
+
+/// Without tunnels, a node in these seeds accepts a false death from across a partition (rule 11).
+#[test]
+fn a_large_pool_with_tunnels_checks_reported_deaths_without_udp() {
+    for seed in [1_461_356_587, 3_771_985_307, 3_666_132_047] {
+        let findings = run::play(seed, false, |run| {
+            run.network.firewall.all_have_tunnels = true;
+            episodes::plan(run);
+        });
+
+        assert!(findings.broken.is_empty(), "seed {seed}: {:#?}", findings.broken);
+    }
 }

@@ -46,6 +46,9 @@ pub struct SuspicionHistory {
     pub(in crate::swim) silence: Option<Silence>,
     /// When the first such probe since its last ack was sent.
     pub(in crate::swim) silent_since: Time,
+    /// When its last ping or ack came through a tunnel, and when a tunnel last answered a probe of it.
+    pub(in crate::swim) tunnel_heard: Time,
+    pub(in crate::swim) tunnel_acked: Time,
     /// The members that shared the last suspicion, the one that began it first.
     pub(in crate::swim) suspecters: Vec<NodeName>,
     /// The member that declared it dead.
@@ -98,6 +101,8 @@ pub(in crate::swim) struct Helpers {
     /// The addresses of those that got no answer either.
     pub(in crate::swim) nacks: Vec<SocketAddr>,
     pub(in crate::swim) stream: StreamPing,
+    /// The relayed ack has come through a tunnel, so it doesn't show that UDP reaches the member from elsewhere.
+    pub(in crate::swim) is_tunnelled: bool,
 }
 
 impl Helpers {
@@ -130,7 +135,7 @@ pub enum ProbeEnd {
     Late(Duration),
     /// With an ack by way of this member.
     Relayed(NodeName),
-    /// With an answer only to the stream ping.
+    /// With an answer only over TCP: to the stream ping, or through a tunnel.
     Stream,
     /// Without any answer: the member is suspected.
     Silent,
