@@ -18,10 +18,11 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { THREADS = 256, CLIENT_SECONDS = 5, CALL_MS = 3000, LEAVE_MS = 5000, TEXT = 512, METRICS = 4 << 20 };
+enum { THREADS = 256, CLIENT_SECONDS = 5, CALL_MS = 3000, LEAVE_MS = 5000, TEXT = 512, SCRAPES = 16 };
 static gossip_pool_t *prices, *views; /* views change often, so they get a pool without a map file */
 static gossip_listener_t *listener;
 static gossip_packets_t *packets;
+static gossip_queue_t *scrapes; /* the tag of each result is its client's socket */
 static int stopping, busy_threads; /* use them only through `add`, because C99 has no atomic_int */
 
 static int add(int *counter, int amount) { return __atomic_add_fetch(counter, amount, __ATOMIC_SEQ_CST); }
@@ -78,21 +79,52 @@ static int answer(const char *request, char text[TEXT])
     return 200;
 }
 
+static void respond(int fd, int status, const void *body, size_t len)
+{
+    dprintf(fd, "HTTP/1.1 %d \r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: %zu\r\n"
+                "Connection: close\r\n\r\n", status, len);
+    send(fd, body, len, 0);
+}
+
+/* A scrape covers both pools of all workers on this host. It waits a second for a frozen one, but holds no thread. */
+static int begin_scrape(int fd)
+{
+    const int client = dup(fd);
+    if (client >= 0 && gossip_pool_all_metrics_async(prices, 1000, scrapes, (uint64_t)client, NULL) == GOSSIP_OK)
+        return 1;
+    if (client >= 0)
+        close(client);
+    return 0;
+}
+
+static void *finish_scrapes(void *unused)
+{
+    gossip_event_t *result;
+    while (gossip_queue_poll(scrapes, -1, &result) == GOSSIP_OK) {
+        const int client = (int)gossip_event_tag(result);
+        size_t len;
+        const void *text = gossip_event_data(result, &len);
+        respond(client, gossip_event_result(result, NULL) == GOSSIP_OK ? 200 : 503, text, len);
+        close(client);
+        gossip_event_free(result);
+    }
+    return unused;
+}
+
 static void serve_http(int fd, const char *path)
 {
-    char text[TEXT] = "", *metrics = strncmp(path, "metrics ", 8) == 0 ? malloc(METRICS) : NULL;
+    char text[TEXT] = "";
+    const int is_scrape = strncmp(path, "metrics ", 8) == 0;
     int status;
-    if (metrics)
-        status = gossip_pool_host_metrics(prices, 1000, metrics, METRICS, NULL) == GOSSIP_OK ? 200 : 500;
+    if (is_scrape && begin_scrape(fd))
+        return;
+    if (is_scrape)
+        status = 503;
     else if (strncmp(path, "readyz ", 7) == 0)
         status = !add(&stopping, 0) && is_ready(prices, text) && is_ready(views, text) ? 200 : 503;
     else
         status = answer(path, text);
-    const char *body = metrics && status == 200 ? metrics : text;
-    dprintf(fd, "HTTP/1.1 %d \r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: %zu\r\n"
-                "Connection: close\r\n\r\n", status, strlen(body));
-    send(fd, body, strlen(body), 0);
-    free(metrics);
+    respond(fd, status, text, strlen(text));
 }
 
 /* Serves one line, or one GET of HTTP. A client has 5 s to send it, but only two reads if no other thread is free. */
@@ -153,7 +185,7 @@ int main(int argc, char **argv)
     gossip_pool_config_t *first, *second;
     gossip_t *node;
     gossip_error_t *error;
-    pthread_t threads[THREADS];
+    pthread_t threads[THREADS], scraper;
     sigset_t stop;
     char why[TEXT];
     int number;
@@ -173,6 +205,8 @@ int main(int argc, char **argv)
         gossip_listen_tcp(node, &listener, &error) ||
         gossip_packets(node, &packets, &error))
         errx(1, "%s", gossip_error_message(error));
+    if (gossip_queue_new(SCRAPES, 1, &scrapes) || pthread_create(&scraper, NULL, finish_scrapes, NULL))
+        errx(1, "cannot start the thread for scrapes");
     gossip_config_free(config);
     gossip_pool_config_free(first);
     gossip_pool_config_free(second);
@@ -192,6 +226,9 @@ int main(int argc, char **argv)
     gossip_packets_close(packets);
     for (int i = 0; i < THREADS; i++)
         pthread_join(threads[i], NULL);
+    gossip_queue_close(scrapes);
+    pthread_join(scraper, NULL);
+    gossip_queue_free(scrapes);
     /* 3. Leave, which saves the map. Shut down even if that fails, so that the log is complete. */
     const gossip_status_t status = gossip_leave(node, LEAVE_MS, &error);
     gossip_free(node);

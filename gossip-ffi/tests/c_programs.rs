@@ -216,6 +216,11 @@ fn metrics_of_a_host() {
 }
 
 #[test]
+fn all_metrics_of_a_host() {
+    passes("all_metrics");
+}
+
+#[test]
 fn doctor() {
     passes("doctor");
 }

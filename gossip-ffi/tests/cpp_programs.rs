@@ -166,6 +166,12 @@ fn host_metrics() {
 
 #[test]
 #[ignore = "slow"]
+fn all_metrics() {
+    passes("all_metrics");
+}
+
+#[test]
+#[ignore = "slow"]
 fn headers() {
     passes("headers");
 }

@@ -115,6 +115,8 @@ typedef enum {
     GOSSIP_FINDING_CALLS_FAIL = 26,
     GOSSIP_FINDING_ITS_CALLS_FAIL = 27,
     GOSSIP_FINDING_LARGE_SEGMENTS_LOST = 28,
+    GOSSIP_FINDING_ADVERTISED_UNREACHABLE = 29,
+    GOSSIP_FINDING_PORT_UNREACHABLE = 30,
 } gossip_finding_t;
 typedef enum {
     GOSSIP_CB_FAILED = 0,
@@ -960,6 +962,11 @@ gossip_status_t gossip_pool_doctor_async(const gossip_pool_t *pool,
                                          const gossip_queue_t *queue,
                                          uint64_t tag,
                                          gossip_error_t **err);
+gossip_status_t gossip_pool_all_metrics_async(const gossip_pool_t *pool,
+                                              int32_t timeout_ms,
+                                              const gossip_queue_t *queue,
+                                              uint64_t tag,
+                                              gossip_error_t **err);
 gossip_status_t gossip_pool_migrate_async(const gossip_pool_t *pool,
                                           int32_t kind,
                                           const void *to,
@@ -1184,6 +1191,11 @@ gossip_status_t gossip_pool_host_metrics(const gossip_pool_t *pool,
                                          char *buf,
                                          size_t cap,
                                          size_t *len);
+gossip_status_t gossip_pool_all_metrics(const gossip_pool_t *pool,
+                                        int32_t timeout_ms,
+                                        char *buf,
+                                        size_t cap,
+                                        size_t *len);
 size_t gossip_stats_len(const gossip_stats_t *stats);
 gossip_status_t gossip_stats_at(const gossip_stats_t *stats,
                                 size_t index,

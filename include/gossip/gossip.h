@@ -235,9 +235,9 @@
 //     gossip_pool_join_async gossip_pool_wait_ready_async gossip_pool_leave_async
 //     gossip_pool_update_node_async gossip_pool_send_reliable_async
 //     gossip_pool_send_best_effort_async gossip_pool_ping_async gossip_pool_dial_async
-//     gossip_pool_doctor_async gossip_pool_migrate_async gossip_queue_cancel gossip_event_result
-//     gossip_event_result_at gossip_event_delivery gossip_event_readiness gossip_event_take_fd
-//     gossip_event_diagnosis gossip_event_migration
+//     gossip_pool_doctor_async gossip_pool_all_metrics_async gossip_pool_migrate_async
+//     gossip_queue_cancel gossip_event_result gossip_event_result_at gossip_event_delivery
+//     gossip_event_readiness gossip_event_take_fd gossip_event_diagnosis gossip_event_migration
 // Interrupting blocked calls
 //     gossip_interrupt_new gossip_interrupt_attach gossip_interrupt_raise gossip_interrupt_free
 // Keys and labels
@@ -262,7 +262,8 @@
 //     gossip_diagnosis_check_count gossip_diagnosis_check_at gossip_diagnosis_free
 // Counters and metrics
 //     gossip_stats gossip_pool_stats gossip_metrics_text gossip_pool_metrics_text
-//     gossip_pool_host_metrics gossip_stats_len gossip_stats_at gossip_stats_find gossip_stats_free
+//     gossip_pool_host_metrics gossip_pool_all_metrics gossip_stats_len gossip_stats_at
+//     gossip_stats_find gossip_stats_free
 // Logging
 //     gossip_set_log gossip_log_stats gossip_set_log_queue gossip_log_level_name
 //     gossip_record_level gossip_record_target gossip_record_message gossip_record_fields
@@ -501,6 +502,10 @@ typedef enum {
     GOSSIP_FINDING_ITS_CALLS_FAIL = 27,
     /// Short TCP messages pass, but full segments don't. The likely cause is the path's MTU.
     GOSSIP_FINDING_LARGE_SEGMENTS_LOST = 28,
+    /// The peer responds at the target, but not at the address that it advertises.
+    GOSSIP_FINDING_ADVERTISED_UNREACHABLE = 29,
+    /// The peer responds at the target, but not on its own port.
+    GOSSIP_FINDING_PORT_UNREACHABLE = 30,
 } gossip_finding_t;
 
 /// The return value of `local_state`.
@@ -2961,9 +2966,9 @@ GOSSIP_API int32_t gossip_event_migration_kind(const gossip_event_t *event);
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_event_step(const gossip_event_t *event);
 
-/// Returns the bytes of a message, publication, request, reply, state, ack payload or name,
-/// depending on the type. They aren't NUL-terminated. For other events the length is 0. The pointer
-/// is never NULL. `len` may be NULL.
+/// Returns the bytes of a message, publication, request, reply, state, ack payload, name or
+/// scrape, depending on the type. They aren't NUL-terminated. For other events the length is 0. The
+/// pointer is never NULL. `len` may be NULL.
 ///
 /// Memory: the bytes live as long as `event`. Threads: any. Blocks: no.
 GOSSIP_API const uint8_t *gossip_event_data(const gossip_event_t *event, size_t *len);
@@ -3257,6 +3262,19 @@ gossip_status_t gossip_pool_doctor_async(const gossip_pool_t *pool,
                                          const gossip_queue_t *queue,
                                          uint64_t tag,
                                          gossip_error_t **err);
+
+/// Starts `gossip_pool_all_metrics`. Read the text with `gossip_event_data`; it isn't
+/// NUL-terminated.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_join_async.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_all_metrics_async(const gossip_pool_t *pool,
+                                              int32_t timeout_ms,
+                                              const gossip_queue_t *queue,
+                                              uint64_t tag,
+                                              gossip_error_t **err);
 
 /// Starts `gossip_pool_migrate`, without a progress callback. Read the result with
 /// `gossip_event_migration`. To rotate a key, pass GOSSIP_MIGRATION_KEY and GOSSIP_STEP_REQUIRE.
@@ -3950,8 +3968,9 @@ gossip_status_t gossip_diagnosis_finding_at(const gossip_diagnosis_t *diagnosis,
 GOSSIP_API size_t gossip_diagnosis_check_count(const gossip_diagnosis_t *diagnosis);
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
-/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `mtu_out`, `mtu_in`, `watch`, `topics`, `calls` or `its_calls`),
-/// its `gossip_check_t`, its duration (-1 if it has none), and a description.
+/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `address`, `own_port`, `mtu_out`,
+/// `mtu_in`, `watch`, `topics`, `calls` or `its_calls`), its `gossip_check_t`, its duration (-1 if it
+/// has none), and a description.
 /// Each out-parameter may be NULL.
 ///
 /// Memory: the strings live as long as `diagnosis`. Threads: any. Blocks: no.
@@ -4026,6 +4045,23 @@ gossip_status_t gossip_pool_host_metrics(const gossip_pool_t *pool,
                                          char *buf,
                                          size_t cap,
                                          size_t *len);
+
+/// Writes the metrics of all workers on this host, with all their pools, their ports and their
+/// listeners. Each series has the worker's port as the label `worker`. Any pool of the node gives
+/// the same text, even before it is ready. A worker is left out if it doesn't answer within
+/// `timeout_ms`, for which 1000 is enough. From version 0.1.8, and from nodes that aren't workers,
+/// it gets only the pools that this node has too. A call after BUFFER_TOO_SMALL asks the workers
+/// again, so allow 64 KiB for each pool of each worker, and 8 KiB for each topic.
+/// `gossip_pool_all_metrics_async` needs no buffer, and doesn't block.
+///
+/// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
+/// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
+GOSSIP_API
+gossip_status_t gossip_pool_all_metrics(const gossip_pool_t *pool,
+                                        int32_t timeout_ms,
+                                        char *buf,
+                                        size_t cap,
+                                        size_t *len);
 
 /// Returns the number of counters, or 0 for NULL.
 ///

@@ -1124,6 +1124,12 @@ public:
             start(gossip_pool_doctor_async, timeout, results, tag, fail, text.get());
     }
 
+    /// Starts `all_metrics`. Read the text with `event::data`.
+    void all_metrics_async(milliseconds timeout, const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        start(gossip_pool_all_metrics_async, timeout, results, tag, fail);
+    }
+
     /// Starts `migrate`, without calling `options.progress`. Read the result with `event::migration`.
     void migrate_async(migration_kind kind, const key_or_label &to, milliseconds timeout, const queue &results, std::uint64_t tag,
                        const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
@@ -1343,13 +1349,29 @@ public:
     /// Blocks: up to `timeout`, and once more for a text above 16 MiB. Errors: invalid_state before the start.
     std::string host_metrics(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return detail::read_host_metrics(fail, c_handle(), timeout);
+        return detail::read_scrape(fail, gossip_pool_host_metrics, c_handle(), timeout);
     }
 
     /// The same with a timeout of one second.
     std::string host_metrics(on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return detail::read_host_metrics(fail, c_handle(), milliseconds(1000));
+        return detail::read_scrape(fail, gossip_pool_host_metrics, c_handle(), milliseconds(1000));
+    }
+
+    /// The metrics of all workers on this host, with all their pools, their ports and their listeners. Each
+    /// series has the worker's port as the label `worker`. Any pool of the node returns the same text. A worker
+    /// that doesn't answer in time is left out.
+    ///
+    /// Blocks: up to `timeout`, and once more for a text above 16 MiB. Errors: invalid_state before the start.
+    std::string all_metrics(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::read_scrape(fail, gossip_pool_all_metrics, c_handle(), timeout);
+    }
+
+    /// The same with a timeout of one second.
+    std::string all_metrics(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::read_scrape(fail, gossip_pool_all_metrics, c_handle(), milliseconds(1000));
     }
 
     /// Stops this pool without leaving, waits for its callbacks, and releases its delegate.

@@ -428,11 +428,11 @@ template <class Call, class... Arguments> std::string read_text(on_error &fail, 
 
 /// Unlike `read_text`, it begins with a large buffer, because a second try would wait for a frozen worker again.
 /// Untouched pages cost no memory.
-inline std::string read_host_metrics(on_error &fail, const gossip_pool_t *pool, milliseconds timeout)
+template <class Call> std::string read_scrape(on_error &fail, Call call, const gossip_pool_t *pool, milliseconds timeout)
 {
     for (std::size_t cap = std::size_t{16} << 20, len = 0;; cap = 2 * len) {
         const std::unique_ptr<char[]> text(new char[cap]);
-        const gossip_status_t status = gossip_pool_host_metrics(pool, c_timeout(timeout), text.get(), cap, &len);
+        const gossip_status_t status = call(pool, c_timeout(timeout), text.get(), cap, &len);
         if (status != GOSSIP_ERR_BUFFER_TOO_SMALL)
             return fail.ok(status) ? std::string(text.get(), len) : std::string();
     }

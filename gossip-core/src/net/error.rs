@@ -13,7 +13,7 @@ use crate::mux::routes::RouteError;
 #[non_exhaustive]
 pub enum NetError {
     /// A socket could not be bound. Every socket opened by the same call is closed again.
-    #[error("bind {protocol} {addr}: {reason}")]
+    #[error("bind {protocol} {addr}: {reason}{}", remedy_for_bind(reason))]
     Bind {
         /// `tcp` or `udp`.
         protocol: &'static str,
@@ -167,6 +167,13 @@ pub enum WaitError {
     /// The queue is closed, and no more items will arrive.
     #[error("closed")]
     Closed,
+}
+
+fn remedy_for_bind(reason: &io::Error) -> &'static str {
+    match reason.kind() {
+        io::ErrorKind::AddrInUse => "; stop the program that has this port, or choose another bind_port",
+        _ => "",
+    }
 }
 
 /// `TimedOut`, with the time that was allowed.

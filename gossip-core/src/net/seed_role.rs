@@ -1,8 +1,17 @@
 //! The facts about a worker that decide whether it asks for the seed port, or gives way.
 
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
+
+/// The seed port is in use, and its holder has no doors for this application.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct UnknownHolder {
+    /// The socket that can't be bound.
+    pub(crate) addr: SocketAddr,
+    pub(crate) protocol: &'static str,
+}
 
 /// Any thread may change it. The task of the seed port reads it.
 #[derive(Debug, Default)]
@@ -13,6 +22,7 @@ pub(crate) struct SeedRole {
     is_agent: AtomicBool,
     has_joined: AtomicBool,
     changes: Notify,
+    unknown_holder: watch::Sender<Option<UnknownHolder>>,
 }
 
 impl SeedRole {
@@ -30,6 +40,16 @@ impl SeedRole {
     /// The first pool has another member.
     pub(crate) fn mark_as_joined(&self) {
         self.set(&self.has_joined, true);
+    }
+
+    /// It changes when such a holder appears or disappears.
+    pub(crate) fn unknown_holder(&self) -> watch::Receiver<Option<UnknownHolder>> {
+        self.unknown_holder.subscribe()
+    }
+
+    pub(super) fn set_unknown_holder(&self, holder: Option<UnknownHolder>) {
+        self.unknown_holder
+            .send_if_modified(|old| std::mem::replace(old, holder).is_some() != holder.is_some());
     }
 
     /// Whether the program has a listener or the packet receiver.

@@ -185,3 +185,25 @@ fn one_doctor_works_at_a_time_and_ends_with_its_time_or_its_pool() {
     let error = again.doctor("127.0.0.1:no", PATIENCE).unwrap_err();
     assert!(error.to_string().contains("127.0.0.1:no"), "{error}");
 }
+
+/// A node that advertises a port on which another node responds, as behind a port mapping that is wrong.
+#[test]
+fn a_node_that_advertises_the_port_of_another_is_named_and_no_membership_changes() {
+    let (other_node, other, _) = started("other");
+    let advertised = other_node.local_addr();
+    let config = gossip_core::Config { advertise_port: advertised.port(), ..loopback("wrong") };
+    let (wrong_node, wrong, _) = started_on(config, quick(1));
+    let (_node, pool, _) = started("doctor");
+
+    let diagnosis = pool.doctor(&wrong_node.local_addr().to_string(), PATIENCE).unwrap();
+
+    assert!(diagnosis.findings.contains(&Finding::PortUnreachable), "{diagnosis}");
+    let detail = &diagnosis.check(CheckKind::Address).unwrap().detail;
+    assert!(detail.starts_with(&format!("wrong advertises {advertised}")), "{diagnosis}");
+    assert_eq!([&pool, &wrong, &other].map(Pool::num_members), [1; 3]);
+
+    eventually("the pool names the address", || {
+        let _ = pool.join(&[wrong_node.local_addr().to_string()], PATIENCE);
+        pool.unreachable_nodes().unwrap().0.iter().any(|node| node.advertised == advertised)
+    });
+}

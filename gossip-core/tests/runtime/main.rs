@@ -2,6 +2,7 @@
 
 mod acknowledged;
 mod addresses;
+mod all_metrics;
 mod bursts;
 mod by_name;
 mod callbacks;

@@ -560,3 +560,98 @@ fn a_peer_that_stops_during_the_run_is_not_blamed_on_the_mtu() {
         });
     }
 }
+
+/// A host with three workers, and the target for its seed port.
+fn workers(world: &mut World, config: &PoolConfig) -> (Vec<HostId>, Target) {
+    let ip = [10, 9, 0, 1].into();
+    let workers = world.spawn_workers(ip, 3, config);
+    world.run_for(Duration::from_secs(2));
+    (workers, std::net::SocketAddr::new(ip, 7946).into())
+}
+
+#[test]
+fn a_worker_is_tried_at_its_own_port_and_does_not_become_a_member() {
+    for_each_seed(5, |world| {
+        let doctor = world.spawn(1, &PoolConfig::lan(1))[0];
+        let (workers, seed_port) = workers(world, &PoolConfig::lan(1));
+        // The acks now carry news.
+        world.leave(workers[2]);
+
+        let diagnosis = examine(world, doctor, seed_port);
+        world.run_for(Duration::from_secs(30));
+
+        found(&diagnosis, &[Finding::Healthy]);
+        assert_eq!(result(&diagnosis, CheckKind::Address), CheckResult::Passed);
+        assert!(diagnosis.took < Duration::from_secs(1), "it need not wait: {diagnosis}");
+        assert_eq!(world.machine(doctor).members().len(), 1);
+        assert_eq!(world.state(workers[0], doctor), None);
+    });
+}
+
+#[test]
+fn a_slow_path_is_not_blamed_on_the_advertised_address() {
+    for_each_seed(5, |world| {
+        let doctor = world.spawn(1, &quiet())[0];
+        let (_, seed_port) = workers(world, &quiet());
+        for millis in [100, 300, 450, 550, 600] {
+            world.set_quality(delayed(millis));
+
+            let diagnosis = examine(world, doctor, seed_port.clone());
+
+            let has_failed =
+                diagnosis.check(CheckKind::Address).is_some_and(|it| it.result == CheckResult::Failed);
+            assert!(!has_failed, "{diagnosis}");
+        }
+    });
+}
+
+#[test]
+fn a_member_that_only_others_reach_is_named_until_it_responds() {
+    for_each_seed(5, |world| {
+        let nodes = world.spawn(3, &PoolConfig::lan(1));
+        let (near, seed, far) = (nodes[0], nodes[1], nodes[2]);
+        let rule = world.rule(move |packet: &Packet<'_>| drop_if(packet.from != seed && packet.to != seed));
+        world.join(far, seed);
+        world.run_for(Duration::from_secs(5));
+        world.join(near, seed);
+        let unreachable = |world: &World, host| -> Vec<_> {
+            world.machine(host).unreachable_nodes().iter().map(|node| node.advertised).collect()
+        };
+
+        for seconds in [3, 200] {
+            world.run_for(Duration::from_secs(seconds));
+            assert_eq!(unreachable(world, near), [world.addr(far)]);
+            assert_eq!(unreachable(world, seed), []);
+        }
+        assert_eq!(result(&diagnose(world, near, far), CheckKind::Address), CheckResult::Failed);
+        drop(rule);
+        world.run_for(Duration::from_secs(10));
+
+        assert_eq!(unreachable(world, near), []);
+    });
+}
+
+#[test]
+fn crashes_and_partitions_are_not_blamed_on_the_advertised_address() {
+    for_each_seed(10, |world| {
+        let config = PoolConfig { seeds: vec!["10.9.0.1".into(), "10.9.0.2".into()], ..PoolConfig::lan(1) };
+        let (here, _) = workers(world, &config);
+        let there = world.spawn_workers([10, 9, 0, 2].into(), 2, &config);
+        let stays_silent = |world: &mut World, seconds| {
+            for _ in 0..seconds {
+                world.run_for(Duration::from_secs(1));
+                assert!(here.iter().all(|&host| world.machine(host).unreachable_nodes().is_empty()));
+            }
+        };
+        stays_silent(world, 2);
+
+        world.crash(there[0]);
+        stays_silent(world, 10);
+        let last = there[1];
+        let rule =
+            world.rule(move |packet: &Packet<'_>| drop_if((packet.from == last) != (packet.to == last)));
+        stays_silent(world, 60);
+        drop(rule);
+        stays_silent(world, 60);
+    });
+}

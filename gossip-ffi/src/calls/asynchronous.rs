@@ -224,6 +224,23 @@ pub unsafe extern "C-unwind" fn gossip_pool_doctor_async(
     })
 }
 
+/// Starts `gossip_pool_all_metrics`. Read the text with `gossip_event_data`; it isn't
+/// NUL-terminated.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_join_async.
+#[must_use]
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_pool_all_metrics_async(
+    pool: Option<&gossip_pool_t>,
+    timeout_ms: i32,
+    queue: Option<&gossip_queue_t>,
+    tag: u64,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    start(pool, timeout_ms, queue, tag, err, || Ok(Operation::AllMetrics))
+}
+
 /// Starts `gossip_pool_migrate`, without a progress callback. Read the result with
 /// `gossip_event_migration`. To rotate a key, pass GOSSIP_MIGRATION_KEY and GOSSIP_STEP_REQUIRE.
 ///

@@ -109,6 +109,31 @@ pub unsafe extern "C-unwind" fn gossip_pool_host_metrics(
     })
 }
 
+/// Writes the metrics of all workers on this host, with all their pools, their ports and their
+/// listeners. Each series has the worker's port as the label `worker`. Any pool of the node gives
+/// the same text, even before it is ready. A worker is left out if it doesn't answer within
+/// `timeout_ms`, for which 1000 is enough. From version 0.1.8, and from nodes that aren't workers,
+/// it gets only the pools that this node has too. A call after BUFFER_TOO_SMALL asks the workers
+/// again, so allow 64 KiB for each pool of each worker, and 8 KiB for each topic.
+/// `gossip_pool_all_metrics_async` needs no buffer, and doesn't block.
+///
+/// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
+/// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_all_metrics(
+    pool: Option<&gossip_pool_t>,
+    timeout_ms: i32,
+    buf: *mut c_char,
+    cap: usize,
+    len: Option<&mut MaybeUninit<usize>>,
+) -> gossip_status_t {
+    cancellable(None, || {
+        let metrics = pool_of(pool)?.all_metrics(Timeout(timeout_ms).duration())?;
+        // SAFETY: the header's rule for buffers.
+        unsafe { fill_text(metrics.as_bytes(), buf, cap, len) }
+    })
+}
+
 fn port_rows(node: &Gossip) -> Vec<(String, u64)> {
     let queue = |name: &str, stats: QueueStats| {
         stats.rows().into_iter().map(|(row, value)| (format!("{name}/{row}"), value)).collect::<Vec<_>>()

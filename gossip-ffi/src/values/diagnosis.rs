@@ -107,6 +107,10 @@ pub enum gossip_finding_t {
     GOSSIP_FINDING_ITS_CALLS_FAIL = 27,
     /// Short TCP messages pass, but full segments don't. The likely cause is the path's MTU.
     GOSSIP_FINDING_LARGE_SEGMENTS_LOST = 28,
+    /// The peer responds at the target, but not at the address that it advertises.
+    GOSSIP_FINDING_ADVERTISED_UNREACHABLE = 29,
+    /// The peer responds at the target, but not on its own port.
+    GOSSIP_FINDING_PORT_UNREACHABLE = 30,
 }
 
 impl From<Diagnosis> for gossip_diagnosis_t {
@@ -188,8 +192,9 @@ pub extern "C" fn gossip_diagnosis_check_count(diagnosis: Option<&gossip_diagnos
 }
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
-/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `mtu_out`, `mtu_in`, `watch`, `topics`, `calls` or `its_calls`),
-/// its `gossip_check_t`, its duration (-1 if it has none), and a description.
+/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `address`, `own_port`, `mtu_out`,
+/// `mtu_in`, `watch`, `topics`, `calls` or `its_calls`), its `gossip_check_t`, its duration (-1 if it
+/// has none), and a description.
 /// Each out-parameter may be NULL.
 ///
 /// Memory: the strings live as long as `diagnosis`. Threads: any. Blocks: no.
@@ -230,7 +235,7 @@ mod tests {
 
     #[test]
     fn the_numbers_are_those_of_the_core() {
-        assert_eq!(Finding::ALL.len() - 1, gossip_finding_t::GOSSIP_FINDING_LARGE_SEGMENTS_LOST as usize);
+        assert_eq!(Finding::ALL.len() - 1, gossip_finding_t::GOSSIP_FINDING_PORT_UNREACHABLE as usize);
         let pairs = [
             (Finding::CutOff, gossip_finding_t::GOSSIP_FINDING_CUT_OFF),
             (Finding::UdpBlocked, gossip_finding_t::GOSSIP_FINDING_UDP_BLOCKED),

@@ -384,9 +384,9 @@ pub extern "C" fn gossip_event_step(event: Option<&gossip_event_t>) -> i32 {
     or_on_panic(0, || event.map_or(0, |event| event.migrated.1))
 }
 
-/// Returns the bytes of a message, publication, request, reply, state, ack payload or name,
-/// depending on the type. They aren't NUL-terminated. For other events the length is 0. The pointer
-/// is never NULL. `len` may be NULL.
+/// Returns the bytes of a message, publication, request, reply, state, ack payload, name or
+/// scrape, depending on the type. They aren't NUL-terminated. For other events the length is 0. The
+/// pointer is never NULL. `len` may be NULL.
 ///
 /// Memory: the bytes live as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]

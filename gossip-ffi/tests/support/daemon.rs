@@ -89,7 +89,13 @@ impl Program<'_> {
         let metrics = http(addr, "/metrics").1;
         for worker in [addr, other] {
             let label = format!("worker=\"{}\"", worker.rsplit_once(':').expect("it has a port").1);
-            assert!(metrics.contains(&label), "{label} is not in {metrics}");
+            for series in [
+                format!("{{pool=\"1\",{label}"),
+                format!("{{pool=\"2\",{label}"),
+                format!("{{{label},listener="),
+            ] {
+                assert!(metrics.contains(&series), "{series} is not in {metrics}");
+            }
         }
         // They still wait, so the requests above weren't served after their deadline.
         for mut client in slow {

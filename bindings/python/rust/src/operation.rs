@@ -150,6 +150,11 @@ impl Operation {
     }
 
     #[staticmethod]
+    fn all_metrics() -> Self {
+        CoreOperation::AllMetrics.into()
+    }
+
+    #[staticmethod]
     fn migrate(change: MigrationRequest<'_>) -> PyResult<Self> {
         change.into_core().map(|(to, options)| CoreOperation::Migrate(to, options, None).into())
     }

@@ -173,6 +173,10 @@ class CheckKind(StrEnum):
     """Full TCP segments to the peer. The check is left out unless `talk` has passed."""
     MTU_IN = "mtu_in"
     """Full TCP segments from the peer, which Go nodes can't be asked for."""
+    ADDRESS = "address"
+    """The address that the peer advertises. If that is the target, the check is left out unless it fails."""
+    OWN_PORT = "own_port"
+    """The peer's own port at the target's IP address. The check is left out unless `address` has failed."""
 
 
 class CheckResult(StrEnum):
@@ -269,6 +273,10 @@ class Finding(StrEnum):
     """The peer's own calls to some members keep failing."""
     LARGE_SEGMENTS_LOST = "large_segments_lost"
     """Short TCP messages pass, but full segments don't. The likely cause is the path's MTU."""
+    ADVERTISED_UNREACHABLE = "advertised_unreachable"
+    """The peer responds at the target, but not at the address that it advertises."""
+    PORT_UNREACHABLE = "port_unreachable"
+    """The peer responds at the target, but not on its own port."""
 
     @property
     def meaning(self) -> str:

@@ -60,6 +60,15 @@ class HostReporter:
         text: str = self._core.run(Operation.host_metrics(), seconds(timeout))
         return text
 
+    def all_metrics(self, *, timeout: Seconds = 1.0) -> str:
+        """Returns the metrics of all workers on this host, with all their pools, their ports and their listeners.
+
+        Each series has the worker's port as the label `worker`. Any pool of the node returns the same text, even before
+        it is ready. A worker is left out if it doesn't answer within `timeout`.
+        """
+        text: str = self._core.run(Operation.all_metrics(), seconds(timeout))
+        return text
+
 
 class Pool(BasePool, EventSource, Publisher, HostReporter):
     """A cluster to which a node belongs, created by `Gossip.register_pool`. All methods are thread-safe."""

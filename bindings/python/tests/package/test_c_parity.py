@@ -290,6 +290,8 @@ LEDGER = {
     "metrics_text": "Gossip.metrics",
     "pool_metrics_text": "Pool.metrics",
     "pool_host_metrics": "Pool.host_metrics",
+    "pool_all_metrics": "Pool.all_metrics",
+    "pool_all_metrics_async": "aio.Pool.all_metrics",
     "set_log": "_logging.follow",
     "set_log_queue": "the standard library has logging.handlers.QueueHandler",
     "log_stats": "Gossip.log_stats",

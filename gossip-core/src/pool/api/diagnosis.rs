@@ -127,6 +127,10 @@ named! {
         MtuOut = 15 => "mtu_out",
         /// Full TCP segments from the peer, which Go nodes can't be asked for.
         MtuIn = 16 => "mtu_in",
+        /// The address that the peer advertises. If that is the target, the check is left out unless it fails.
+        Address = 17 => "address",
+        /// The peer's own port at the target's IP address. The check is left out unless `address` has failed.
+        OwnPort = 18 => "own_port",
     }
 }
 
@@ -199,7 +203,8 @@ findings! {
         "the peer's address is outside cidrs_allowed, so its packets are ignored: allow its network"
     22 NotListed "not_listed"
         "the peer responds but does not list this node as a member: its application or its cidrs_allowed refuses \
-         this node, or it knows the name at another address; look at its log, then join again"
+         this node, it cannot reach this node's advertise_addr (GOSSIP_ADVERTISE), or it knows the name at another \
+         address; look at its log, then join again"
     23 AddressLost "address_lost"
         "this host no longer has its advertised address: restore it, or set \
          advertise_addr to one that the host has and restart"
@@ -216,6 +221,12 @@ findings! {
     28 LargeSegmentsLost "large_segments_lost"
         "short tcp messages pass, full segments do not: the path's mtu is probably smaller than that of the hosts; \
          lower the mtu of their interfaces, clamp the tcp mss, or let icmp pass"
+    29 AdvertisedUnreachable "advertised_unreachable"
+        "the peer responds here, but not at the address that it advertises, which members use: set its advertise_addr \
+         (GOSSIP_ADVERTISE) to an address that all members can reach"
+    30 PortUnreachable "port_unreachable"
+        "the peer responds here, but its own port cannot be reached: open and publish that port for tcp and udp, and \
+         for workers all worker_ports; if the port is translated, set its advertise_port"
 }
 
 impl fmt::Display for Diagnosis {

@@ -16,6 +16,8 @@ const TEXT_MAX: usize = 32 << 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ReportKind {
     Metrics,
+    /// The metrics of the port and of all pools.
+    AllMetrics,
     LostMembers,
 }
 
@@ -24,13 +26,14 @@ impl ReportKind {
     pub(crate) const fn word(self) -> &'static [u8] {
         match self {
             Self::Metrics => b"metrics",
+            Self::AllMetrics => b"all metrics",
             Self::LostMembers => b"lost",
         }
     }
 
     /// `None` stands for the report on topics.
     pub(crate) fn of(data: &[u8]) -> Option<Self> {
-        [Self::Metrics, Self::LostMembers].into_iter().find(|kind| kind.word() == data)
+        [Self::Metrics, Self::AllMetrics, Self::LostMembers].into_iter().find(|kind| kind.word() == data)
     }
 }
 

@@ -15,8 +15,8 @@ use crate::swim::node::Node;
 pub(crate) struct TcpPings {
     /// Pings that wait for the consent of the application.
     waiting: BTreeMap<AskId, TcpPing>,
-    /// The numbers of pings in progress.
-    running: BTreeMap<ExchangeId, u32>,
+    /// The numbers and receivers of pings in progress.
+    running: BTreeMap<ExchangeId, (u32, Arc<Node>)>,
 }
 
 #[derive(Debug)]
@@ -53,11 +53,11 @@ impl TcpPings {
     fn send(&mut self, context: &mut Context, TcpPing { seq, node, deadline }: TcpPing) {
         let opening = Opening::Ping { seq, node: node.name.clone() };
         let id = context.open(Purpose::TcpPing, target(&node), opening, deadline);
-        self.running.insert(id, seq);
+        self.running.insert(id, (seq, node));
     }
 
     pub(crate) fn on_ack(&self, context: &mut Context, id: ExchangeId) {
-        if let Some(&seq) = self.running.get(&id) {
+        if let Some(&(seq, _)) = self.running.get(&id) {
             if context.stats.streams_accepted > 0 {
                 context.swim.note_reached();
             }
@@ -66,10 +66,13 @@ impl TcpPings {
     }
 
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId, error: Option<ExchangeError>) {
-        let Some(seq) = self.running.remove(&id) else { return };
+        let Some((seq, node)) = self.running.remove(&id) else { return };
         let Some(error) = error else { return };
         if matches!(&error, ExchangeError::Connect(broken) if broken.is_refusal()) {
             context.swim.stream_ping_refused(context.now(), seq);
+        }
+        if matches!(error, ExchangeError::Connect(_) | ExchangeError::ConnectTimeout) {
+            context.swim.note_failed_connection(context.now(), &node);
         }
         context.swim.stream_ping_ended(seq, StreamPing::Failed(error.to_string()));
     }

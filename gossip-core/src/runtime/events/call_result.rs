@@ -30,7 +30,7 @@ pub struct CallResult {
     pub connection: Option<TcpStream>,
     /// The result of a successful `wait_ready`.
     pub readiness: Option<Readiness>,
-    /// The reply to a successful `request`.
+    /// The reply to a successful `request`, or the text of `all_metrics`.
     pub reply: Option<Bytes>,
     /// The member that the result of `request_first` or `call_service` is about.
     pub chosen: Option<Box<Chosen>>,
@@ -170,7 +170,8 @@ impl OpenCall {
             Ok(Output::Response(response)) => ended.result = Ok(response),
             Ok(Output::Connection(connection)) => ended.connection = Some(connection),
             Ok(Output::Readiness(readiness)) => ended.readiness = Some(readiness),
-            Ok(Output::Explanation(_) | Output::Metrics(_)) => {}
+            Ok(Output::Explanation(_)) => {}
+            Ok(Output::Metrics(text)) => ended.reply = Some(text.into()),
             Ok(Output::Replies(ends)) => ended.replies = ends.into(),
             Ok(Output::Reply(end) | Output::ChosenReply(end)) => {
                 ended.subject = end.subject;

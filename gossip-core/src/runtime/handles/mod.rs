@@ -6,6 +6,7 @@
 #[macro_use]
 mod forms;
 
+mod all_metrics;
 pub(crate) mod async_gossip;
 pub mod dial;
 pub mod gossip;
@@ -22,3 +23,4 @@ pub(crate) mod recipient;
 mod reports;
 pub(crate) mod requests;
 mod services;
+mod unreachable;

@@ -45,6 +45,7 @@ pub enum Operation {
     Publish(OutgoingPublication),
     Subscribe(NewSubscription),
     HostMetrics,
+    AllMetrics,
 }
 
 impl From<Request> for Operation {
@@ -173,6 +174,7 @@ async fn perform(pool: AsyncPool, operation: Operation, timeout: Duration) -> Re
             Box::pin(pool.doctor(&text, timeout)).await.map(Box::new).map(Response::Examined)
         }
         Operation::HostMetrics => return Box::pin(pool.host_metrics(timeout)).await.map(Output::Metrics),
+        Operation::AllMetrics => return Box::pin(pool.all_metrics(timeout)).await.map(Output::Metrics),
         Operation::Publish(publication) => pool.publish_outgoing(publication, timeout).await.map(done),
         Operation::Subscribe(new) => pool.begin_subscription(new).await.map(Subscription::detach).map(done),
         Operation::Migrate(to, options, progress) => {

@@ -2,8 +2,12 @@
 
 use std::sync::Arc;
 
+use tokio::sync::oneshot;
+
 use crate::base::small_map::SmallMap;
-use crate::runtime::metrics::worker_text;
+use crate::runtime::driver::input::Command;
+use crate::runtime::error::Error;
+use crate::runtime::metrics::{port_text, worker_text};
 use crate::runtime::node::pool::PoolInner;
 use crate::runtime::stats::DriverStats;
 
@@ -16,6 +20,22 @@ pub(crate) fn render_aside(pool: &Arc<PoolInner>, stats: DriverStats, done: Box<
         callbacks.guarded(|| text = worker_text(shared.config.config(), shared.stats(stats), port));
         done(text);
     });
+}
+
+/// This worker's text for one pool.
+pub(crate) async fn pool_text(pool: &Arc<PoolInner>) -> Result<String, Error> {
+    let (sender, text) = oneshot::channel();
+    render_aside(pool, pool.request(Command::Stats).await?, Box::new(|text| _ = sender.send(text)));
+    text.await.map_err(|_| pool.closed())
+}
+
+/// This worker's text for the port and all running pools of the node of `pool`. It repeats descriptions until it is merged.
+pub(crate) async fn node_text(pool: &PoolInner) -> String {
+    let mut text = port_text(&pool.resources.port, pool.resources.identity.addr.port);
+    for pool in pool.pools_of_node() {
+        text.extend(pool_text(&pool).await);
+    }
+    text
 }
 
 /// The format demands that all lines of a metric follow one description. Versions may describe it differently.

@@ -45,13 +45,18 @@ pub fn worker_text(config: &PoolConfig, stats: PoolStats, port: u16) -> String {
     render(None, &[(config, stats)], Some(port))
 }
 
+/// The metrics of a worker's port and listeners, with `number` as the label `worker`.
+fn port_text(port: &Port, number: u16) -> String {
+    render(Some(&PortReport { stats: port.stats(), queues: port.queues() }), &[], Some(number))
+}
+
 fn render(port: Option<&PortReport>, pools: &[(&PoolConfig, PoolStats)], worker: Option<u16>) -> String {
     let mut lines = Lines::default();
     for metric in table::all() {
         lines.begin([metric.name, metric.kind.word(), metric.help]);
         match metric.read {
             Read::Port(read) => port.iter().for_each(|port| {
-                lines.set_common("");
+                lines.set_common(&worker.map(|number| format!("worker=\"{number}\"")).unwrap_or_default());
                 read(port, &mut lines);
             }),
             Read::Pool(read) => pools.iter().for_each(|(config, pool)| {

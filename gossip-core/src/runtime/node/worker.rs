@@ -55,9 +55,15 @@ pub(super) fn bind_free<T>(
 
 /// The error of a worker that the workers of its host refuse.
 pub(crate) fn other_application(addr: SocketAddr) -> NetError {
+    let port = other_port(addr.port());
     ports_in_use(format!(
-        "the worker at {addr} has other encryption keys, or belongs to another application; give this process the same GOSSIP_ variables as that worker, or give each application its own bind_port and worker_ports"
+        "the worker at {addr} has other encryption keys, or belongs to another application; give this process the same GOSSIP_ variables as that worker, or give each application its own bind_port and worker_ports, as with GOSSIP_BIND=:{port}"
     ))
+}
+
+/// A `bind_port` whose default `worker_ports` are far from the port `in_use`.
+fn other_port(in_use: u16) -> u16 {
+    if (8000..10_000).contains(&in_use) { 10_946 } else { 8946 }
 }
 
 fn ports_in_use(text: String) -> NetError {

@@ -3,4 +3,5 @@
 pub mod evidence;
 pub mod explanation;
 pub(super) mod observe;
+pub mod unreachable;
 pub(super) mod warnings;

@@ -13,7 +13,11 @@ const REPORTERS_MAX: usize = 8;
 impl Swim {
     /// A datagram came from `from`, which may be the address of the member `name`. Returns its state, if it is known.
     pub(in crate::swim) fn heard_from(&mut self, now: Time, name: &[u8], from: SocketAddr) -> Option<State> {
-        let record = self.roster.get_mut(name)?;
+        let record = self.roster.get_mut(name);
+        if record.as_ref().is_none_or(|record| !record.state.is_live()) {
+            self.alarms.observations.on_ping(now, name);
+        }
+        let record = record?;
         if record.node.addr.socket_addr() == from {
             record.heard = now;
         }

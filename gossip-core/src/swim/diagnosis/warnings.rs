@@ -5,6 +5,7 @@ use crate::base::limit::{Limiter, warn_limited};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::awareness::Awareness;
+use crate::swim::diagnosis::unreachable::Observations;
 use crate::swim::node::Node;
 
 /// Programs filter by log target, so it does not follow the module path.
@@ -37,6 +38,7 @@ pub(crate) struct Alarms {
     several: bool,
     /// When the count of refutations began, and the count.
     refuted: (Time, u32),
+    pub(in crate::swim) observations: Observations,
 }
 
 impl Alarms {

@@ -68,6 +68,7 @@ class ConnectedPool(Pool):
 
     # Type checkers see the inherited signatures, which are the same.
     if not TYPE_CHECKING:
+        all_metrics = _direct(Pool.all_metrics)
         doctor = _direct(Pool.doctor)
         host_metrics = _direct(Pool.host_metrics)
         join = _direct(Pool.join)

@@ -375,6 +375,15 @@ class Pool(BasePool, EventSource, Publisher):
         text: str = await self._calls.run(self._core, Operation.host_metrics(), seconds(timeout))
         return text
 
+    async def all_metrics(self, *, timeout: Seconds = 1.0) -> str:
+        """Returns the metrics of all workers on this host, with all their pools, their ports and their listeners.
+
+        Each series has the worker's port as the label `worker`. Any pool of the node returns the same text, even before
+        it is ready. A worker is left out if it doesn't answer within `timeout`.
+        """
+        text: str = await self._calls.run(self._core, Operation.all_metrics(), seconds(timeout))
+        return text
+
     async def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
         """Announces new metadata of up to 512 bytes, and returns when it has been gossiped.
 

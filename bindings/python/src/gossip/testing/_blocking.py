@@ -41,6 +41,7 @@ class BlockingPool(Pool):
     dial = _blocking(Pool.dial)
     doctor = _blocking(Pool.doctor)
     host_metrics = _blocking(Pool.host_metrics)
+    all_metrics = _blocking(Pool.all_metrics)
     join = _blocking(Pool.join)
     leave = _blocking(Pool.leave)
     migrate = _blocking(Pool.migrate)

@@ -354,6 +354,10 @@ class SimulatedPool(aio.Pool):
         text = self._pool.worker_metrics(self.local_node.address[1])
         return Task(f"host_metrics of {self.name}", lambda: True, lambda: text)
 
+    def all_metrics(self, *, timeout: Seconds = 1.0) -> Task[str]:
+        """Returns the same text as `host_metrics`, because a simulated node has one pool and no port."""
+        return self.host_metrics(timeout=timeout)
+
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> Task[None]:
         """Announces new metadata. The task is done when it has been gossiped."""
         return self._task("update_node", self._pool.start(Operation.update_node(meta), optional_seconds(timeout)))

@@ -51,8 +51,12 @@ def members(arguments: argparse.Namespace) -> int:
 def _warn_of_absences(pool: dict[str, Any]) -> None:
     if pool.get("isolated"):
         complain(f"warning: this node is isolated in pool {pool['id']}; check its network and its seeds")
+    unreachable = pool.get("unreachable", ())
+    for node in unreachable:
+        complain(f"warning: {node['text']}")
     for host in pool.get("hosts_missing", ()):
-        complain(f"warning: no worker runs on the seed host {host}; start its workers, or remove it from the seeds")
+        if all(node["seen_at"] != host for node in unreachable):
+            complain(f"warning: no worker runs on the seed host {host}; start its workers, or remove it from the seeds")
     by_host: dict[str, list[str]] = {}
     for member in pool.get("lost", ()):
         by_host.setdefault(member["endpoint"].rpartition(":")[0].strip("[]"), []).append(member["name"])

@@ -10,7 +10,7 @@ from statistics import median
 
 from gossip import Explanation, Member, MemberState, PathState, Pool, UnknownMemberError
 
-from ..binding import absent, ask_for_lost_members, members_by_name, why_not_ready
+from ..binding import absent, ask_for_lost_members, members_by_name, unreachable_nodes, why_not_ready
 from .formats import Event, describe, now
 from .topics import Survey
 
@@ -180,7 +180,9 @@ class PoolView:
     def numbers(self) -> Event:
         stats = self.pool.stats()
         hosts, lost = absent(self.pool)
+        unreachable = unreachable_nodes(self.pool)
         return {
+            **({"unreachable": unreachable} if unreachable else {}),
             "hosts_missing": hosts,
             "lost": self._unseen_deaths(lost),
             "encrypted": self.verifies_outgoing and len(self.pool.keyring) > 0,

@@ -48,6 +48,12 @@ pub(super) struct Facts {
     pub(super) versions: Option<(Versions, Versions)>,
     /// How the peer lists this node; `None` until its state has arrived.
     pub(super) listed: Option<Listed>,
+    /// The address that this node advertises.
+    pub(super) own_addr: Option<SocketAddr>,
+    /// The checks of the peer's other addresses, each with the finding that follows if it has failed.
+    pub(super) advertised: Vec<(Check, Finding)>,
+    /// Whether the target is an address that a running node advertises.
+    pub(super) is_advertised: bool,
     /// The results for full TCP segments.
     pub(super) segments: Vec<Check>,
     /// Why this node has no watch.
@@ -140,6 +146,8 @@ impl Facts {
             self.check_version(),
             self.check_listed(),
         ];
+        checks.extend(self.advertised.iter().map(|(check, _)| check.clone()));
+        checks.extend(self.check_advertised_target(target.addr));
         checks.extend(self.segments.clone());
         checks.extend(self.watch.clone());
         checks.extend(self.calls.checks().into_iter().map(|(check, _)| check));
@@ -157,6 +165,10 @@ impl Facts {
     pub(super) fn round_trip(&self) -> Duration {
         let handshakes = self.tries.iter().filter_map(|tried| tried.connected);
         handshakes.chain(self.count(false).2).min().unwrap_or_default()
+    }
+
+    pub(super) fn has_all_acks(&self) -> bool {
+        self.pings.iter().all(|ping| ping.rtt.is_some())
     }
 
     fn has_ack(&self) -> bool {
@@ -220,6 +232,8 @@ impl Facts {
         if !self.is_allowed {
             findings.push(Finding::NotAllowed);
         }
+        let failed_addrs = self.advertised.iter().filter(|(check, _)| check.result == Failed);
+        findings.extend(failed_addrs.map(|(_, finding)| *finding));
         if talk == Talk::Silent {
             findings.push(Finding::TcpSilent);
         }
@@ -398,6 +412,18 @@ impl Facts {
         self.helpers.iter().any(|helper| helper.answered == Some(true))
     }
 
+    /// Other findings say what is blocked, but a wrong address looks like a firewall.
+    fn check_advertised_target(&self, target: SocketAddr) -> Option<Check> {
+        let is_silent =
+            !self.has_ack() && !self.heard_now && matches!(self.talk(), Talk::NoConnection { .. });
+        let detail = format!(
+            "the peer is running and advertises {target}; if no firewall blocks that, set its advertise_addr \
+             (GOSSIP_ADVERTISE) to an address that all members can reach"
+        );
+        (is_silent && (self.is_reached() || self.is_advertised))
+            .then(|| check(CheckKind::Address, Failed, detail))
+    }
+
     fn check_listed(&self) -> Check {
         let kind = CheckKind::Listed;
         match self.listed {
@@ -408,7 +434,13 @@ impl Facts {
             Some(Listed::Elsewhere(addr)) => {
                 check(kind, Failed, format!("it lists a node of this name at {addr}, not this one"))
             }
-            Some(Listed::No) => check(kind, Failed, "it does not list this node"),
+            Some(Listed::No) => {
+                let own = self.own_addr.map(|addr| format!(", which advertises {addr}")).unwrap_or_default();
+                check(kind, Failed, format!("it does not list this node{own}"))
+            }
+            None if !self.is_known => {
+                check(kind, Unknown, "it is not a member, so it need not list this node")
+            }
             None => check(kind, Unknown, "its member list was not requested, or did not arrive"),
         }
     }
@@ -426,7 +458,7 @@ impl Facts {
     }
 }
 
-fn check(kind: CheckKind, result: CheckResult, detail: impl Into<String>) -> Check {
+pub(super) fn check(kind: CheckKind, result: CheckResult, detail: impl Into<String>) -> Check {
     Check { kind, result, took: None, os_errno: None, detail: detail.into() }
 }
 

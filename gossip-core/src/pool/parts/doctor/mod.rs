@@ -6,6 +6,7 @@
 //!  |-- up to 3 members are asked to ping it ------------------------|
 //!  |-- TCP ping, again for anyone, again without the label ---------|
 //!  |                '-- answered: a push/pull that lists no member --|
+//!  |                |      '-- pings at its advertised address ------|
 //!  |                '-- and after the UDP pings: full TCP segments --|
 //! ```
 //!
@@ -17,10 +18,11 @@
 //! ([`Doctor::ignores`]). A push/pull with an empty member list shows whether the peer lists this node, and changes
 //! nothing there. A run costs at most six pings, three indirect pings and three connections. One of them may be a
 //! link, over which a member that runs this library is asked for its topics. The checks of [`segments`] add two
-//! connections, or up to six if their acks are late.
+//! connections, or up to six if their acks are late. Those of [`advertised`] add up to two, and twelve pings.
 //!
 //! No worker advertises the seed port. The push/pull shows which one holds it, and that member then gets the other checks.
 
+mod advertised;
 mod calls;
 mod findings;
 mod segments;
@@ -51,6 +53,7 @@ use crate::swim::roster::Record;
 use crate::wire::error::Refused;
 use crate::wire::layers::Wire;
 use crate::wire::push_pull::RemoteState;
+use advertised::{AdvertisedCheck, TargetPath};
 use calls::Report;
 use findings::{Ask, Facts, Helper, Listed, Pinged, Try};
 use segments::SegmentCheck;
@@ -76,7 +79,7 @@ const CONNECTIONS_MAX: usize = 128;
 #[derive(Debug, Default)]
 pub(crate) struct Doctor {
     run: Option<Box<DoctorRun>>,
-    non_member: Option<NonMember>,
+    non_members: Vec<NonMember>,
     /// When these addresses last opened a connection to this pool.
     connections: SmallMap<IpAddr, Time>,
     /// The open requests for topics. That of a cancelled run stays here until its timeout.
@@ -108,6 +111,8 @@ struct DoctorRun {
     segments_end: Time,
     /// Empty until they begin.
     segments: Vec<SegmentCheck>,
+    /// Present once the peer's state has shown that it advertises another address.
+    advertised: Option<AdvertisedCheck>,
     step: Duration,
     rounds: u32,
     facts: Facts,
@@ -147,17 +152,21 @@ impl Doctor {
             is_allowed: swim.allows(to.addr.ip().into()),
             address_lost: swim.is_address_lost(),
             is_known,
+            is_advertised: is_advertised(context, to.addr),
             waits_for_nacks: timeout > probe_timeout,
             watch,
+            own_addr: Some(swim.addr().socket_addr()),
             ..Facts::default()
         };
         let step = (probe_timeout / 2).min(timeout / 8).min(STEP);
         let udp_wait = probe_timeout.saturating_mul(4).max(context.config.tcp_timeout.min(timeout / 4));
         let udp_ends = begun + timeout.min(udp_wait);
         let ends = begun + timeout.min(context.config.tcp_timeout.max(udp_wait));
+        self.non_members.clear();
         // A member of another name may have the address.
-        let is_non_member = !is_known && context.peer_at(to.addr).is_none();
-        self.non_member = is_non_member.then(|| NonMember { addr: to.addr, until: ends + AFTERWARDS });
+        if !is_known && context.peer_at(to.addr).is_none() {
+            self.non_members.push(NonMember { addr: to.addr, until: ends + AFTERWARDS });
+        }
         let task = context.begin(TaskKind::Doctor, None);
         let mut run = DoctorRun {
             task,
@@ -170,6 +179,7 @@ impl Doctor {
             segments_begin: udp_ends.min(begun + timeout / 5 * 2),
             segments_end: ends.max(begun + timeout.min(SEGMENTS_WAIT)),
             segments: Vec::new(),
+            advertised: None,
             step,
             rounds: 0,
             facts,
@@ -199,7 +209,9 @@ impl Doctor {
     /// Handles an ack that arrived at the time `received`. Returns false if it isn't for the doctor.
     pub(crate) fn on_ack(&mut self, context: &mut Context, received: Time, seq: u32) -> bool {
         let Some(run) = &mut self.run else { return false };
-        if let Some(ping) = run.facts.pings.iter_mut().find(|ping| ping.seq == seq) {
+        let further = run.advertised.iter_mut().flat_map(AdvertisedCheck::pings);
+        let ping = run.facts.pings.iter_mut().chain(further).find(|ping| ping.seq == seq);
+        if let Some(ping) = ping {
             ping.rtt.get_or_insert_with(|| received.since(ping.sent));
         } else if let Some(helper) = run.helper(seq) {
             helper.answered = Some(true);
@@ -229,6 +241,8 @@ impl Doctor {
     pub(crate) fn on_unsent(&mut self, to: SocketAddr, why: impl FnOnce() -> Broken) {
         if let Some(facts) = self.facts_of(to) {
             facts.unsent.get_or_insert_with(why);
+        } else if let Some(check) = self.run.as_mut().and_then(|run| run.advertised.as_mut()) {
+            check.on_unsent(to);
         }
     }
 
@@ -238,12 +252,12 @@ impl Doctor {
 
     /// Whether gossip from `from` is ignored, because that is a non-member under examination.
     pub(crate) fn ignores(&self, now: Time, from: SocketAddr) -> bool {
-        self.non_member.as_ref().is_some_and(|peer| peer.addr == from && now < peer.until)
+        self.non_members.iter().any(|peer| peer.addr == from && now < peer.until)
     }
 
     /// A node has become a member. If it was examined before, its gossip counts from now on.
     pub(crate) fn on_member(&mut self, member: &Member) {
-        self.non_member.take_if(|peer| peer.addr == member.addr());
+        self.non_members.retain(|peer| peer.addr != member.addr());
     }
 
     pub(crate) fn on_accept(&mut self, now: Time, ip: IpAddr) {
@@ -280,25 +294,33 @@ impl Doctor {
         let holder =
             holder.and_then(|sender| swim.roster().get(&sender.name)).filter(|it| it.state.is_live());
         if let Some(holder) = holder.map(Record::member) {
-            self.non_member = None;
+            self.non_members.clear();
             run.on_holder(context, holder);
         }
         run.facts.listed = run.member.as_ref().map(|_| listed);
+        run.check_advertised(context, state);
+        for addr in run.advertised.iter().flat_map(AdvertisedCheck::addrs) {
+            if context.peer_at(addr).is_none() {
+                self.non_members.push(NonMember { addr, until: run.ends + AFTERWARDS });
+            }
+        }
+        self.advance(context);
     }
 
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId, error: Option<ExchangeError>) {
         let Some(run) = &mut self.run else { return };
-        // A non-member has no reason to list this node.
-        let may_be_member = run.member.is_some() || run.seeks_holder(context);
         let Some(tried) = run.facts.tries.iter_mut().find(|tried| tried.id == id) else {
             for check in &mut run.segments {
                 check.on_end(context.now(), id);
+            }
+            if let Some(check) = &mut run.advertised {
+                check.on_end(id, error);
             }
             return self.advance(context);
         };
         let silent = matches!(error, Some(ExchangeError::Closed | ExchangeError::Reset(_)));
         let next = match tried.ask {
-            Ask::Ordinary if error.is_none() => may_be_member.then_some(Ask::Members),
+            Ask::Ordinary if error.is_none() => Some(Ask::Members),
             Ask::Ordinary if silent && run.target.name.is_some() => Some(Ask::Anyone),
             Ask::Ordinary | Ask::Anyone if silent && !context.layers.own().label.is_empty() => {
                 Some(Ask::Unlabelled)
@@ -363,13 +385,19 @@ impl Doctor {
     /// Takes the steps that follow the rounds of pings, and ends the run if it is over.
     fn advance(&mut self, context: &mut Context) {
         let now = context.now();
+        if let Some(DoctorRun { advertised: Some(check), step, .. }) = self.run.as_deref_mut() {
+            check.advance(context, *step);
+        }
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_rounds_left(now)) {
             run.check_segments(context);
             run.set_timer(context);
         }
         let Some(run) = self.run.take_if(|run| run.is_over(now)) else { return };
         run.stop(context);
-        let DoctorRun { task, target, member, begun, segments, mut facts, .. } = *run;
+        let DoctorRun { task, target, member, begun, segments, advertised, mut facts, .. } = *run;
+        let path = TargetPath { round_trip: facts.round_trip(), has_all_acks: facts.has_all_acks() };
+        facts.advertised = advertised.map(|check| check.checks(context, path)).unwrap_or_default();
+        facts.is_advertised |= is_advertised(context, target.addr);
         facts.segments = segments.iter().map(|check| check.result(now, facts.round_trip())).collect();
         let known = member.as_ref().and_then(|member| context.swim.explain(now, member.name().as_bytes()));
         if let Some(known) = known {
@@ -386,6 +414,21 @@ impl Doctor {
         facts.accepted = self.connections.get(&target.addr.ip()).map(|at| now.since(*at));
         let diagnosis = facts.diagnose(target, member, now.since(begun));
         context.finish(task, Outcome::Examined(Box::new(diagnosis)));
+    }
+}
+
+/// Whether a node that is known to run advertises `addr` in vain.
+fn is_advertised(context: &Context, addr: SocketAddr) -> bool {
+    context.swim.unreachable_nodes(context.now()).any(|node| node.advertised == addr)
+}
+
+/// Lets the diagnosis know that the node which has sent `state` in the exchange `id` is running.
+pub(crate) fn note_sender(context: &mut Context, id: ExchangeId, state: &RemoteState) {
+    if let Some(peer) = context.streams.get(&id).map(|stream| stream.peer)
+        && let Some(sender) = state.sender().and_then(|record| context.described_member(&record))
+        && sender.state.is_live()
+    {
+        context.swim.note_sender(context.now(), &sender.node, peer);
     }
 }
 
@@ -416,6 +459,19 @@ impl DoctorRun {
         self.facts.waits_for_nacks &= context.now() + context.config.probe_timeout < self.udp_ends;
         self.facts.helpers.clear();
         self.ask_helpers(context);
+    }
+
+    /// The peer has sent its state. Go nodes with other members don't say which record is theirs.
+    fn check_advertised(&mut self, context: &mut Context, state: &RemoteState) {
+        let Some(record) = state.sender().filter(|_| self.advertised.is_none()) else { return };
+        let Some(sender) = context.described_member(&record) else { return };
+        let is_allowed = context.swim.allows(sender.addr().ip().into());
+        if sender.addr() != self.target.addr && sender.state.is_live() && is_allowed {
+            let ends = self.ends.min(context.now() + self.udp_ends.since(self.begun));
+            let may_be_worker = record.boot_id != 0;
+            self.advertised =
+                Some(AdvertisedCheck::begin(context, sender.node, self.target.addr, may_be_worker, ends));
+        }
     }
 
     fn ask_helpers(&mut self, context: &mut Context) {
@@ -474,7 +530,7 @@ impl DoctorRun {
     fn check_segments(&mut self, context: &mut Context) {
         let now = context.now();
         // On a slow path, the segments would delay the UDP pings, which would then count as lost.
-        let may_begin = now >= self.segments_begin || self.facts.pings.iter().all(|ping| ping.rtt.is_some());
+        let may_begin = now >= self.segments_begin || self.facts.has_all_acks();
         if self.segments.is_empty() && may_begin && self.facts.is_understood() {
             self.segments = SegmentCheck::both_directions();
         }
@@ -488,6 +544,7 @@ impl DoctorRun {
     fn set_timer(&self, context: &mut Context) {
         let deadlines = [self.udp_ends, self.ends, self.segments_begin, self.segments_end];
         let times = self.segments.iter().filter_map(SegmentCheck::due).chain(deadlines);
+        let times = times.chain(self.advertised.iter().flat_map(AdvertisedCheck::deadlines));
         if let Some(next) = times.filter(|time| *time > context.now()).min() {
             context.timers.set(next, Timer::Doctor);
         }
@@ -496,9 +553,10 @@ impl DoctorRun {
     fn is_over(&self, now: Time) -> bool {
         let facts = &self.facts;
         let has_talked = facts.tries.iter().all(|tried| tried.end.is_some())
-            && !matches!(facts.calls.report, Report::Awaited(_));
+            && !matches!(facts.calls.report, Report::Awaited(_))
+            && self.advertised.as_ref().is_none_or(|check| check.is_over(now));
         let is_answered = self.rounds == ROUNDS
-            && facts.pings.iter().all(|ping| ping.rtt.is_some())
+            && facts.has_all_acks()
             && facts.helpers.iter().all(|helper| helper.answered.is_some());
         let has_checked_segments =
             now >= self.segments_end || self.segments.iter().all(SegmentCheck::is_over);
@@ -511,6 +569,9 @@ impl DoctorRun {
             context.close(tried.id);
         }
         for check in &self.segments {
+            check.stop(context);
+        }
+        if let Some(check) = &self.advertised {
             check.stop(context);
         }
     }

@@ -1,0 +1,205 @@
+//! Tries the address that a peer advertises, if the doctor has reached the peer at another one.
+//!
+//! A worker always responds on the seed port of its host, but members use only its advertised address. If that has
+//! another IP address, the peer's own port is also tried at the address that works. That tells a wrong address from a
+//! closed port.
+//!
+//! All pings have the peer's name, because the address may lead to another node. Containers on different hosts often
+//! have the same address.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::findings::{Pinged, check};
+use crate::base::ids::ExchangeId;
+use crate::base::printable::Line;
+use crate::base::time::Time;
+use crate::pool::api::diagnosis::CheckResult::{Failed, Passed, Unknown};
+use crate::pool::api::diagnosis::{Check, CheckKind, CheckResult, Finding};
+use crate::pool::context::{Context, Purpose};
+use crate::pool::exchange::{ExchangeError, Opening};
+use crate::swim::effect::Body;
+use crate::swim::node::Node;
+
+/// The most datagrams for each address. They end with the first ack.
+const PINGS_MAX: usize = 6;
+
+/// A ping over TCP takes two round trips. Silence counts only after twice as long, and `probe_timeout`.
+const ROUND_TRIPS: u32 = 4;
+
+#[derive(Debug)]
+pub(super) struct AdvertisedCheck {
+    node: Arc<Node>,
+    /// Where the peer has responded.
+    target: SocketAddr,
+    /// The advertised address, and perhaps the peer's own port at the target's IP address.
+    attempts: Vec<Attempt>,
+    /// Why a failure would say nothing about the peer.
+    excuse: Option<&'static str>,
+    begun: Time,
+    next_ping: Time,
+    ends: Time,
+}
+
+#[derive(Debug)]
+struct Attempt {
+    addr: SocketAddr,
+    exchange: ExchangeId,
+    tcp: Option<Result<(), ExchangeError>>,
+    pings: Vec<Pinged>,
+    /// The operating system has refused a datagram.
+    is_unsent: bool,
+}
+
+/// What the run has shown about the path to the target.
+#[derive(Clone, Copy)]
+pub(super) struct TargetPath {
+    pub(super) round_trip: Duration,
+    pub(super) has_all_acks: bool,
+}
+
+impl Attempt {
+    fn rtt(&self) -> Option<Duration> {
+        self.pings.iter().filter_map(|ping| ping.rtt).min()
+    }
+
+    fn awaits_ack(&self) -> bool {
+        self.rtt().is_none() && !self.is_unsent
+    }
+
+    fn is_silent(&self) -> bool {
+        self.rtt().is_none() && self.tcp != Some(Ok(()))
+    }
+
+    /// `has_waited` says whether there was enough time for a response.
+    fn result(&self, has_waited: bool, path: TargetPath) -> (CheckResult, String) {
+        // If one protocol works, the other one's silence may be due to losses, which other checks report.
+        let late = if has_waited && (self.is_silent() || path.has_all_acks) { Failed } else { Unknown };
+        let (tcp_result, tcp_error) = match &self.tcp {
+            Some(Ok(())) if self.rtt().is_some() => return (Passed, "responds over tcp and udp".into()),
+            Some(Ok(())) => {
+                let result = if self.is_unsent { Unknown } else { late };
+                return (result, "responds over tcp, but not over udp".into());
+            }
+            None => (late, "no answer in time".into()),
+            Some(Err(error)) if error.is_timeout() => (late, error.to_string()),
+            Some(Err(error)) if error.is_hangup() => (Failed, "another node or program is there".into()),
+            Some(Err(error)) => (Failed, error.to_string()),
+        };
+        let what =
+            if self.rtt().is_some() { "responds over udp, but not over tcp" } else { "does not respond" };
+        (tcp_result, format!("{what}: {tcp_error}"))
+    }
+}
+
+impl AdvertisedCheck {
+    /// `node` has responded at `target`. `may_be_worker` is false for Go nodes.
+    pub(super) fn begin(
+        context: &mut Context,
+        node: Arc<Node>,
+        target: SocketAddr,
+        may_be_worker: bool,
+        ends: Time,
+    ) -> Self {
+        let advertised = node.addr.socket_addr();
+        let own_port = SocketAddr::new(target.ip(), advertised.port());
+        let tries_own_port = may_be_worker && own_port != advertised && own_port != target;
+        let excuse = if node.name == *context.swim.name() {
+            Some("a host behind NAT may not reach its own address")
+        } else if context.own_host().is_loopback() && !advertised.ip().is_loopback() {
+            Some("this node has only a loopback address")
+        } else {
+            None
+        };
+        let mut attempts = Vec::new();
+        for addr in [advertised].into_iter().chain(tries_own_port.then_some(own_port)) {
+            let opening = Opening::Ping { seq: context.swim.fresh_seq(), node: node.name.clone() };
+            let exchange = context.open(Purpose::Doctor, addr.into(), opening, ends);
+            attempts.push(Attempt { addr, exchange, tcp: None, pings: Vec::new(), is_unsent: false });
+        }
+        let now = context.now();
+        Self { node, target, attempts, excuse, begun: now, next_ping: now, ends }
+    }
+
+    pub(super) fn addrs(&self) -> impl Iterator<Item = SocketAddr> {
+        self.attempts.iter().map(|attempt| attempt.addr)
+    }
+
+    /// Sends the datagrams that are due. `step` is the time between them.
+    pub(super) fn advance(&mut self, context: &mut Context, step: Duration) {
+        let now = context.now();
+        if now < self.next_ping || now >= self.ends {
+            return;
+        }
+        self.next_ping = Time::FAR;
+        for attempt in self.attempts.iter_mut().filter(|it| it.awaits_ack() && it.pings.len() < PINGS_MAX) {
+            let seq = context.swim.fresh_seq();
+            let body = Body::Check { seq, node: self.node.name.clone(), full: false };
+            context.swim.post(attempt.addr, self.node.understands(5), body);
+            attempt.pings.push(Pinged { seq, sent: now, full: false, rtt: None });
+            self.next_ping = now + step.max(Duration::from_nanos(1));
+        }
+    }
+
+    pub(super) fn deadlines(&self) -> [Time; 2] {
+        [self.next_ping.min(self.ends), self.ends]
+    }
+
+    pub(super) fn pings(&mut self) -> impl Iterator<Item = &mut Pinged> {
+        self.attempts.iter_mut().flat_map(|attempt| &mut attempt.pings)
+    }
+
+    pub(super) fn on_unsent(&mut self, to: SocketAddr) {
+        for attempt in self.attempts.iter_mut().filter(|attempt| attempt.addr == to) {
+            attempt.is_unsent = true;
+        }
+    }
+
+    pub(super) fn on_end(&mut self, id: ExchangeId, error: Option<ExchangeError>) {
+        if let Some(attempt) = self.attempts.iter_mut().find(|attempt| attempt.exchange == id) {
+            attempt.tcp = Some(error.map_or(Ok(()), Err));
+        }
+    }
+
+    pub(super) fn is_over(&self, now: Time) -> bool {
+        let has_ended = |attempt: &Attempt| attempt.tcp.is_some() && !attempt.awaits_ack();
+        let is_settled = |advertised: &Attempt| has_ended(advertised) && !advertised.is_silent();
+        now >= self.ends
+            || self.attempts.first().is_some_and(is_settled)
+            || self.attempts.iter().all(has_ended)
+    }
+
+    pub(super) fn stop(&self, context: &mut Context) {
+        for attempt in &self.attempts {
+            context.close(attempt.exchange);
+        }
+    }
+
+    /// Each check, with the finding that follows if it has failed.
+    pub(super) fn checks(&self, context: &Context, path: TargetPath) -> Vec<(Check, Finding)> {
+        let Some((advertised, others)) = self.attempts.split_first() else { return Vec::new() };
+        let needed = context.config.probe_timeout + path.round_trip.saturating_mul(ROUND_TRIPS);
+        let has_waited = self.ends.since(self.begun) >= needed;
+        let judge = |kind, attempt: &Attempt, subject: String| {
+            let (result, what) = attempt.result(has_waited, path);
+            let check = match self.excuse.filter(|_| result == Failed) {
+                Some(excuse) => check(kind, Unknown, format!("{subject} {what}; {excuse}")),
+                None => check(kind, result, format!("{subject} {what}")),
+            };
+            Check { took: attempt.rtt(), ..check }
+        };
+        let subject = format!("{} advertises {}, which", Line(&self.node.name), advertised.addr);
+        let first = judge(CheckKind::Address, advertised, subject);
+        if !advertised.is_silent() || advertised.addr.ip() == self.target.ip() {
+            return vec![(first, Finding::PortUnreachable)];
+        }
+        let own_port = others.iter().map(|attempt| {
+            let subject = format!("its own port at {}", attempt.addr);
+            (judge(CheckKind::OwnPort, attempt, subject), Finding::PortUnreachable)
+        });
+        // If the advertised address may work, the other one doesn't matter.
+        let has_failed = first.result == Failed;
+        [(first, Finding::AdvertisedUnreachable)].into_iter().chain(own_port.filter(|_| has_failed)).collect()
+    }
+}
