@@ -57,8 +57,8 @@ class _OwnAgent(Agent):
 
     def metrics(self) -> str:
         """Those of the workers on this host, without the command's own node."""
-        own = re.compile(rf'\w+{{pool="{self._pool.id}",worker="{self._pool.local_node.address[1]}"')
-        lines = [line for line in self._pool.host_metrics().split("\n") if not own.match(line)]
+        own = re.compile(rf'\w+{{(pool="\d+",)?worker="{self._pool.local_node.address[1]}"')
+        lines = [line for line in self._pool.all_metrics().split("\n") if not own.match(line)]
         if not any(line.startswith("gossip_") for line in lines):
             text = f"no worker of {self._app!r} on this host has sent its metrics; version 0.1.7 and older send none"
             raise Failure(text, UNREACHABLE)
