@@ -16,6 +16,9 @@ use crate::pool::core::Task;
 use crate::runtime::error::Error;
 use crate::runtime::node::pool::{PoolInner, Pools};
 
+/// Programs filter by log target, so it does not follow the module path.
+const LOG: &str = "gossip_core::net::seed_port";
+
 /// A holder opens its doors only when it has a pool, and an agent that starts needs a moment too.
 const GRACE: Duration = Duration::from_secs(3);
 
@@ -39,7 +42,7 @@ pub(super) async fn keep_checking(mut holder: Holder, pools: Weak<Pools>) {
             }
             let Some(UnknownHolder { addr, protocol, .. }) = *holder.borrow() else { break };
             warn!(
-                %addr, protocol,
+                target: LOG, %addr, protocol,
                 hint = "clients and other hosts cannot reach this worker there; stop that program, which `ss -tuapn` shows, or give all hosts another bind_port, as with GOSSIP_BIND=:8946",
                 "the seed port is in use by another program"
             );

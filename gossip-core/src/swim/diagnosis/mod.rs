@@ -3,5 +3,6 @@
 pub mod evidence;
 pub mod explanation;
 pub(super) mod observe;
+mod reachability;
 pub mod unreachable;
 pub(super) mod warnings;

@@ -15,10 +15,10 @@ use crate::base::limit::{Limiter, warn_limited};
 use crate::base::name::NodeName;
 use crate::base::printable::Line;
 use crate::base::time::Time;
-use crate::swim::diagnosis::evidence::ProbeEnd;
-use crate::swim::node::{Node, State};
-use crate::swim::roster::Record;
-use crate::swim::swim::Swim;
+use crate::swim::node::Node;
+
+/// Programs filter by log target, so it does not follow the module path.
+const LOG: &str = "gossip_core::swim::alarm";
 
 /// The most nodes that are observed. One name is enough for an operator to find the cause.
 const OBSERVED_MAX: usize = 64;
@@ -28,10 +28,6 @@ const RESPONSE_COUNTS: Duration = Duration::from_secs(15);
 
 /// The same after further failures. Members try a missing seed several times meanwhile.
 const REPEATED_RESPONSE_COUNTS: Duration = Duration::from_secs(90);
-
-/// The failures before a warning. A failed connection takes fewer lost packets than a silent check.
-const SILENCES_TO_WARN: u32 = 2;
-const FAILED_CONNECTIONS_TO_WARN: u32 = 3;
 
 /// A node that is running, but doesn't respond at its advertised address. It prints as a sentence with the remedy.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,25 +69,25 @@ impl fmt::Display for UnreachableNode {
 
 #[derive(Debug, Default)]
 pub(in crate::swim) struct Observations {
-    nodes: Vec<Observed>,
+    pub(super) nodes: Vec<Observed>,
     limiter: Limiter,
 }
 
 #[derive(Debug)]
-struct Observed {
-    node: UnreachableNode,
+pub(super) struct Observed {
+    pub(super) node: UnreachableNode,
     /// When it was last known to run.
-    responded: Option<Time>,
+    pub(super) responded: Option<Time>,
     /// It has answered other members, so it may become a member without a response to this node.
     is_relayed: bool,
-    has_failed: bool,
+    pub(super) has_failed: bool,
     /// The failures that followed a response, and the time of the last one.
-    failures: u32,
+    pub(super) failures: u32,
     counted: Option<Time>,
 }
 
 impl Observed {
-    fn is_running(&self, now: Time) -> bool {
+    pub(super) fn is_running(&self, now: Time) -> bool {
         let counts = if self.failures > 1 { REPEATED_RESPONSE_COUNTS } else { RESPONSE_COUNTS };
         self.responded.is_some_and(|at| now < at + counts)
     }
@@ -103,7 +99,7 @@ impl Observations {
         self.nodes.iter().position(|it| it.node.advertised == addr && it.node.name == node.name)
     }
 
-    fn of(&mut self, node: &Node) -> &mut Observed {
+    pub(super) fn of(&mut self, node: &Node) -> &mut Observed {
         let position = self.position(node).unwrap_or_else(|| self.add(node));
         &mut self.nodes[position]
     }
@@ -126,7 +122,7 @@ impl Observations {
         self.nodes.len() - 1
     }
 
-    fn on_failure(&mut self, now: Time, node: &Node, failures_to_warn: u32) {
+    pub(super) fn on_failure(&mut self, now: Time, node: &Node, failures_to_warn: u32) {
         let Some(observed) = self.position(node).map(|position| &mut self.nodes[position]) else { return };
         observed.has_failed = true;
         if observed.responded <= observed.counted || !observed.is_running(now) {
@@ -137,6 +133,7 @@ impl Observations {
         if observed.failures >= failures_to_warn {
             let (node, hint) = (&observed.node, observed.node.hint());
             warn_limited!(
+                target: LOG,
                 self.limiter, now, reason: hint, "a node is running, but its advertised address cannot be reached",
                 hint: hint, member = %node.name, advertised = %node.advertised,
                 seen_at = node.seen_at.map(tracing::field::display)
@@ -165,80 +162,5 @@ impl Observations {
     /// The node has answered at its advertised address, or has left.
     pub(in crate::swim) fn forget(&mut self, name: &[u8]) {
         self.nodes.retain(|it| it.node.name.as_bytes() != name);
-    }
-}
-
-/// Whether this node has never received a datagram from the advertised address of a member.
-fn is_unheard(record: &Record) -> bool {
-    record.last_heard() == Time::ZERO && record.last_acked() == Time::ZERO
-}
-
-impl Swim {
-    /// `node` has sent its state on a connection with `peer`.
-    pub(crate) fn note_sender(&mut self, now: Time, node: &Node, peer: SocketAddr) {
-        let is_member = self.roster.get(node.name.as_bytes()).is_some_and(|record| record.state.is_live());
-        let observations = &mut self.alarms.observations;
-        if node.addr.socket_addr() == peer {
-            observations.forget(node.name.as_bytes());
-        } else if !is_member && node.name != self.name {
-            let observed = observations.of(node);
-            (observed.node.seen_at, observed.responded) = (Some(peer.ip().to_canonical()), Some(now));
-        }
-    }
-
-    /// A pending member has answered none of the pings.
-    pub(in crate::swim) fn note_silent_address(&mut self, now: Time, node: &Node) {
-        // Without its own address, this node reaches nobody.
-        if !self.alarms.address_lost {
-            self.alarms.observations.on_failure(now, node, SILENCES_TO_WARN);
-        }
-    }
-
-    /// The connection for a ping of `node` could not be established.
-    pub(crate) fn note_failed_connection(&mut self, now: Time, node: &Node) {
-        let is_pending = self.is_checking(node.addr.socket_addr());
-        let observations = &mut self.alarms.observations;
-        let Some(record) = self.roster.get(node.name.as_bytes()).filter(|it| it.state.is_live()) else {
-            if is_pending {
-                observations.of(node).has_failed = true;
-            }
-            return;
-        };
-        if !is_unheard(record) || self.alarms.address_lost {
-            return;
-        }
-        let silence = record.history.as_ref().and_then(|history| history.silence.as_ref());
-        if silence.is_some_and(|silence| matches!(silence.end, ProbeEnd::Relayed(_))) {
-            observations.of(node).responded = Some(now);
-        }
-        observations.on_failure(now, node, FAILED_CONNECTIONS_TO_WARN);
-    }
-
-    /// The nodes that are running, but don't respond at their advertised addresses.
-    pub(crate) fn unreachable_nodes(&self, now: Time) -> impl Iterator<Item = &UnreachableNode> {
-        let has_failed = |it: &&Observed| it.has_failed && !self.is_in_first_check(it);
-        self.doubtful_nodes(now).filter(has_failed).map(|it| &it.node)
-    }
-
-    /// Whether `unreachable_nodes` may soon have further ones.
-    pub(crate) fn checks_advertised_addresses(&self, now: Time) -> bool {
-        // A check takes three times as long as a ping.
-        let is_new = |at| now < at + self.tuning.probe_timeout.saturating_mul(3);
-        self.doubtful_nodes(now)
-            .any(|it| self.is_in_first_check(it) || !it.has_failed && it.responded.is_some_and(is_new))
-    }
-
-    fn is_in_first_check(&self, observed: &Observed) -> bool {
-        observed.failures == 0 && self.is_checking(observed.node.advertised)
-    }
-
-    fn doubtful_nodes(&self, now: Time) -> impl Iterator<Item = &Observed> {
-        let is_doubtful = |node: &UnreachableNode| match self.roster.get(node.name.as_bytes()) {
-            Some(record) if record.state.is_live() => {
-                is_unheard(record) && record.node.addr.socket_addr() == node.advertised
-            }
-            record => record.is_none_or(|record| record.state != State::Left),
-        };
-        self.alarms.observations.nodes.iter().filter(move |it| it.is_running(now) && is_doubtful(&it.node))
     }
 }

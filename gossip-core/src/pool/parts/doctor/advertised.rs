@@ -35,8 +35,8 @@ pub(super) struct AdvertisedCheck {
     target: SocketAddr,
     /// The advertised address, and perhaps the peer's own port at the target's IP address.
     attempts: Vec<Attempt>,
-    /// Why a failure would say nothing about the peer.
-    excuse: Option<&'static str>,
+    /// This node holds the seed port itself.
+    is_this_node: bool,
     begun: Time,
     next_ping: Time,
     ends: Time,
@@ -105,13 +105,7 @@ impl AdvertisedCheck {
         let advertised = node.addr.socket_addr();
         let own_port = SocketAddr::new(target.ip(), advertised.port());
         let tries_own_port = may_be_worker && own_port != advertised && own_port != target;
-        let excuse = if node.name == *context.swim.name() {
-            Some("a host behind NAT may not reach its own address")
-        } else if context.own_host().is_loopback() && !advertised.ip().is_loopback() {
-            Some("this node has only a loopback address")
-        } else {
-            None
-        };
+        let is_this_node = node.name == *context.swim.name();
         let mut attempts = Vec::new();
         for addr in [advertised].into_iter().chain(tries_own_port.then_some(own_port)) {
             let opening = Opening::Ping { seq: context.swim.fresh_seq(), node: node.name.clone() };
@@ -119,7 +113,7 @@ impl AdvertisedCheck {
             attempts.push(Attempt { addr, exchange, tcp: None, pings: Vec::new(), is_unsent: false });
         }
         let now = context.now();
-        Self { node, target, attempts, excuse, begun: now, next_ping: now, ends }
+        Self { node, target, attempts, is_this_node, begun: now, next_ping: now, ends }
     }
 
     pub(super) fn addrs(&self) -> impl Iterator<Item = SocketAddr> {
@@ -183,9 +177,14 @@ impl AdvertisedCheck {
         let has_waited = self.ends.since(self.begun) >= needed;
         let judge = |kind, attempt: &Attempt, subject: String| {
             let (result, what) = attempt.result(has_waited, path);
-            let check = match self.excuse.filter(|_| result == Failed) {
-                Some(excuse) => check(kind, Unknown, format!("{subject} {what}; {excuse}")),
-                None => check(kind, result, format!("{subject} {what}")),
+            let check = if result == Failed && self.is_this_node {
+                check(
+                    kind,
+                    Unknown,
+                    format!("{subject} {what}; a host behind NAT may not reach its own address"),
+                )
+            } else {
+                check(kind, result, format!("{subject} {what}"))
             };
             Check { took: attempt.rtt(), ..check }
         };
