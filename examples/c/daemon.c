@@ -185,7 +185,7 @@ int main(int argc, char **argv)
     gossip_pool_config_t *first, *second;
     gossip_t *node;
     gossip_error_t *error;
-    pthread_t threads[THREADS], scraper;
+    pthread_t threads[THREADS], senders[SCRAPES];
     sigset_t stop;
     char why[TEXT];
     int number;
@@ -205,8 +205,11 @@ int main(int argc, char **argv)
         gossip_listen_tcp(node, &listener, &error) ||
         gossip_packets(node, &packets, &error))
         errx(1, "%s", gossip_error_message(error));
-    if (gossip_queue_new(SCRAPES, 1, &scrapes) || pthread_create(&scraper, NULL, finish_scrapes, NULL))
-        errx(1, "cannot start the thread for scrapes");
+    if (gossip_queue_new(SCRAPES, 1, &scrapes))
+        errx(1, "cannot create a queue");
+    for (int i = 0; i < SCRAPES; i++) /* a client that reads slowly must not delay the other scrapes */
+        if (pthread_create(&senders[i], NULL, finish_scrapes, NULL) != 0)
+            errx(1, "cannot start a thread");
     gossip_config_free(config);
     gossip_pool_config_free(first);
     gossip_pool_config_free(second);
@@ -227,7 +230,8 @@ int main(int argc, char **argv)
     for (int i = 0; i < THREADS; i++)
         pthread_join(threads[i], NULL);
     gossip_queue_close(scrapes);
-    pthread_join(scraper, NULL);
+    for (int i = 0; i < SCRAPES; i++)
+        pthread_join(senders[i], NULL);
     gossip_queue_free(scrapes);
     /* 3. Leave, which saves the map. Shut down even if that fails, so that the log is complete. */
     const gossip_status_t status = gossip_leave(node, LEAVE_MS, &error);

@@ -15,7 +15,7 @@ int main()
     const gossip::queue results(1, 1);
     second.all_metrics_async(patience, results, 7);
     const gossip::event result = results.poll(patience);
-    CHECK(result.tag() == 7 && std::string(result.data().view()).find(series) != std::string::npos);
+    CHECK(result.tag() == 7 && result.data().str().find(series) != std::string::npos);
 
     second.shutdown(patience);
     THROWS(gossip::errc::closed, second.all_metrics(patience));

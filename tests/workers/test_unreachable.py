@@ -4,7 +4,7 @@ import re
 import sys
 
 import pytest
-from lab import Host, Lab, Process, ready
+from lab import Host, Lab, Process, ready, use_key_files
 from rig.commands import run
 from rig.network import Network
 from rig.paths import ROOT
@@ -29,11 +29,11 @@ DOCKER = """
 
 def gossip(host: Host, *arguments: str) -> Process:
     package = str(ROOT / "bindings/python/src")
-    return host.spawn(sys.executable, "-m", "gossip", *arguments, "--app", "shop", PYTHONPATH=package)
+    return host.spawn(sys.executable, "-m", "gossip", *arguments, PYTHONPATH=package)
 
 
 def members_warnings(host: Host) -> str:
-    command = gossip(host, "members")
+    command = gossip(host, "members", "--app", "shop")
     command.wait()
     return command.log()
 
@@ -44,7 +44,7 @@ def diagnose(doctor: Process | Host, target: str, finding: str) -> str:
 
     def is_found() -> bool:
         if isinstance(doctor, Host):
-            texts.append(gossip(doctor, "doctor", target).finish(status=1))
+            texts.append(gossip(doctor, "doctor", "--app", "shop", target).finish(status=1))
         else:
             texts.append(doctor.do(f"doctor {target}")["text"])
         print(texts[-1])
@@ -141,6 +141,34 @@ def test_the_doctor_finds_closed_worker_ports(lab: Lab, protocols: str) -> None:
 
     assert f"{there.address}:7947" in text and "worker_ports" in text, text
     lab.expect(members=1)
+
+
+def test_a_doctor_outside_of_the_pool_only_names_the_address(lab: Lab) -> None:
+    """It needn't reach the members, so a single container with published ports is healthy."""
+    there, outside = lab.make(1, others=1)
+    use_key_files(lab)
+    publish_ports(there, "172.17.0.2")
+    ready([there.worker(GOSSIP_SEEDS="172.17.0.2")], {})
+
+    def healthy_report() -> str:
+        command = gossip(outside, "doctor", there.address, "--as", "1,label=shop", "--key-file", "keys")
+        return command.finish() if command.wait() == 0 else ""
+
+    text = eventually("the doctor exits with 0", healthy_report)
+
+    assert re.search(rf"unknown +address .* advertises 172.17.0.2:7947.*{SETTING}", text), text
+
+
+def test_an_address_outside_of_the_allowed_networks(lab: Lab) -> None:
+    here, there = lab.make(2)
+    publish_ports(there, "172.17.0.2")
+    ready([there.worker(GOSSIP_SEEDS="172.17.0.2")], {})
+    lab.settings += ["cidrs_allowed", "10.0.0.0/8"]
+    [worker] = ready([here.worker(GOSSIP_SEEDS=here.address)], {})
+
+    text = diagnose(worker, there.address, "not_allowed")
+
+    assert re.search(rf"failed +address .* advertises 172.17.0.2:7947.*{SETTING}", text), text
 
 
 def test_a_worker_that_gives_up_names_the_address(lab: Lab) -> None:

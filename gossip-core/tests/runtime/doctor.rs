@@ -194,16 +194,19 @@ fn a_node_that_advertises_the_port_of_another_is_named_and_no_membership_changes
     let config = gossip_core::Config { advertise_port: advertised.port(), ..loopback("wrong") };
     let (wrong_node, wrong, _) = started_on(config, quick(1));
     let (_node, pool, _) = started("doctor");
+    let (seed, short) = (wrong_node.local_addr().to_string(), Duration::from_secs(1));
+    let has_result = |result| {
+        let diagnosis = pool.doctor(&seed, short).unwrap();
+        let check = diagnosis.check(CheckKind::Address).filter(|check| check.result == result);
+        check.is_some_and(|check| check.detail.starts_with(&format!("wrong advertises {advertised}")))
+            && diagnosis.findings.contains(&Finding::PortUnreachable) == (result == CheckResult::Failed)
+    };
 
-    let diagnosis = pool.doctor(&wrong_node.local_addr().to_string(), PATIENCE).unwrap();
-
-    assert!(diagnosis.findings.contains(&Finding::PortUnreachable), "{diagnosis}");
-    let detail = &diagnosis.check(CheckKind::Address).unwrap().detail;
-    assert!(detail.starts_with(&format!("wrong advertises {advertised}")), "{diagnosis}");
+    eventually("a node outside of the pool only names the address", || has_result(CheckResult::Unknown));
     assert_eq!([&pool, &wrong, &other].map(Pool::num_members), [1; 3]);
-
     eventually("the pool names the address", || {
-        let _ = pool.join(&[wrong_node.local_addr().to_string()], PATIENCE);
+        let _ = pool.join(&[&seed], short);
         pool.unreachable_nodes().unwrap().0.iter().any(|node| node.advertised == advertised)
     });
+    eventually("the check fails", || has_result(CheckResult::Failed));
 }

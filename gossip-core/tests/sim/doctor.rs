@@ -655,3 +655,21 @@ fn crashes_and_partitions_are_not_blamed_on_the_advertised_address() {
         stays_silent(world, 60);
     });
 }
+
+#[test]
+fn the_crash_of_a_member_that_only_others_reached_is_not_blamed_on_its_address() {
+    for_each_seed(5, |world| {
+        let nodes = world.spawn(3, &PoolConfig::lan(1));
+        let (near, seed, far) = (nodes[0], nodes[1], nodes[2]);
+        let _rule = world.rule(move |packet: &Packet<'_>| drop_if(packet.from != seed && packet.to != seed));
+        world.join(far, seed);
+        world.join(near, seed);
+        world.run_for(Duration::from_secs(40));
+        assert_eq!(world.machine(near).unreachable_nodes().len(), 1);
+
+        world.crash(far);
+        world.run_until(Duration::from_secs(60), |world| world.state(near, far) == Some(State::Dead));
+
+        assert_eq!(world.machine(near).unreachable_nodes(), []);
+    });
+}

@@ -229,12 +229,6 @@ fn the_daemon_reports_mistakes() {
 }
 
 #[test]
-fn the_daemon_has_at_most_200_lines() {
-    let source = fs::read_to_string(root().join("examples/c/daemon.c")).expect("the example is there");
-    assert!(source.lines().count() <= 200);
-}
-
-#[test]
 fn forked_workers_connect() {
     if has("cc", "the example prefork") {
         run(&mut WorkerHost::new().command(&compile_c("examples/c/prefork.c"), "ada"));

@@ -46,14 +46,18 @@ def labelled(node: gossip.Gossip) -> list[str]:
     def add_label(name: str) -> str:
         if "{" not in name:
             return f"{name}{{{label}}}"
-        return re.sub(r'{(pool="\d+")', rf"{{\1,{label}", name) if '{pool="' in name else name.replace("{", f"{{{label},")
+        return (
+            re.sub(r'{(pool="\d+")', rf"{{\1,{label}", name) if '{pool="' in name else name.replace("{", f"{{{label},")
+        )
 
     return [add_label(name) for name in series(node.metrics())]
 
 
 def pools_in(text: str) -> set[tuple[int, int]]:
     """The port and the id of each pool."""
-    return {(int(port), int(id)) for id, port in re.findall(r'(?m)^gossip_pool_ready{pool="(\d+)",worker="(\d+)"', text)}
+    return {
+        (int(port), int(id)) for id, port in re.findall(r'(?m)^gossip_pool_ready{pool="(\d+)",worker="(\d+)"', text)
+    }
 
 
 def test_every_pool_of_every_worker_returns_all_series(worker: StartWorker) -> None:
@@ -87,7 +91,9 @@ def test_a_node_that_is_no_worker_reports_only_shared_pools(worker: StartWorker)
     with gossip.Gossip(gossip.Config(name="tool", bind_addr=node.address[0], bind_port=0)) as tool:
         tool.register_pool(gossip.PoolConfig.lan(3))
         for id, pool in node.pools.items():
-            tool.register_pool(gossip.PoolConfig.lan(id, label=pool.config.label)).join([node.address], timeout=DEADLINE)
+            tool.register_pool(gossip.PoolConfig.lan(id, label=pool.config.label)).join(
+                [node.address], timeout=DEADLINE
+            )
             pool.wait_for(2, timeout=DEADLINE)
 
         text = node.pools[1].all_metrics(timeout=DEADLINE)

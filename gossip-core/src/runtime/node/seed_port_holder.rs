@@ -15,6 +15,7 @@ use crate::net::seed_role::UnknownHolder;
 use crate::pool::core::Task;
 use crate::runtime::error::Error;
 use crate::runtime::node::pool::{PoolInner, Pools};
+use crate::runtime::node::worker::other_port;
 
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::net::seed_port";
@@ -41,11 +42,11 @@ pub(super) async fn keep_checking(mut holder: Holder, pools: Weak<Pools>) {
                 continue;
             }
             let Some(UnknownHolder { addr, protocol, .. }) = *holder.borrow() else { break };
-            warn!(
-                target: LOG, %addr, protocol,
-                hint = "clients and other hosts cannot reach this worker there; stop that program, which `ss -tuapn` shows, or give all hosts another bind_port, as with GOSSIP_BIND=:8946",
-                "the seed port is in use by another program"
+            let port = other_port(addr.port());
+            let hint = format!(
+                "clients and other hosts cannot reach this worker there; stop that program, which `ss -tuapn` shows, or give all hosts another bind_port, as with GOSSIP_BIND=:{port}"
             );
+            warn!(target: LOG, %addr, protocol, hint, "the seed port is in use by another program");
             is_gone(&mut holder).await;
         }
     }

@@ -62,7 +62,7 @@ pub(crate) fn other_application(addr: SocketAddr) -> NetError {
 }
 
 /// A `bind_port` whose default `worker_ports` are far from the port `in_use`.
-fn other_port(in_use: u16) -> u16 {
+pub(super) fn other_port(in_use: u16) -> u16 {
     if (8000..10_000).contains(&in_use) { 10_946 } else { 8946 }
 }
 

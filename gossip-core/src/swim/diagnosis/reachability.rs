@@ -53,8 +53,8 @@ impl Swim {
             return;
         }
         let silence = record.history.as_ref().and_then(|history| history.silence.as_ref());
-        if silence.is_some_and(|silence| matches!(silence.end, ProbeEnd::Relayed(_))) {
-            observations.of(node).responded = Some(now);
+        if let Some(relayed) = silence.filter(|silence| matches!(silence.end, ProbeEnd::Relayed(_))) {
+            observations.on_relayed_answer(relayed.ended, node);
         }
         observations.on_failure(now, node, FAILED_CONNECTIONS_TO_WARN);
     }
@@ -78,12 +78,13 @@ impl Swim {
     }
 
     fn doubtful_nodes(&self, now: Time) -> impl Iterator<Item = &Observed> {
-        let is_doubtful = |node: &UnreachableNode| match self.roster.get(node.name.as_bytes()) {
-            Some(record) if record.state.is_live() => {
-                is_unheard(record) && record.node.addr.socket_addr() == node.advertised
+        let is_doubtful = |observed: &Observed| match self.roster.get(observed.node.name.as_bytes()) {
+            Some(record) if record.state == State::Alive => {
+                is_unheard(record) && record.node.addr.socket_addr() == observed.node.advertised
             }
-            record => record.is_none_or(|record| record.state != State::Left),
+            // A member that is suspect or gone is explained otherwise, unless it has responded since.
+            record => record.is_none_or(|record| observed.responded > Some(record.since)),
         };
-        self.alarms.observations.nodes.iter().filter(move |it| it.is_running(now) && is_doubtful(&it.node))
+        self.alarms.observations.nodes.iter().filter(move |it| it.is_running(now) && is_doubtful(it))
     }
 }

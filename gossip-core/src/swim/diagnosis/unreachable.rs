@@ -48,7 +48,7 @@ impl UnreachableNode {
                 "open that port for TCP and UDP, and for workers all worker_ports; if the port is translated, set advertise_port on that node"
             }
             Some(_) => {
-                "set advertise_addr (GOSSIP_ADVERTISE) on that node to an address that all members can reach"
+                "set advertise_addr (GOSSIP_ADVERTISE) on that node to an address that all members can reach; if the address is right, open that port, and for workers all worker_ports"
             }
             None => {
                 "set advertise_addr (GOSSIP_ADVERTISE) on that node to an address that all members can reach, or check the routes and firewalls between the two"
@@ -125,7 +125,9 @@ impl Observations {
     pub(super) fn on_failure(&mut self, now: Time, node: &Node, failures_to_warn: u32) {
         let Some(observed) = self.position(node).map(|position| &mut self.nodes[position]) else { return };
         observed.has_failed = true;
-        if observed.responded <= observed.counted || !observed.is_running(now) {
+        // In a large pool, minutes pass between two probes of a member.
+        let is_recent = observed.is_relayed || observed.is_running(now);
+        if observed.responded <= observed.counted || !is_recent {
             return;
         }
         observed.counted = Some(now);
@@ -148,10 +150,10 @@ impl Observations {
         }
     }
 
-    /// A pending member has answered another member.
-    pub(in crate::swim) fn on_relayed_answer(&mut self, now: Time, node: &Node) {
+    /// A node has answered another member.
+    pub(in crate::swim) fn on_relayed_answer(&mut self, at: Time, node: &Node) {
         let observed = self.of(node);
-        (observed.responded, observed.is_relayed) = (Some(now), true);
+        (observed.responded, observed.is_relayed) = (observed.responded.max(Some(at)), true);
     }
 
     /// The node at `addr` has become a member.

@@ -35,8 +35,7 @@ pub(super) struct AdvertisedCheck {
     target: SocketAddr,
     /// The advertised address, and perhaps the peer's own port at the target's IP address.
     attempts: Vec<Attempt>,
-    /// This node holds the seed port itself.
-    is_this_node: bool,
+    excuse: Option<&'static str>,
     begun: Time,
     next_ping: Time,
     ends: Time,
@@ -57,6 +56,39 @@ struct Attempt {
 pub(super) struct TargetPath {
     pub(super) round_trip: Duration,
     pub(super) has_all_acks: bool,
+}
+
+/// Why a failure to reach `node` would say nothing about its pool.
+fn excuse_for(context: &Context, node: &Node) -> Option<&'static str> {
+    let swim = &context.swim;
+    let has_met_others = swim.roster().len() > 1 || swim.pending_reported() > 0;
+    if node.name == *swim.name() {
+        Some("a host behind NAT may not reach its own address")
+    } else if has_met_others || context.is_worker() || !context.config.seeds.is_empty() {
+        None
+    } else {
+        // Such a node may run outside of the members' network, as the one of `gossip doctor --as` often does.
+        Some(
+            "if members cannot reach it either, check its advertise_addr (GOSSIP_ADVERTISE) and its firewall",
+        )
+    }
+}
+
+fn excused(check: Check, excuse: Option<&str>) -> Check {
+    match excuse.filter(|_| check.result == Failed) {
+        Some(excuse) => Check { result: Unknown, detail: format!("{}; {excuse}", check.detail), ..check },
+        None => check,
+    }
+}
+
+/// The result for a node that advertises an address outside of `cidrs_allowed`, which is never contacted.
+pub(super) fn check_not_allowed(context: &Context, node: &Node) -> (Check, Finding) {
+    let detail = format!(
+        "{} advertises {}, which is outside cidrs_allowed; set its advertise_addr (GOSSIP_ADVERTISE) if that is wrong",
+        Line(&node.name),
+        node.addr
+    );
+    (excused(check(CheckKind::Address, Failed, detail), excuse_for(context, node)), Finding::NotAllowed)
 }
 
 impl Attempt {
@@ -104,8 +136,9 @@ impl AdvertisedCheck {
     ) -> Self {
         let advertised = node.addr.socket_addr();
         let own_port = SocketAddr::new(target.ip(), advertised.port());
-        let tries_own_port = may_be_worker && own_port != advertised && own_port != target;
-        let is_this_node = node.name == *context.swim.name();
+        let excuse = excuse_for(context, &node);
+        let tries_own_port =
+            may_be_worker && excuse.is_none() && own_port != advertised && own_port != target;
         let mut attempts = Vec::new();
         for addr in [advertised].into_iter().chain(tries_own_port.then_some(own_port)) {
             let opening = Opening::Ping { seq: context.swim.fresh_seq(), node: node.name.clone() };
@@ -113,7 +146,7 @@ impl AdvertisedCheck {
             attempts.push(Attempt { addr, exchange, tcp: None, pings: Vec::new(), is_unsent: false });
         }
         let now = context.now();
-        Self { node, target, attempts, is_this_node, begun: now, next_ping: now, ends }
+        Self { node, target, attempts, excuse, begun: now, next_ping: now, ends }
     }
 
     pub(super) fn addrs(&self) -> impl Iterator<Item = SocketAddr> {
@@ -177,15 +210,7 @@ impl AdvertisedCheck {
         let has_waited = self.ends.since(self.begun) >= needed;
         let judge = |kind, attempt: &Attempt, subject: String| {
             let (result, what) = attempt.result(has_waited, path);
-            let check = if result == Failed && self.is_this_node {
-                check(
-                    kind,
-                    Unknown,
-                    format!("{subject} {what}; a host behind NAT may not reach its own address"),
-                )
-            } else {
-                check(kind, result, format!("{subject} {what}"))
-            };
+            let check = excused(check(kind, result, format!("{subject} {what}")), self.excuse);
             Check { took: attempt.rtt(), ..check }
         };
         let subject = format!("{} advertises {}, which", Line(&self.node.name), advertised.addr);

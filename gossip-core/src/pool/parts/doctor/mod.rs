@@ -53,7 +53,7 @@ use crate::swim::roster::Record;
 use crate::wire::error::Refused;
 use crate::wire::layers::Wire;
 use crate::wire::push_pull::RemoteState;
-use advertised::{AdvertisedCheck, TargetPath};
+use advertised::{AdvertisedCheck, TargetPath, check_not_allowed};
 use calls::Report;
 use findings::{Ask, Facts, Helper, Listed, Pinged, Try};
 use segments::SegmentCheck;
@@ -396,7 +396,7 @@ impl Doctor {
         run.stop(context);
         let DoctorRun { task, target, member, begun, segments, advertised, mut facts, .. } = *run;
         let path = TargetPath { round_trip: facts.round_trip(), has_all_acks: facts.has_all_acks() };
-        facts.advertised = advertised.map(|check| check.checks(context, path)).unwrap_or_default();
+        facts.advertised.extend(advertised.iter().flat_map(|check| check.checks(context, path)));
         facts.is_advertised |= is_advertised(context, target.addr);
         facts.segments = segments.iter().map(|check| check.result(now, facts.round_trip())).collect();
         let known = member.as_ref().and_then(|member| context.swim.explain(now, member.name().as_bytes()));
@@ -465,12 +465,16 @@ impl DoctorRun {
     fn check_advertised(&mut self, context: &mut Context, state: &RemoteState) {
         let Some(record) = state.sender().filter(|_| self.advertised.is_none()) else { return };
         let Some(sender) = context.described_member(&record) else { return };
-        let is_allowed = context.swim.allows(sender.addr().ip().into());
-        if sender.addr() != self.target.addr && sender.state.is_live() && is_allowed {
+        if sender.addr() == self.target.addr || !sender.state.is_live() {
+            return;
+        }
+        if context.swim.allows(sender.addr().ip().into()) {
             let ends = self.ends.min(context.now() + self.udp_ends.since(self.begun));
             let may_be_worker = record.boot_id != 0;
             self.advertised =
                 Some(AdvertisedCheck::begin(context, sender.node, self.target.addr, may_be_worker, ends));
+        } else if self.facts.is_allowed {
+            self.facts.advertised = vec![check_not_allowed(context, &sender.node)];
         }
     }
 
