@@ -6,6 +6,7 @@ import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from typing import Any
 
 import gossip
 import pytest
@@ -25,7 +26,7 @@ def worker(host: Host) -> Iterator[StartWorker]:
     """Starts a worker in this process, which also has the pools with these ids."""
     with ExitStack() as stack:
 
-        def start(*further: int, **settings: int) -> gossip.Gossip:
+        def start(*further: int, **settings: Any) -> gossip.Gossip:
             config, shop = gossip.connect_config("shop", **settings)
             node = stack.enter_context(gossip.Gossip(config))
             for pool in (shop, *map(shop.further_pool, further)):

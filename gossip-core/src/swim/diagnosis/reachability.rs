@@ -26,8 +26,8 @@ impl Swim {
         if node.addr.socket_addr() == peer {
             observations.forget(node.name.as_bytes());
         } else if !is_member && node.name != self.name {
-            let observed = observations.of(node);
-            (observed.node.seen_at, observed.responded) = (Some(peer.ip().to_canonical()), Some(now));
+            let seen_at = Some(peer.ip().to_canonical());
+            observations.update(node, |it| (it.node.seen_at, it.responded) = (seen_at, Some(now)));
         }
     }
 
@@ -45,7 +45,7 @@ impl Swim {
         let observations = &mut self.alarms.observations;
         let Some(record) = self.roster.get(node.name.as_bytes()).filter(|it| it.state.is_live()) else {
             if is_pending {
-                observations.of(node).has_failed = true;
+                observations.update(node, |it| it.has_failed = true);
             }
             return;
         };

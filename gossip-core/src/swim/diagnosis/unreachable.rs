@@ -87,6 +87,10 @@ pub(super) struct Observed {
 }
 
 impl Observed {
+    fn is_about(&self, node: &Node) -> bool {
+        self.node.advertised == node.addr.socket_addr() && self.node.name == node.name
+    }
+
     pub(super) fn is_running(&self, now: Time) -> bool {
         let counts = if self.failures > 1 { REPEATED_RESPONSE_COUNTS } else { RESPONSE_COUNTS };
         self.responded.is_some_and(|at| now < at + counts)
@@ -94,36 +98,31 @@ impl Observed {
 }
 
 impl Observations {
-    fn position(&self, node: &Node) -> Option<usize> {
-        let addr = node.addr.socket_addr();
-        self.nodes.iter().position(|it| it.node.advertised == addr && it.node.name == node.name)
-    }
-
-    pub(super) fn of(&mut self, node: &Node) -> &mut Observed {
-        let position = self.position(node).unwrap_or_else(|| self.add(node));
-        &mut self.nodes[position]
-    }
-
-    fn add(&mut self, node: &Node) -> usize {
+    /// Changes what is known about `node`, which is observed from now on.
+    pub(super) fn update(&mut self, node: &Node, change: impl FnOnce(&mut Observed)) {
+        if let Some(observed) = self.nodes.iter_mut().find(|it| it.is_about(node)) {
+            return change(observed);
+        }
         let oldest = self.nodes.iter().enumerate().min_by_key(|(_, it)| it.responded);
         if let Some((position, _)) = oldest.filter(|_| self.nodes.len() >= OBSERVED_MAX) {
             self.nodes.remove(position);
         }
         let node =
             UnreachableNode { name: node.name.clone(), advertised: node.addr.socket_addr(), seen_at: None };
-        self.nodes.push(Observed {
+        let mut observed = Observed {
             node,
             responded: None,
             is_relayed: false,
             has_failed: false,
             failures: 0,
             counted: None,
-        });
-        self.nodes.len() - 1
+        };
+        change(&mut observed);
+        self.nodes.push(observed);
     }
 
     pub(super) fn on_failure(&mut self, now: Time, node: &Node, failures_to_warn: u32) {
-        let Some(observed) = self.position(node).map(|position| &mut self.nodes[position]) else { return };
+        let Some(observed) = self.nodes.iter_mut().find(|it| it.is_about(node)) else { return };
         observed.has_failed = true;
         // In a large pool, minutes pass between two probes of a member.
         let is_recent = observed.is_relayed || observed.is_running(now);
@@ -152,8 +151,7 @@ impl Observations {
 
     /// A node has answered another member.
     pub(in crate::swim) fn on_relayed_answer(&mut self, at: Time, node: &Node) {
-        let observed = self.of(node);
-        (observed.responded, observed.is_relayed) = (observed.responded.max(Some(at)), true);
+        self.update(node, |it| (it.responded, it.is_relayed) = (it.responded.max(Some(at)), true));
     }
 
     /// The node at `addr` has become a member.
