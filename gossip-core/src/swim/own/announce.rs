@@ -57,6 +57,15 @@ impl Swim {
         }
     }
 
+    /// Adds [`feature::COMMAND`] to this node's announcements.
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(crate) fn announce_as_command(&mut self, now: Time) {
+        self.own.is_command = true;
+        if let Some(record) = self.local() {
+            self.announce_node(now, &Arc::clone(&record.node), None);
+        }
+    }
+
     fn announce_node(&mut self, now: Time, node: &Node, waiter: Option<TaskId>) {
         self.own.incarnation = self.own.incarnation.saturating_add(1);
         let topics = self.own.topics.clone();
@@ -64,6 +73,9 @@ impl Swim {
         // Older nodes read any bit as `RELAY`, so a node that doesn't relay sets none.
         if features != 0 && topics.is_some() {
             features |= feature::TOPICS;
+        }
+        if features != 0 && self.own.is_command {
+            features |= feature::COMMAND;
         }
         let topics = topics.as_ref().and_then(|topics| topics.as_blob());
         let alive = Alive { topics, ..alive_of(node, self.own.incarnation, features, self.boot_id) };

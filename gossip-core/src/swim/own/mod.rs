@@ -17,6 +17,7 @@ pub(super) struct Presence {
     /// The highest incarnation this node has given itself.
     incarnation: u32,
     topics: Option<Arc<TopicList>>,
+    is_command: bool,
     stage: LeaveStage,
     /// The number of the latest pings to unknown nodes. They share it, so that a flood can't fill the table of pings.
     greeting: u32,
