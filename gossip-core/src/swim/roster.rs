@@ -91,6 +91,11 @@ impl Record {
         self.features & feature::MAP != 0
     }
 
+    /// Whether it is known to be a command with `--app`.
+    pub(crate) fn is_command(&self) -> bool {
+        self.features & feature::COMMAND != 0
+    }
+
     /// Its boot id, or the last one known while Go nodes pass on its announcement without one.
     pub fn last_boot_id(&self) -> u64 {
         self.boot_ids().last()

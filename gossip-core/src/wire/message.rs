@@ -171,6 +171,8 @@ pub mod feature {
     pub const BROADCAST_SYNC: u8 = 4;
     /// The node's own announcement has the key `Topics`.
     pub const TOPICS: u8 = 8;
+    /// The node is a command with `--app`, which has the settings of a worker, but doesn't run the application.
+    pub(crate) const COMMAND: u8 = 16;
     /// Only in the dead record of a lost host's worker: its crash has been proved.
     pub(crate) const CRASHED: u8 = 64;
 }

@@ -20,6 +20,8 @@ pub(crate) struct Worker {
     pub(crate) neighbours: Vec<SocketAddr>,
     /// This isn't the worker's first pool, so other processes of the application may lack it.
     pub(crate) is_further_pool: bool,
+    /// This is a command with `--app`. It doesn't count where missing hosts and lost members are judged.
+    pub(crate) is_command: bool,
 }
 
 impl Context {
@@ -29,6 +31,10 @@ impl Context {
 
     pub(crate) fn is_further_pool(&self) -> bool {
         self.worker.as_ref().is_some_and(|worker| worker.is_further_pool)
+    }
+
+    pub(crate) fn is_command(&self) -> bool {
+        self.worker.as_ref().is_some_and(|worker| worker.is_command)
     }
 
     pub(crate) fn neighbours(&self) -> &[SocketAddr] {

@@ -238,7 +238,7 @@ impl PoolCore {
                 self.machine.members().filter(|member| member.state.is_live()).collect();
             members.sort_unstable_by(|one, other| one.name().cmp(other.name()));
             events.extend(members.into_iter().map(Notice::Joined));
-            if self.machine.stats().isolated > 0 {
+            if self.machine.was_cut_off() {
                 events.push(Notice::Isolated);
             }
         }

@@ -213,6 +213,14 @@ impl Facts {
         self.join == Join::Settled && self.has_minimums_and_name()
     }
 
+    pub(super) fn lacks_only_own_join(&self) -> bool {
+        !self.is_worker
+            && self.join == Join::None
+            && self.has_peers
+            && self.has_minimums_and_name()
+            && self.has_map()
+    }
+
     fn has_map(&self) -> bool {
         matches!(self.map, MapProgress::Unused | MapProgress::Loaded)
     }

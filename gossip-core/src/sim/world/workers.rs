@@ -24,14 +24,25 @@ impl World {
     /// Starts `count` workers at `ip`, on the lowest free ports from 7947. One worker there also answers on port 7946. All
     /// bind their ports before any looks for its neighbours. To replace a worker, spawn another instead of restarting it.
     pub fn spawn_workers(&mut self, ip: IpAddr, count: usize, config: &PoolConfig) -> Vec<HostId> {
-        self.spawn_workers_as(ip, ip, count, config)
+        self.spawn_workers_as(ip, ip, count, config, false)
+    }
+
+    /// Starts a worker that doesn't make its host count as present, as a command with `--app` does.
+    pub fn spawn_command(&mut self, ip: IpAddr, config: &PoolConfig) -> HostId {
+        self.spawn_workers_as(ip, ip, 1, config, true)[0]
+    }
+
+    /// Makes `name` resolve to the seed ports of these hosts, whether workers run there or not.
+    pub fn set_host_records(&mut self, name: &str, hosts: &[IpAddr]) {
+        let addrs = hosts.iter().map(|&ip| SocketAddr::new(ip, SEED_PORT)).collect();
+        self.fabric.dns.insert(name.to_owned(), addrs);
     }
 
     /// Starts workers before their host has a network. Each advertises loopback until [`give_address`](Self::give_address).
     /// The scenario has to keep the other hosts away from them meanwhile.
     pub fn spawn_early_workers(&mut self, ip: Ipv4Addr, count: usize, config: &PoolConfig) -> Vec<HostId> {
         let [_, net, high, low] = ip.octets();
-        self.spawn_workers_as(ip.into(), [127, net, high, low].into(), count, config)
+        self.spawn_workers_as(ip.into(), [127, net, high, low].into(), count, config, false)
     }
 
     /// An early worker notices the address of its host, and moves there. It still responds on loopback.
@@ -52,6 +63,7 @@ impl World {
         advertised: IpAddr,
         count: usize,
         config: &PoolConfig,
+        is_command: bool,
     ) -> Vec<HostId> {
         let pool = self.checked(config);
         let mut bound: Vec<_> = self.hosts_at(ip).filter(|host| host.is_up()).map(Host::addr).collect();
@@ -80,6 +92,7 @@ impl World {
                 opens_seed_port: true,
                 neighbours,
                 is_further_pool: false,
+                is_command,
             });
             host.worker_host = Some(ip);
             host.identity.addr = addr.into();

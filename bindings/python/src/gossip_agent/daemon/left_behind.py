@@ -28,7 +28,8 @@ class LeftBehind:
         for pool, report in reports:
             hosts, lost = absent(pool)
             skipped.update(report.by_hand, report.lost, (member.name for member in lost))
-            missing.update(hosts)
+            # A command names its own host if no worker runs there, but it has saved the key in that host's file.
+            missing.update(host for host in hosts if host != pool.local_node.address[0] or not pool.config.key_file)
             unresolved = max(unresolved, pool.stats().counters["seeds_unresolved"])
         return cls(sorted(skipped), sorted(missing), unresolved)
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-use super::workers::lost_hosts;
+use super::workers::{is_command, lost_hosts, residents};
 use super::{HostCount, Rejoin};
 use crate::base::addr::Target;
 use crate::base::name::NodeName;
@@ -11,6 +11,7 @@ use crate::base::time::Time;
 use crate::pool::context::{Context, Neighbourhood};
 use crate::pool::exchange::ExchangeError;
 use crate::pool::exchange::own_state::Known;
+use crate::swim::node::Member;
 use crate::wire::push_pull::RemoteState;
 
 impl Rejoin {
@@ -100,6 +101,19 @@ impl Rejoin {
 
     pub(crate) fn missing_hosts(&self, context: &Context) -> BTreeSet<IpAddr> {
         lost_hosts::missing(context, &self.seeds)
+    }
+
+    pub(crate) fn misses_other_hosts(&self, context: &Context) -> bool {
+        !lost_hosts::missing_elsewhere(context, &self.seeds).is_empty()
+    }
+
+    /// Whether this was the last worker on a host that the seeds didn't list at the last lookup. They may do so by now.
+    pub(super) fn has_emptied_unlisted_host(&self, context: &Context, member: &Member) -> bool {
+        let host = member.addr().ip();
+        context.may_be_worker(member.addr().port())
+            && !self.seeds.has_host(host)
+            && !is_command(context, member.name())
+            && residents(context).all(|record| record.node.addr.socket_addr().ip() != host)
     }
 
     pub(crate) fn warn_of_missing_hosts(&self, context: &Context) {

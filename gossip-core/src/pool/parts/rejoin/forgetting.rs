@@ -43,6 +43,8 @@ impl Rejoin {
     /// A node is reported to have left, or has been forgotten. If it is a lost member, this node stops reconnecting to
     /// it and passes the message on.
     pub(crate) fn on_leave_message(&mut self, context: &mut Context, name: &[u8], incarnation: u32) {
+        // A node that is alone may have nobody left to miss.
+        self.must_advance |= !context.swim.has_peers() && !self.lost.is_empty();
         self.workers.dead.on_forgotten(name);
         self.reported.retain(|member| member.name().as_bytes() != name || member.incarnation > incarnation);
         self.lost.on_leave_message(context, name, incarnation);
@@ -58,6 +60,7 @@ impl Rejoin {
             self.lost.forget_when_gone(context, name, dead.incarnation);
             return true;
         }
+        self.wake();
         let known = self.lost.forget(context, name.as_bytes());
         let place = self.reported.iter().position(|member| member.name() == name);
         let reported = place.map(|place| self.reported.remove(place).incarnation);

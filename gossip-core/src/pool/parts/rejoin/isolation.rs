@@ -1,4 +1,7 @@
-//! The events `Isolated` and `Healed`.
+//! The events `Isolated` and `Healed`, and the gauge.
+//!
+//! Only another member ends an isolation. The gauge also returns to 0 when there is no longer anybody to reach, as after
+//! a service has shrunk to one replica.
 
 use std::time::Duration;
 
@@ -19,6 +22,8 @@ const SETTLE_MAX: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Isolation {
     phase: Phase,
+    /// When the node was last alone, it had a seed or a lost member that it should have reached.
+    misses_others: bool,
     /// The member that went last has left, and didn't fail.
     has_last_left: bool,
     /// The number of lost members that have returned since the last event.
@@ -40,6 +45,10 @@ enum Phase {
 
 impl Isolation {
     pub(super) fn deserves_alert(&self) -> bool {
+        matches!(self.phase, Phase::Isolated | Phase::LeftAlone) && self.misses_others
+    }
+
+    pub(super) fn was_cut_off(&self) -> bool {
         self.phase == Phase::Isolated
     }
 
@@ -69,18 +78,18 @@ impl Isolation {
         &mut self,
         context: &mut Context,
         has_seeds: bool,
+        misses_seeds: bool,
         deaths: impl Iterator<Item = Death>,
     ) {
-        if self.phase != Phase::Normal {
-            return;
-        }
         let mut deaths: Vec<_> = deaths.collect();
-        if deaths.is_empty() && !has_seeds {
-            return;
-        }
+        let is_news = self.phase == Phase::Normal && (has_seeds || !deaths.is_empty());
         // An earlier crash doesn't turn a clean stop of the other members into a failure.
         deaths.retain(|death| *death != Death::Crash || !self.has_last_left);
         let lost = deaths.len();
+        self.misses_others = misses_seeds || lost > 0;
+        if !is_news {
+            return;
+        }
         self.phase = if lost == 0 && !has_seeds { Phase::LeftAlone } else { Phase::Isolated };
         let seeds = context.config.seeds.len();
         // A node without lost members is probably the first to start. Its seeds have their own warning.

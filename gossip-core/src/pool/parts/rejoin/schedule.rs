@@ -1,5 +1,6 @@
 //! Which addresses are wanted, and when each is tried.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -66,11 +67,17 @@ impl Rejoin {
         let urgency = self.urgency(context);
         let due = self.seeds.table.values().filter(|seed| self.due(context, &urgency, seed) <= now);
         let due: Vec<_> = due.map(|seed| seed.target.addr).collect();
+        let missing = if due.is_empty() { BTreeSet::new() } else { self.missing_hosts(context) };
         for addr in due {
             let Some(seed) = self.seeds.table.get_mut(&addr) else { continue };
             seed.backoff.on_attempt(now);
-            let is_shared = seed.origin == SeedOrigin::Configured && !urgency.is_starting;
+            // Only its own attempt shows a worker that a missing host has left the seeds, or responds under another address.
+            let unchecked = now.since(seed.own_attempt.max(seed.backoff.since));
+            let needs_check =
+                missing.contains(&addr.ip()) && unchecked >= context.config.reconnect_interval * 3 / 4;
+            let is_shared = seed.origin == SeedOrigin::Configured && !urgency.is_starting && !needs_check;
             if !is_shared || self.rng.chance(SHARERS / context.swim.live() as f64) {
+                seed.own_attempt = now;
                 self.queue.insert(self.rng.below(self.queue.len() + 1), addr);
             }
         }
@@ -78,7 +85,7 @@ impl Rejoin {
         let is_stale = !self.queue.is_empty() && now >= self.fresh_until;
         if self.lookup_wait.is_none() && (is_stale || self.lookup_due(context, &urgency) <= now) {
             self.lookups.on_attempt(now);
-            self.lookup_wait = Some(now + FIRST_WAIT);
+            (self.lookup_wait, self.doubts_lookup) = (Some(now + FIRST_WAIT), false);
             context.act(Action::Resolve);
         }
         if self.round_due() <= now {
@@ -222,6 +229,8 @@ impl Rejoin {
             Time::FAR
         } else if context.config.seeds.iter().all(is_literal) {
             self.lookups.due(Duration::ZERO)
+        } else if self.doubts_lookup && !context.config.reconnect_interval.is_zero() {
+            self.fresh_until
         } else if urgency.is_alone || urgency.is_starting || self.seeds.has_unresolved() {
             self.lookups.due(urgency.longest)
         } else if self.workers.host_warnings.due() != Time::FAR {

@@ -3,11 +3,14 @@
 //! A worker never returns under its name, so it would count as lost for a day. A silent host stays lost, because it may
 //! be behind a network partition. So does a seed host without workers; see [`lost_hosts`](super::lost_hosts). Neither does once
 //! it has left the seeds.
+//!
+//! A command with `--app` says nothing about the workers of its host, and is forgotten however it has died.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::{is_command, residents};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
@@ -46,6 +49,8 @@ enum HostRole {
     Seed,
     /// The worker stays lost because its host is.
     LostSeed,
+    /// This is a command, so its host doesn't matter.
+    Irrelevant,
 }
 
 impl DeadWorker {
@@ -67,6 +72,13 @@ impl DeadWorker {
 
 impl DeadWorkers {
     pub(crate) fn on_gone(&mut self, context: &Context, seeds: &Seeds, member: &Member) {
+        if context.is_worker() && is_command(context, member.name()) {
+            if member.state == State::Dead {
+                let dead = DeadWorker::new(context, seeds, member.clone(), Some(end_of_grace(context)));
+                self.dead.insert(member.name().clone(), DeadWorker { role: HostRole::Irrelevant, ..dead });
+            }
+            return;
+        }
         if member.state == State::Left && context.may_be_worker(member.addr().port()) {
             for dead in self.dead.values_mut().filter(|dead| dead.host() == member.addr().ip()) {
                 dead.is_outlived = true;
@@ -76,8 +88,8 @@ impl DeadWorkers {
             return;
         }
         let has_crashed = death_of(context, member.name()) == Some(Death::Crash);
-        let forget_at =
-            (has_crashed || context.is_own_host(member.addr().ip())).then(|| end_of_grace(context));
+        let is_beside_worker = context.is_own_host(member.addr().ip()) && !context.is_command();
+        let forget_at = (has_crashed || is_beside_worker).then(|| end_of_grace(context));
         let dead = DeadWorker::new(context, seeds, member.clone(), forget_at);
         self.dead.insert(member.name().clone(), dead);
     }
@@ -147,9 +159,9 @@ impl DeadWorkers {
                 context.swim.look_for(now, Arc::clone(&dead.member.node), true);
             }
         }
-        let alive = context.swim.roster().iter().filter(|it| it.state == State::Alive);
+        let alive = residents(context).filter(|it| it.state == State::Alive);
         let running = seeds.running_hosts(context, alive.map(|it| it.node.addr.socket_addr()));
-        for (name, dead) in &mut self.dead {
+        for (name, dead) in self.dead.iter_mut().filter(|(_, dead)| dead.role != HostRole::Irrelevant) {
             // A name server that fails doesn't show that the host has left the seeds.
             let was_seed = dead.role != HostRole::NoSeed;
             let is_seed = seeds.has_host(dead.host()) || was_seed && seeds.has_unresolved();
@@ -195,8 +207,11 @@ fn death_of(context: &Context, name: &NodeName) -> Option<Death> {
 
 /// When a member on each host has last responded.
 fn last_responses(context: &Context) -> BTreeMap<IpAddr, Time> {
-    let mut responses = BTreeMap::from([(context.own_host(), context.now())]);
-    for record in context.swim.roster().iter().filter(|record| record.state == State::Alive) {
+    let mut responses = BTreeMap::new();
+    if !context.is_command() {
+        responses.insert(context.own_host(), context.now());
+    }
+    for record in residents(context).filter(|record| record.state == State::Alive) {
         let latest = responses.entry(record.node.addr.socket_addr().ip()).or_default();
         *latest = record.last_heard().max(record.since).max(*latest);
     }

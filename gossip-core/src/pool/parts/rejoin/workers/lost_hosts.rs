@@ -4,6 +4,8 @@
 //! The response to a join lists these workers as dead, and a new worker inherits them. Otherwise a reload would end the alert.
 //!
 //! A seed host is *missing* while no member runs there, whatever the cause. That needs no history.
+//!
+//! A command with `--app` changes neither: operators run it on the very host whose workers have died.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -13,13 +15,14 @@ use std::time::Duration;
 use tracing::warn;
 
 use super::dead_workers::DeadWorkers;
+use super::{is_command, residents};
 use crate::base::compact;
 use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::pool::exchange::own_state::Known;
 use crate::pool::parts::rejoin::lost::LostMembers;
-use crate::pool::parts::rejoin::seeds::Seeds;
+use crate::pool::parts::rejoin::seeds::{Seed, SeedContact, SeedOrigin, Seeds};
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::node::State;
 use crate::wire::message::feature;
@@ -91,8 +94,10 @@ pub(crate) fn pass_on(dead: &DeadWorkers, lost: &LostMembers, known: &mut Vec<Kn
 
 /// A join of a worker that isn't ready has brought this state.
 pub(crate) fn inherit(dead: &mut DeadWorkers, context: &Context, seeds: &Seeds, state: &RemoteState) {
-    let members =
-        || state.nodes().filter_map(|record| Some((context.described_member(&record)?, record.features)));
+    let members = || {
+        let records = state.nodes().filter(|record| record.features & feature::COMMAND == 0);
+        records.filter_map(|record| Some((context.described_member(&record)?, record.features)))
+    };
     let live = members().filter(|(it, _)| it.state.is_live()).map(|(it, _)| it.addr());
     let running = seeds.running_hosts(context, live);
     for (member, features) in members().filter(|(it, _)| it.state == State::Dead) {
@@ -108,16 +113,36 @@ pub(crate) fn missing(context: &Context, seeds: &Seeds) -> BTreeSet<IpAddr> {
     if !context.is_worker() {
         return BTreeSet::new();
     }
-    let live = context.swim.roster().iter().filter(|it| it.state.is_live());
-    let running = seeds.running_hosts(context, live.map(|it| it.node.addr.socket_addr()));
-    let absent = seeds.kept(context).filter(|it| !it.is_member(context)).map(|it| it.target.addr);
+    let running = seeds.running_hosts(context, residents(context).map(|it| it.node.addr.socket_addr()));
+    let is_present = |seed: &Seed| match &seed.contact {
+        // A command takes a seed port that is free. Behind a balancer, it may also have workers beside it.
+        SeedContact::Responded(Some(name)) if is_command(context, name) => {
+            let command = context.swim.roster().last_known(name.as_bytes());
+            command.is_some_and(|it| running.contains(&it.node.addr.socket_addr().ip()))
+        }
+        _ => seed.is_member(context),
+    };
+    let others = seeds.kept(context).filter(|seed| !context.is_own_host(seed.target.addr.ip()));
+    let own = seeds.table.values().filter(|seed| {
+        context.is_command()
+            && seed.origin != SeedOrigin::Called
+            && seed.target.addr.ip() == context.own_host()
+    });
+    let absent = others.chain(own).filter(|seed| !is_present(seed)).map(|seed| seed.target.addr);
     let hosts = absent.filter(|addr| !seeds.is_fallback(context, *addr)).map(|addr| addr.ip());
-    compact::collect(hosts.filter(|ip| !running.contains(ip) && !context.is_own_host(*ip)))
+    compact::collect(hosts.filter(|ip| !running.contains(ip)))
+}
+
+/// The missing hosts that a migration leaves behind. A command saves the new key on its own host.
+pub(crate) fn missing_elsewhere(context: &Context, seeds: &Seeds) -> BTreeSet<IpAddr> {
+    let mut hosts = missing(context, seeds);
+    hosts.remove(&context.own_host());
+    hosts
 }
 
 /// A migration ends. A host that has stopped in good order, or before any member started, hasn't blocked it.
 pub(crate) fn warn_of_missing(context: &Context, seeds: &Seeds) {
-    let hosts = missing(context, seeds);
+    let hosts = missing_elsewhere(context, seeds);
     if !hosts.is_empty() || context.is_worker() && seeds.has_unresolved() {
         warn!(
             target: LOG,
