@@ -86,9 +86,14 @@ groups:
   # Each of these happens now and then in a healthy pool, so it must last for ten minutes.
   - name: gossip-network
     rules:
-      # Go's memberlist has this metric too, but not the second.
+      # Go's memberlist has these metrics too, except the last. Only successful probes lower the score, so a node that
+      # is left alone keeps it.
       - alert: GossipUnhealthy
-        expr: max without (worker) (memberlist_health_score) > 0 and ignoring (worker) gossip_pool_ready
+        expr: |
+          max without (worker) (
+            memberlist_health_score
+              unless sum without (node_state) (memberlist_node_instances{node_state=~"alive|suspect"}) == 1
+          ) > 0 and ignoring (worker) gossip_pool_ready
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -2,7 +2,8 @@
 
     python3 tests/workers/run_campaign.py target/debug                 the fixed seeds and the written plans
     python3 tests/workers/run_campaign.py target/debug --fresh 40      so many random seeds
-    python3 tests/workers/run_campaign.py target/debug 17 18           these seeds, or written plans by their names
+    python3 tests/workers/run_campaign.py target/debug --shapes 40     so many random shapes, whose alerts are checked
+    python3 tests/workers/run_campaign.py target/debug 17 shape-18     these seeds, or written plans by their names
     python3 tests/workers/run_campaign.py target/debug 17 --plan 'power_cut 2; wait 1; restart 0; wait 20'
 
 The last form replays or shrinks a plan. Each run leaves its plan and all lines of its workers in target/tests/campaign.
@@ -25,12 +26,15 @@ from campaign import plans
 from campaign.plans import Deployment
 from campaign.play import Play
 from campaign.servers import Programs
+from campaign.shapes import plans as shapes
+from campaign.shapes import play as shape_play
+from campaign.shapes.plans import Shape
 from campaign.summary import Result, figures
 from release_build import released_library
 from rig import namespaces
 from rig.compiling import compile_c, link_flags
 from rig.network import own_names
-from rig.paths import TARGET
+from rig.paths import ROOT, TARGET
 
 # Between them, they have both kinds of plan, packet loss, a large map and hosts with the last release.
 FIXED_SEEDS = [9, 26, 27, 32]
@@ -45,7 +49,9 @@ def parse() -> argparse.Namespace:
     parser.add_argument("library", type=Path, help="the folder of libgossip.so")
     parser.add_argument("names", nargs="*", help="seeds, or names of written plans")
     parser.add_argument("--fresh", type=int, default=0, help="adds so many random seeds")
-    parser.add_argument("--at-once", type=int, default=10, help="the number of runs side by side; they mostly wait")
+    parser.add_argument("--shapes", type=int, default=0, help="adds so many random shapes")
+    parser.add_argument("--package", type=Path, default=ROOT / "bindings/python/src", help="for the shapes' commands")
+    parser.add_argument("--at-once", type=int, default=14, help="the number of runs side by side; they mostly wait")
     parser.add_argument("--out", type=Path, default=TARGET / "tests/campaign")
     parser.add_argument("--log-level", type=int, default=3, help="the workers' GOSSIP_LOG_* as a number")
     parser.add_argument("--steps", type=int, help=f"the length of a random plan; {STEPS} unless the seeds are fixed")
@@ -60,18 +66,27 @@ def parse() -> argparse.Namespace:
     return parser.parse_intermixed_args()
 
 
-def choose(options: argparse.Namespace) -> list[Deployment]:
-    written = {deployment.name: deployment for deployment in plans.WRITTEN}
+def choose(options: argparse.Namespace) -> list[Deployment | Shape]:
+    written: dict[str, Deployment | Shape] = {it.name: it for it in plans.WRITTEN}
+    written |= {it.name: it for it in shapes.WRITTEN}
     first = random.randrange(1000, 1 << 31)
     names, steps = [*options.names, *map(str, range(first, first + options.fresh))], STEPS
+    names += [f"{shapes.PREFIX}{seed}" for seed in range(first, first + options.shapes)]
     if not names:
         names, steps = [*map(str, FIXED_SEEDS), *written], FIXED_STEPS
-    if unknown := [name for name in names if name not in written and not name.isdigit()]:
-        sys.exit(f"{unknown[0]} is neither a seed nor one of these plans: {', '.join(written)}")
-    chosen = [written.get(name) or plans.from_seed(int(name), options.steps or steps, options.hosts) for name in names]
+
+    def named(name: str) -> Deployment | Shape:
+        if name in written:
+            return written[name]
+        if not (seed := name.removeprefix(shapes.PREFIX)).isdigit():
+            sys.exit(f"{name} is neither a seed nor one of these plans: {', '.join(written)}")
+        if seed != name:
+            return shapes.from_seed(int(seed))
+        return plans.from_seed(int(seed), options.steps or steps, options.hosts)
+
     fields = ("plan", "workers", "min_hosts", "ballast", "released_hosts", "deletes_journals")
     changes = {field: getattr(options, field) for field in fields if getattr(options, field) is not None}
-    return [replace(deployment, **changes) for deployment in chosen]
+    return [replace(it, **{key: changes[key] for key in changes if hasattr(it, key)}) for it in map(named, names)]
 
 
 def build(options: argparse.Namespace, folder: Path, needs_release: bool) -> Programs:
@@ -80,7 +95,8 @@ def build(options: argparse.Namespace, folder: Path, needs_release: bool) -> Pro
     if needs_release:
         link_flags(folder / "released", released_library())
     worker = compile_c(Path(__file__).with_name("campaign") / "worker.c", folder / "worker", *library)
-    return Programs(worker, folder / "released", options.log_level)
+    replica = compile_c(Path(__file__).with_name("campaign") / "shapes/replica.c", folder / "replica", *library)
+    return Programs(worker, folder / "released", options.log_level, replica, options.package.resolve())
 
 
 def play_here(request: Path) -> None:
@@ -88,11 +104,12 @@ def play_here(request: Path) -> None:
     namespaces.own_processes()
     os.nice(NICENESS)
     deployment, programs = pickle.loads(request.read_bytes())
+    play = shape_play.Play if isinstance(deployment, Shape) else Play
     with namespaces.own_network(), own_names():
-        request.write_bytes(pickle.dumps(Play(deployment, programs, request.with_suffix(".log")).run()))
+        request.write_bytes(pickle.dumps(play(deployment, programs, request.with_suffix(".log")).run()))
 
 
-def play_apart(deployment: Deployment, programs: Programs, folder: Path) -> Result:
+def play_apart(deployment: Deployment | Shape, programs: Programs, folder: Path) -> Result:
     request = folder / f"{deployment.name}.pickle"
     request.with_suffix(".plan").write_text(f"{deployment}\n")
     request.write_bytes(pickle.dumps((deployment, programs)))
@@ -112,11 +129,14 @@ def main() -> int:
         return 0
     options = parse()
     deployments = choose(options)
-    if lack := namespaces.lacks() or (not shutil.which("nft") and "nft (nftables in Debian)"):
+    tools = {"nft": "nftables"} | ({"promtool": "prometheus"} if any(isinstance(it, Shape) for it in deployments) else {})
+    lacking = [f"{tool} ({package} in Debian)" for tool, package in tools.items() if not shutil.which(tool)]
+    if lack := namespaces.lacks() or " and ".join(lacking):
         print(f"SKIPPED campaign: needs {lack}")
         return 0
     folder = options.out.resolve()
-    programs = build(options, folder / "programs", any(it.is_mixed or it.released_hosts for it in deployments))
+    needs_release = any(isinstance(it, Deployment) and (it.is_mixed or it.released_hosts) for it in deployments)
+    programs = build(options, folder / "programs", needs_release)
     # The runs must end with this process.
     namespaces.own_processes()
     with ThreadPoolExecutor(options.at_once) as threads:

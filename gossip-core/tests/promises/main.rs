@@ -5,7 +5,7 @@
 //! Each seed picks a `mix` of settings, `traffic`, `episodes` and `troubles`, and leaves the others out altogether, so
 //! that rare combinations become common. A `run` plays the mix: its `programs` make the calls, and the `checks` look at
 //! each promise at the moment when it applies. `findings` decides how many seeds may fail.
-//! `scenarios` are scripted runs under the same checks. `starts` adds load balancers and workers to each seed.
+//! `scenarios` are scripted runs under the same checks. `starts` adds load balancers, workers and alerts to each seed.
 //!
 //! `campaign` runs the seeds, and lists the variables that select them.
 
@@ -51,6 +51,12 @@ fn balancers_and_workers_keep_the_promises() {
 #[ignore = "make test-release"]
 fn hosts_with_workers_keep_the_promises() {
     check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() }, starts::play_workers);
+}
+
+#[test]
+#[ignore = "make test-release"]
+fn alerts_are_true_in_every_shape() {
+    check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() }, starts::play_shapes);
 }
 
 /// In these seeds, a member hears of a worker's loopback address after the worker has moved, or the worker dies before

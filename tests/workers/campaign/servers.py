@@ -26,6 +26,9 @@ class Programs:
     # The folder of the last release's library.
     released: Path
     log_level: int
+    # For shapes: their program, and the folder of the Python package with the command.
+    replica: Path
+    package: Path
 
 
 class Worker(Process):

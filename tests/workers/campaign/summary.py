@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from .plans import Deployment
+from .shapes.plans import Shape
 from .waits import READY_WITHIN, Start
 
 # The goal for a start beside a ready worker, in seconds.
@@ -13,7 +14,7 @@ QUICK = 3
 
 @dataclass
 class Result:
-    deployment: Deployment
+    deployment: Deployment | Shape
     # The first fault of each kind.
     faults: dict[str, str]
     starts: list[Start]
@@ -21,8 +22,12 @@ class Result:
     counts: dict[str, int]
 
     @property
+    def _must_lose_a_write(self) -> bool:
+        return isinstance(self.deployment, Deployment) and self.deployment.deletes_journals
+
+    @property
     def is_right(self) -> bool:
-        if self.deployment.deletes_journals:
+        if self._must_lose_a_write:
             return "a write is lost after the last start" in self.faults
         return not self.faults
 
@@ -30,7 +35,7 @@ class Result:
         deployment = self.deployment
         verdict = "ok" if self.is_right else "FAILED"
         lines = [f"{verdict} {deployment.name}: {deployment.hosts} hosts with {deployment.workers} workers"]
-        if deployment.deletes_journals:
+        if self._must_lose_a_write:
             lines.append("its journals were deleted, so it must lose a write")
         lines += [f"{kind} {details}" for kind, details in self.faults.items()]
         return "\n    ".join(lines)

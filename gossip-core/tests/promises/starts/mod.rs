@@ -1,8 +1,10 @@
 //! Deployments in which an address isn't one process: replicas behind a load balancer, and hosts with several workers.
+//! The [`shapes`] also check the alerts.
 //!
 //! The other checks identify a process by its host, so each seed plays these in worlds of their own.
 
 mod balancer;
+mod shapes;
 mod troubled_hosts;
 mod workers;
 
@@ -17,6 +19,11 @@ use crate::table::Promise;
 pub fn play(findings: &mut Findings, is_replay: bool) {
     play_script(balancer::play, findings, is_replay);
     play_workers(findings, is_replay);
+    play_shapes(findings, is_replay);
+}
+
+pub fn play_shapes(findings: &mut Findings, is_replay: bool) {
+    play_script(shapes::play, findings, is_replay);
 }
 
 pub fn play_workers(findings: &mut Findings, is_replay: bool) {
