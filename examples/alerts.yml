@@ -13,7 +13,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} finds no worker on a seed host, or cannot resolve its name'
           description: gossip members names the host. Start its workers, or retire it.
-      # If you build your own node, and it is the first with seeds, it needs ready_timeout or a call of wait_ready.
+      # If you build your own node with seeds, and it may run alone, it needs ready_timeout or a call of wait_ready.
       #
       # A worker that isn't a member appears only in the scrapes that it answers itself, so its last value counts for three
       # minutes. The alert waits two minutes longer, because that worker may have ended.

@@ -407,6 +407,48 @@ fn only_members_whose_crash_was_proved_are_skipped_as_crashed() {
 }
 
 #[test]
+fn a_new_node_is_stopped_by_an_earlier_loss_and_can_skip_or_forget_it() {
+    for_each_seed(3, |world| {
+        let nodes = cluster(world, 4, &encrypted());
+        let killed = world.name(nodes[3]);
+        world.run_for(SECOND * 20);
+        world.kill(nodes[3]);
+        world.run_for(MINUTE * 2);
+        let new = world.spawn(1, &encrypted())[0];
+        world.join(new, nodes[0]);
+        world.run_for(SECOND * 2);
+        let usual = MigrationOptions::default;
+
+        let stopped = migrate(world, new, Migration::Key(key(2)), usual());
+        assert_eq!((stopped.reached, trouble_of(&stopped, &killed)), (None, Some(Trouble::Lost)));
+        let report = migrate(world, new, Migration::Key(key(2).without_crashed()), usual());
+        assert!(report.is_complete() && report.lost == [killed.clone()], "{report}");
+
+        world.command(new, |machine, now| machine.forget(now, &killed)).unwrap();
+        let report = migrate(world, new, Migration::Key(key(3)), usual());
+        assert!(report.is_complete() && report.lost.is_empty(), "{report}");
+    });
+}
+
+#[test]
+fn the_lost_members_of_a_node_that_is_shut_out_block_nothing() {
+    for_each_seed(3, |world| {
+        let strangers = cluster(world, 2, &encrypted());
+        world.kill(strangers[1]);
+        world.run_for(MINUTE * 2);
+        let own = world.spawn(2, &PoolConfig { keyring: ring(&[1, 2]), ..encrypted() });
+        own.iter().for_each(|&node| _ = world.join(node, strangers[0]));
+        world.run_for(SECOND * 5);
+        assert_eq!(world.machine(strangers[0]).stats().members_lost, 1);
+
+        let options = MigrationOptions { by_hand: true, ..MigrationOptions::default() };
+        let report = migrate(world, own[0], Migration::Key(key(2).never_sent()), options);
+
+        assert!(report.is_complete() && report.by_hand == [world.name(strangers[0])], "{report}");
+    });
+}
+
+#[test]
 fn every_member_can_skip_a_crashed_one_whose_address_has_vanished_with_it() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 10, &encrypted());

@@ -94,6 +94,21 @@ def test_each_fault_raises_its_own_alert_once_and_healthy_work_none(tmp_path: Pa
     assert re.findall(r"alert: (\w+)", RULES.read_text()) == list(FAULTS)
 
 
+def test_the_health_score_of_a_node_that_is_left_alone_raises_no_alert(tmp_path: Path) -> None:
+    names = series_of_two_workers()
+
+    def case(alive: int, alerts: int) -> dict[str, object]:
+        values = {"health_score": 7, "gossip_pool_ready": 1, 'node_state="alive"': alive}
+        inputs = [{"series": it, "values": f"{values[text]}x{MINUTES}"} for it in names for text in values if text in it]
+        expression = 'count(ALERTS{alertname="GossipUnhealthy",alertstate="firing"}) or vector(0)'
+        expected = {"expr": expression, "eval_time": "15m", "exp_samples": [{"labels": "{}", "value": alerts}]}
+        return {"interval": "1m", "input_series": inputs, "promql_expr_test": [expected]}
+
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [case(1, 0), case(2, 1)]}))
+
+    subprocess.run(["promtool", "test", "rules", "test.yml"], cwd=tmp_path, check=True)
+
+
 def test_the_manual_has_a_valid_configuration_and_names_only_these_alerts(tmp_path: Path) -> None:
     [configuration] = re.findall(r"(?s)```yaml\n(.*?)```", (ROOT / "docs/operations.md").read_text())
     (tmp_path / "prometheus.yml").write_text(configuration)

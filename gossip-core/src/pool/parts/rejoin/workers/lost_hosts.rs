@@ -122,14 +122,12 @@ pub(crate) fn missing(context: &Context, seeds: &Seeds) -> BTreeSet<IpAddr> {
         }
         _ => seed.is_member(context),
     };
-    let others = seeds.kept(context).filter(|seed| !context.is_own_host(seed.target.addr.ip()));
-    let own = seeds.table.values().filter(|seed| {
-        context.is_command()
-            && seed.origin != SeedOrigin::Called
-            && seed.target.addr.ip() == context.own_host()
-    });
-    let absent = others.chain(own).filter(|seed| !is_present(seed)).map(|seed| seed.target.addr);
-    let hosts = absent.filter(|addr| !seeds.is_fallback(context, *addr)).map(|addr| addr.ip());
+    let is_own = |seed: &&Seed| context.is_own_host(seed.target.addr.ip());
+    let others = seeds.kept(context).filter(|seed| !is_own(seed));
+    let own = seeds.table.values().filter(|seed| context.is_command() && seed.origin != SeedOrigin::Called);
+    let absent = others.chain(own.filter(is_own)).filter(|seed| !is_present(seed));
+    let absent = absent.filter(|seed| !seeds.is_fallback(context, seed.target.addr));
+    let hosts = absent.map(|seed| if is_own(&seed) { context.own_host() } else { seed.target.addr.ip() });
     compact::collect(hosts.filter(|ip| !running.contains(ip)))
 }
 

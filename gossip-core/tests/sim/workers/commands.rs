@@ -1,0 +1,78 @@
+//! Commands with `--app` beside a host whose workers have died.
+
+use gossip_core::{Key, Keyring, Migration, MigrationOptions, Outcome};
+
+use super::*;
+
+fn absences(world: &World, node: HostId) -> (u64, u64) {
+    let stats = world.machine(node).stats();
+    (stats.hosts_missing, stats.members_lost)
+}
+
+fn run_command(world: &mut World, host: u8, config: &PoolConfig) -> HostId {
+    let command = world.spawn_command(ip(host), config);
+    world.run_until(READY_TIMEOUT + SECOND, |world| world.is_ready(command));
+    command
+}
+
+#[test]
+fn a_command_on_the_dead_host_sees_the_loss_and_does_not_end_it() {
+    // Debian resolves a host's own name to this address.
+    for own_seed in ["10.5.0.2", "127.0.1.1"] {
+        for_each_seed(3, |world| {
+            let [a, b] = two_hosts(world, &seeded(2));
+            b.iter().for_each(|&node| world.kill(node));
+            world.run_for(SECOND * 15);
+
+            let config = PoolConfig { seeds: vec![ip(1).to_string(), own_seed.into()], ..seeded(2) };
+            let command = run_command(world, 2, &config);
+            assert_eq!(world.addr(command), world.addr(b[0]));
+            world.run_for(SECOND * 40);
+            assert_eq!([absences(world, command), absences(world, a[0])], [(1, 2); 2]);
+
+            stop(world, &[command]);
+            world.run_for(SECOND * 10);
+            assert_eq!(absences(world, a[0]), (1, 2));
+        });
+    }
+}
+
+#[test]
+fn a_command_that_dies_on_a_stopped_host_is_no_lost_member() {
+    for end in [World::kill, World::power_off] {
+        for_each_seed(3, |world| {
+            let [a, b] = two_hosts(world, &seeded(2));
+            stop(world, &b);
+            let command = run_command(world, 2, &seeded(2));
+            world.run_for(SECOND * 5);
+
+            end(world, command);
+
+            world.run_for(SECOND * 30);
+            assert_eq!(absences(world, a[0]), (1, 0));
+        });
+    }
+}
+
+#[test]
+fn a_host_that_is_cut_off_just_before_a_rotation_blocks_it_unless_it_is_skipped() {
+    for without_lost in [false, true] {
+        for_each_seed(3, |world| {
+            let config =
+                PoolConfig { keyring: Keyring::new([], Key::new(&[1; 16]).ok()).unwrap(), ..seeded(2) };
+            let [a, b] = two_hosts(world, &config);
+            let _cut = b.iter().map(|&node| world.isolate(node)).collect::<Vec<_>>();
+            let command = run_command(world, 1, &config);
+            let to = Migration::Key(Key::new(&[2; 16]).unwrap());
+            let options = MigrationOptions { without_lost, ..MigrationOptions::default() };
+
+            let task = world.task(command, |machine, now| machine.migrate(now, to, options, None));
+
+            world.run_until(SECOND * 60, |world| world.outcome(command, task).is_some());
+            let Some(Outcome::Migrated(report)) = world.outcome(command, task) else { panic!("no report") };
+            let counts = (report.lost.len(), report.missing.len());
+            assert_eq!(counts, if without_lost { (2, 0) } else { (0, 2) }, "{report}");
+            assert_eq!(world.machine(a[0]).keyring() == &config.keyring, !without_lost);
+        });
+    }
+}
