@@ -28,13 +28,27 @@ fn a_command_on_the_dead_host_sees_the_loss_and_does_not_end_it() {
             let command = run_command(world, 2, &config);
             assert_eq!(world.addr(command), world.addr(b[0]));
             world.run_for(SECOND * 40);
-            assert_eq!([absences(world, command), absences(world, a[0])], [(1, 2); 2]);
+            assert_eq!((absences(world, command).0, absences(world, a[0])), (1, (1, 2)));
 
             stop(world, &[command]);
             world.run_for(SECOND * 10);
             assert_eq!(absences(world, a[0]), (1, 2));
         });
     }
+}
+
+#[test]
+fn a_command_that_lacks_a_seed_does_not_make_the_workers_forget_that_host() {
+    for_each_seed(3, |world| {
+        let [a, b] = two_hosts(world, &seeded(2));
+        run_command(world, 9, &seeded(1));
+        world.run_for(SECOND * 5);
+
+        b.iter().for_each(|&node| world.kill(node));
+
+        world.run_for(SECOND * 30);
+        assert_eq!(absences(world, a[0]), (1, 2));
+    });
 }
 
 #[test]

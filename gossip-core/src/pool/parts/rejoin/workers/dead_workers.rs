@@ -179,7 +179,9 @@ impl DeadWorkers {
             |dead: &DeadWorker| dead.forget_at.is_some_and(|at| at <= now) && !(dead.is_kept() && is_ready);
         for (name, dead) in self.dead.extract_if(.., |_, dead| is_due(dead)) {
             let death = lost.death_of(&name).unwrap_or_default();
-            if dead.is_kept() || dead.is_inherited && death_of(context, &name).is_none() {
+            let is_hearsay = dead.is_inherited && death_of(context, &name).is_none();
+            // A command may have other seeds, so it leaves the decision to the workers.
+            if dead.is_kept() || is_hearsay || context.is_command() {
                 lost.remove(&name);
             } else {
                 lost.forget(context, name.as_bytes());
