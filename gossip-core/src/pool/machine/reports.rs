@@ -10,7 +10,8 @@ use bytes::Bytes;
 use crate::base::compact;
 use crate::base::small_map::SmallMap;
 use crate::pool::api::report_format::{ReportKind, decode_lost, encode_lost};
-use crate::pool::api::request::{Callee, RequestToAll};
+use crate::pool::api::request::{Callee, RequestEnd, RequestError, RequestToAll};
+use crate::pool::exchange::Refusal;
 use crate::pool::machine::Machine;
 use crate::pool::parts::links::{AskedReport, LinkAction};
 use crate::swim::roster::Record;
@@ -67,11 +68,22 @@ impl Machine {
         let LinkAction::AllReplied(task, ends) = action else { return false };
         let Some(place) = self.rejoin.report_requests.iter().position(|it| it == task) else { return false };
         self.rejoin.report_requests.swap_remove(place);
+        // An older version can't answer, however often it is asked.
+        let is_final = |end: &RequestEnd| match &end.result {
+            Err(RequestError::NotTaken(why)) => matches!(why, Refusal::NoLinks | Refusal::UnknownTopic),
+            result => result.is_ok(),
+        };
+        if !ends.iter().any(is_final) {
+            self.coordinator.iter_mut().for_each(|coordinator| coordinator.on_inquiry_failed(*task));
+            return true;
+        }
         let replies = ends.iter().filter_map(|end| end.result.as_ref().ok());
         let reports: Vec<_> = replies.flat_map(|reply| decode_lost(reply)).collect();
         self.coordinator.iter_mut().for_each(|coordinator| coordinator.on_lost_reports(*task, &reports));
         // The error tells the operator to forget them, which must work on this node.
-        self.rejoin.set_reported(reports.into_iter().map(|(member, _)| member).collect());
+        let own = self.rejoin.lost_names();
+        let unknown = reports.into_iter().map(|(member, _)| member).filter(|it| !own.contains_key(it.name()));
+        self.rejoin.set_reported(unknown.collect());
         self.advance_migration();
         // The migration has queued requests or its result, so the host must drain the machine once more.
         self.with_links(|links, _| links.mark_changed());

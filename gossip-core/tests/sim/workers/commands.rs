@@ -1,6 +1,6 @@
 //! Commands with `--app` beside a host whose workers have died.
 
-use gossip_core::{Key, Keyring, Migration, MigrationOptions, Outcome};
+use gossip_core::{Key, Keyring, Migration, MigrationOptions, MigrationReport, Outcome};
 
 use super::*;
 
@@ -13,6 +13,18 @@ fn run_command(world: &mut World, host: u8, config: &PoolConfig) -> HostId {
     let command = world.spawn_command(ip(host), config);
     world.run_until(READY_TIMEOUT + SECOND, |world| world.is_ready(command));
     command
+}
+
+fn keyed() -> PoolConfig {
+    PoolConfig { keyring: Keyring::new([], Key::new(&[1; 16]).ok()).unwrap(), ..seeded(2) }
+}
+
+fn rotate(world: &mut World, node: HostId, options: MigrationOptions) -> MigrationReport {
+    let to = Migration::Key(Key::new(&[2; 16]).unwrap());
+    let task = world.task(node, |machine, now| machine.migrate(now, to, options, None));
+    world.run_until(SECOND * 60, |world| world.outcome(node, task).is_some());
+    let Some(Outcome::Migrated(report)) = world.outcome(node, task) else { panic!("no report") };
+    (**report).clone()
 }
 
 #[test]
@@ -69,21 +81,34 @@ fn a_command_that_dies_on_a_stopped_host_is_no_lost_member() {
 }
 
 #[test]
+fn a_worker_that_the_others_have_forgotten_does_not_block_the_rotation_of_a_command() {
+    for_each_seed(3, |world| {
+        let [_, b] = two_hosts(world, &keyed());
+        let command = run_command(world, 1, &keyed());
+        world.run_for(SECOND * 5);
+        world.kill(b[0]);
+        world.run_for(SECOND / 2);
+        start(world, 2, 1, &keyed());
+        world.run_for(SECOND * 4);
+
+        let report = rotate(world, command, MigrationOptions::default());
+
+        assert!(report.is_complete(), "{report}");
+    });
+}
+
+#[test]
 fn a_host_that_is_cut_off_just_before_a_rotation_blocks_it_unless_it_is_skipped() {
     for without_lost in [false, true] {
         for_each_seed(3, |world| {
-            let config =
-                PoolConfig { keyring: Keyring::new([], Key::new(&[1; 16]).ok()).unwrap(), ..seeded(2) };
+            let config = keyed();
             let [a, b] = two_hosts(world, &config);
             let _cut = b.iter().map(|&node| world.isolate(node)).collect::<Vec<_>>();
             let command = run_command(world, 1, &config);
-            let to = Migration::Key(Key::new(&[2; 16]).unwrap());
-            let options = MigrationOptions { without_lost, ..MigrationOptions::default() };
 
-            let task = world.task(command, |machine, now| machine.migrate(now, to, options, None));
+            let report =
+                rotate(world, command, MigrationOptions { without_lost, ..MigrationOptions::default() });
 
-            world.run_until(SECOND * 60, |world| world.outcome(command, task).is_some());
-            let Some(Outcome::Migrated(report)) = world.outcome(command, task) else { panic!("no report") };
             let counts = (report.lost.len(), report.missing.len());
             assert_eq!(counts, if without_lost { (2, 0) } else { (0, 2) }, "{report}");
             assert_eq!(world.machine(a[0]).keyring() == &config.keyring, !without_lost);

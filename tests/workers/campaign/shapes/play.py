@@ -23,6 +23,11 @@ SETTLES_WITHIN = 90
 FAST = 30
 # The longest duration of a rule, and the three minutes over which it looks back.
 LONGEST_RULE = 13 * 60
+# A little more than `reconnect_interval`.
+ATTEMPTS_EVERY = 32
+RISING_PERIODS = 4
+# Different hosts that are missing one after the other would add up to an alert. So the gauges must settle this often.
+BUSY_FOR = 20
 
 # The gauge on which each alert depends, and its healthy value.
 GAUGES = [
@@ -47,7 +52,11 @@ class Play:
     def run(self) -> Result:
         self._service.start()
         self._wait(3)
+        settled = now()
         for step in filter(None, map(str.strip, self._shape.plan.split(";"))):
+            if now() > settled + BUSY_FOR or step.startswith("evict"):
+                self._settle(set(), may_be_unready=True)
+                settled = now()
             self._execute(step)
         # A plain node with seeds that is alone isn't ready, unless it has once joined a member.
         is_lone_seed = self._shape.seeds == "plain" and len(self._service.hosts) == 1
@@ -82,11 +91,12 @@ class Play:
         self._execute(f"{fault} {number}")
         if fault == "cut_off" and not is_plain:
             status, text = service.run_command(others[0], "keys", "rotate")
-            if status != 1:
+            names_worker = any(f"-{worker.pid}-" in text for worker in victim.workers)
+            if status != 1 or not names_worker or not all(host.has_first_key for host in others):
                 self._timeline.fault("a rotation isn't refused beside a host that is cut off", text)
         alerts = set(self._alerts_of(fault, victim, others))
         if fault in ("stop", "crash") and others and service.is_seed(victim):
-            self._settle(alerts)
+            self._settle(alerts, may_be_unready=True)
             _, text = service.run_command(victim, "members")
             if f"no worker runs on the seed host {victim.address}" not in text:
                 self._timeline.fault("a command doesn't say that its host has no workers", text)
@@ -111,12 +121,11 @@ class Play:
         yield from of_side(others, [victim])
         yield from of_side([victim], others) if fault == "cut_off" else [("GossipScrapeFails", victim.address)]
 
-    def _settle(self, alerts: set[Alert]) -> None:
+    def _settle(self, alerts: set[Alert], may_be_unready: bool) -> None:
         """Waits until the gauges show these alerts. If they never do, promtool says what is wrong."""
 
         def is_settled() -> bool:
-            # During a fault, a plain seed may be unready or not.
-            gauges = [gauge for gauge in GAUGES if not alerts or gauge[0] != "GossipNotReady"]
+            gauges = [gauge for gauge in GAUGES if not may_be_unready or gauge[0] != "GossipNotReady"]
             return all(
                 (value != healthy) == ((name, host.address) in alerts)
                 for host in self._service.hosts
@@ -129,13 +138,30 @@ class Play:
         self._wait(SETTLES_WITHIN, is_settled)
 
     def _watch(self, alerts: set[Alert]) -> None:
-        self._settle(alerts)
+        # During a fault, a plain seed may be left alone.
+        self._settle(alerts, may_be_unready=bool(alerts))
         # A member that has returned on one side may take a moment longer on the other.
         self._wait(INTERVAL)
         self._timeline.note("WATCH", str(sorted(alerts)))
+        begun, counters = now(), self._prometheus.counters()
         for _ in range(LONGEST_RULE // FAST + 1):
             time.sleep(1)
             self._scrape(FAST)
+        if not alerts:
+            self._wait(begun + ATTEMPTS_EVERY - now())
+            self._check_counters(counters)
+
+    def _check_counters(self, before: dict[str, float]) -> None:
+        """The fast clock hides a counter that rises only with each attempt. A busy machine may raise one once."""
+        for period in itertools.count(1):
+            self._scrape(INTERVAL)
+            after = self._prometheus.counters()
+            if not (risen := [name for name in before if after.get(name, 0) > before[name]]):
+                return
+            if period == RISING_PERIODS:
+                return self._timeline.fault("counters keep rising in a calm pool", risen)
+            before = {name: after[name] for name in risen}
+            self._wait(ATTEMPTS_EVERY)
 
     def _wait(self, seconds: float, condition: Callable[[], bool] = lambda: False) -> None:
         end = now() + seconds

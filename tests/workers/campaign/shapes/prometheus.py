@@ -15,6 +15,9 @@ INTERVAL = 5
 
 _USED = "|".join(set(re.findall(r"\b(?:gossip_pool|memberlist)_\w+", RULES.read_text())))
 _SAMPLE = re.compile(rf"(?m)^((?:{_USED}){{.*)}} (\S+)$")
+_COUNTER = re.compile(
+    r'gossip_pool_((refutations|probes_saved_by_stream|conflicts|refused)_total|dropped_total.*(_full|no_buffer)")'
+)
 
 # The name of an alert, and its host.
 Alert = tuple[str, str]
@@ -43,6 +46,10 @@ class Prometheus:
         """Those of the last scrape, one for each worker."""
         pattern = re.compile(f'{metric}{{.*instance="{re.escape(instance)}"')
         return [float(value) for name, value in self._latest.items() if pattern.match(name)]
+
+    def counters(self) -> dict[str, float]:
+        """The last values of the counters whose alerts fire if they rise at all."""
+        return {name: float(value) for name, value in self._latest.items() if _COUNTER.match(name)}
 
     def expect_none_so_far(self, fault: str) -> None:
         self._expect(fault, f'max_over_time(ALERTS{{alertstate="firing"}}[{self._place * INTERVAL}s])', [])

@@ -33,6 +33,15 @@ class Host:
     def address(self) -> str:
         return self.namespace.address
 
+    @property
+    def folder(self) -> Path:
+        return SCRATCH / f"{self.namespace.name}.files"
+
+    @property
+    def has_first_key(self) -> bool:
+        """Whether it still encrypts with the key of the start."""
+        return (self.folder / "key").read_text().split()[0] == KEY
+
 
 class Service:
     """Each public method with a host is a step of a plan."""
@@ -70,7 +79,7 @@ class Service:
     def _spawn(self, host: Host, *command: str | Path) -> Process:
         addresses = [it.address for it in self.hosts]
         seeds = {"addresses": ",".join(addresses), "first": addresses[0], "headless": NAME}
-        folder = SCRATCH / f"{host.namespace.name}.files"
+        folder = host.folder
         if not folder.exists():
             folder.mkdir(0o700)
             (folder / "key").touch(0o600)

@@ -71,10 +71,12 @@ impl Rejoin {
         for addr in due {
             let Some(seed) = self.seeds.table.get_mut(&addr) else { continue };
             seed.backoff.on_attempt(now);
-            // Only its own attempt shows a worker that a missing host has left the seeds, or responds under another address.
+            let is_missing = missing.contains(&addr.ip());
+            // Without an entrance, the attempts are too frequent for a lookup on each worker.
+            self.doubts_lookup |= is_missing && urgency.entrance == Entrance::Open;
+            // Only its own attempt shows a worker that a missing host responds under another address.
             let unchecked = now.since(seed.own_attempt.max(seed.backoff.since));
-            let needs_check =
-                missing.contains(&addr.ip()) && unchecked >= context.config.reconnect_interval * 3 / 4;
+            let needs_check = is_missing && unchecked >= context.config.reconnect_interval * 3 / 4;
             let is_shared = seed.origin == SeedOrigin::Configured && !urgency.is_starting && !needs_check;
             if !is_shared || self.rng.chance(SHARERS / context.swim.live() as f64) {
                 seed.own_attempt = now;

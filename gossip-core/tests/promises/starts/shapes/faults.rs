@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use gossip_core::pool::migration::{Missing, Trouble};
 use gossip_core::sim::HostId;
 use gossip_core::{Key, Keyring, Migration, MigrationOptions, Outcome, PoolConfig};
 
@@ -99,8 +100,14 @@ fn cut_off(service: &mut Service<'_, '_>, host: usize, others: &[HostId]) {
     let (to, options) = (Migration::Key(key()), MigrationOptions::default());
     let task = stage.world.task(command, |machine, now| machine.migrate(now, to, options, Some(secs(60))));
     stage.pass_until(secs(61), |stage| stage.world.outcome(command, task).is_some());
-    let outcome = stage.world.outcome(command, task);
-    let is_blocked = matches!(outcome, Some(Outcome::Migrated(report)) if !report.is_complete());
+    let world = &stage.world;
+    let is_cut_off = |it: &Missing| {
+        it.trouble == Trouble::Lost && workers.iter().any(|&node| world.name(node) == it.member)
+    };
+    let is_blocked = matches!(
+        world.outcome(command, task),
+        Some(Outcome::Migrated(report)) if report.missing.iter().any(is_cut_off)
+    ) && others.iter().all(|&node| world.machine(node).keyring().primary() != Some(&key()));
     stage.check(Promise::LostMembersBlockRotations, is_blocked, |world| {
         format!("{:?}", world.outcome(command, task))
     });
