@@ -129,7 +129,9 @@ def main() -> int:
         return 0
     options = parse()
     deployments = choose(options)
-    tools = {"nft": "nftables"} | ({"promtool": "prometheus"} if any(isinstance(it, Shape) for it in deployments) else {})
+    tools = {"nft": "nftables"} | (
+        {"promtool": "prometheus"} if any(isinstance(it, Shape) for it in deployments) else {}
+    )
     lacking = [f"{tool} ({package} in Debian)" for tool, package in tools.items() if not shutil.which(tool)]
     if lack := namespaces.lacks() or " and ".join(lacking):
         print(f"SKIPPED campaign: needs {lack}")

@@ -99,7 +99,9 @@ def test_the_health_score_of_a_node_that_is_left_alone_raises_no_alert(tmp_path:
 
     def case(alive: int, alerts: int) -> dict[str, object]:
         values = {"health_score": 7, "gossip_pool_ready": 1, 'node_state="alive"': alive}
-        inputs = [{"series": it, "values": f"{values[text]}x{MINUTES}"} for it in names for text in values if text in it]
+        inputs = [
+            {"series": it, "values": f"{values[text]}x{MINUTES}"} for it in names for text in values if text in it
+        ]
         expression = 'count(ALERTS{alertname="GossipUnhealthy",alertstate="firing"}) or vector(0)'
         expected = {"expr": expression, "eval_time": "15m", "exp_samples": [{"labels": "{}", "value": alerts}]}
         return {"interval": "1m", "input_series": inputs, "promql_expr_test": [expected]}

@@ -4,7 +4,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use super::Context;
+use crate::base::name::NodeName;
 use crate::swim::node::State;
+use crate::swim::roster::Record;
 use crate::wire::message::NodeRecord;
 
 /// The ports of a node with `worker_ports`.
@@ -35,6 +37,11 @@ impl Context {
 
     pub(crate) fn is_command(&self) -> bool {
         self.worker.as_ref().is_some_and(|worker| worker.is_command)
+    }
+
+    /// Whether the member with this name, which may be gone, is a command.
+    pub(crate) fn is_name_of_command(&self, name: &NodeName) -> bool {
+        self.swim.roster().last_known(name.as_bytes()).is_some_and(Record::is_command)
     }
 
     pub(crate) fn neighbours(&self) -> &[SocketAddr] {

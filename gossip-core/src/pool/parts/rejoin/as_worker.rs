@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-use super::workers::{is_command, lost_hosts, residents};
+use super::workers::{lost_hosts, residents};
 use super::{HostCount, Rejoin};
 use crate::base::addr::Target;
 use crate::base::name::NodeName;
@@ -112,7 +112,7 @@ impl Rejoin {
         let host = member.addr().ip();
         context.may_be_worker(member.addr().port())
             && !self.seeds.has_host(host)
-            && !is_command(context, member.name())
+            && !context.is_name_of_command(member.name())
             && residents(context).all(|record| record.node.addr.socket_addr().ip() != host)
     }
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::{is_command, residents};
+use super::residents;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
@@ -72,7 +72,7 @@ impl DeadWorker {
 
 impl DeadWorkers {
     pub(crate) fn on_gone(&mut self, context: &Context, seeds: &Seeds, member: &Member) {
-        if context.is_worker() && is_command(context, member.name()) {
+        if context.is_worker() && context.is_name_of_command(member.name()) {
             if member.state == State::Dead {
                 let dead = DeadWorker::new(context, seeds, member.clone(), Some(end_of_grace(context)));
                 self.dead.insert(member.name().clone(), DeadWorker { role: HostRole::Irrelevant, ..dead });

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tracing::warn;
 
 use super::dead_workers::DeadWorkers;
-use super::{is_command, residents};
+use super::residents;
 use crate::base::compact;
 use crate::base::small_map::SmallMap;
 use crate::base::time::Time;
@@ -116,7 +116,7 @@ pub(crate) fn missing(context: &Context, seeds: &Seeds) -> BTreeSet<IpAddr> {
     let running = seeds.running_hosts(context, residents(context).map(|it| it.node.addr.socket_addr()));
     let is_present = |seed: &Seed| match &seed.contact {
         // A command takes a seed port that is free. Behind a balancer, it may also have workers beside it.
-        SeedContact::Responded(Some(name)) if is_command(context, name) => {
+        SeedContact::Responded(Some(name)) if context.is_name_of_command(name) => {
             let command = context.swim.roster().last_known(name.as_bytes());
             command.is_some_and(|it| running.contains(&it.node.addr.socket_addr().ip()))
         }

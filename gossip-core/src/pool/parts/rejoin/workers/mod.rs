@@ -12,17 +12,11 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::lost::LostMembers;
 use super::seeds::Seeds;
-use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::Member;
 use crate::swim::roster::Record;
-
-/// Whether this member, which may be gone, is a command with `--app`.
-pub(super) fn is_command(context: &Context, name: &NodeName) -> bool {
-    context.swim.roster().last_known(name.as_bytes()).is_some_and(Record::is_command)
-}
 
 /// The live members, including this node, that show who runs on their hosts. A command doesn't.
 pub(super) fn residents(context: &Context) -> impl Iterator<Item = &Record> {
