@@ -4,7 +4,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use super::Context;
+use crate::base::name::NodeName;
 use crate::swim::node::State;
+use crate::swim::roster::Record;
 use crate::wire::message::NodeRecord;
 
 /// The ports of a node with `worker_ports`.
@@ -20,6 +22,8 @@ pub(crate) struct Worker {
     pub(crate) neighbours: Vec<SocketAddr>,
     /// This isn't the worker's first pool, so other processes of the application may lack it.
     pub(crate) is_further_pool: bool,
+    /// This is a command with `--app`. It doesn't count where missing hosts and lost members are judged.
+    pub(crate) is_command: bool,
 }
 
 impl Context {
@@ -29,6 +33,15 @@ impl Context {
 
     pub(crate) fn is_further_pool(&self) -> bool {
         self.worker.as_ref().is_some_and(|worker| worker.is_further_pool)
+    }
+
+    pub(crate) fn is_command(&self) -> bool {
+        self.worker.as_ref().is_some_and(|worker| worker.is_command)
+    }
+
+    /// Whether the member with this name, which may be gone, is a command.
+    pub(crate) fn is_name_of_command(&self, name: &NodeName) -> bool {
+        self.swim.roster().last_known(name.as_bytes()).is_some_and(Record::is_command)
     }
 
     pub(crate) fn neighbours(&self) -> &[SocketAddr] {

@@ -16,6 +16,12 @@ use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::Member;
+use crate::swim::roster::Record;
+
+/// The live members, including this node, that show who runs on their hosts. A command doesn't.
+pub(super) fn residents(context: &Context) -> impl Iterator<Item = &Record> {
+    context.swim.roster().iter().filter(|record| record.state.is_live() && !record.is_command())
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Workers {
