@@ -74,6 +74,7 @@ pub mod bounds;
 mod checks;
 pub mod guest;
 pub mod host;
+mod load;
 mod log;
 mod network;
 pub mod protection;

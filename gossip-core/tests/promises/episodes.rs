@@ -1,5 +1,7 @@
 //! What happens to a deployment: updates, jobs, crashes and trouble in the network.
 
+mod large_pools;
+
 use std::time::Duration;
 
 use gossip_core::{Put, Time};
@@ -60,6 +62,8 @@ pub enum Episode {
     Outage,
     Pause,
     Loss,
+    /// A process is killed when only some members have got its latest change, or its leave.
+    KillWhileNotifying,
 }
 
 impl Episode {
@@ -212,6 +216,7 @@ pub fn begin(run: &mut Run, episode: Episode) {
             let time = run.rng.up_to(secs(20));
             loss(run, time);
         }
+        Episode::KillWhileNotifying => large_pools::kill_while_notifying(run, &members),
     }
 }
 

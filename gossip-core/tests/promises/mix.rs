@@ -154,7 +154,7 @@ impl Mix {
     }
 
     /// Adds what the episodes need, and keeps the expensive ones to small pools.
-    fn fitted(mut self) -> Self {
+    pub fn fitted(mut self) -> Self {
         if self.episodes.contains(&Episode::NumberedKeys) {
             let first = self.episodes.iter().position(|&episode| episode == Episode::NumberedKeys);
             self.episodes.truncate(first.unwrap() + 1);

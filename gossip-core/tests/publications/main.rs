@@ -27,6 +27,7 @@ mod stories;
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use crate::campaign::Outcome;
 use crate::checks::Check;
 
 /// The same share of late seeds as in `make promises`; see `design/RELIABILITY.md`. Below 500 seeds, none may be late.
@@ -34,10 +35,20 @@ const LATE_IN_10_000: usize = 20;
 
 #[test]
 fn deployments_keep_the_promises() {
+    check_seeds(checks::CHECKS.iter().map(|(check, _)| *check), stories::play);
+}
+
+#[test]
+#[ignore = "make test-release"]
+fn large_pools_keep_the_promises() {
+    check_seeds(std::iter::empty(), stories::play_large);
+}
+
+fn check_seeds(armed: impl Iterator<Item = Check>, play: fn(u64, bool) -> Outcome<Check>) {
     let (played, late) = (AtomicUsize::new(0), AtomicUsize::new(0));
 
-    let failed = campaign::run(checks::CHECKS.iter().map(|(check, _)| *check), |seed, is_replay| {
-        let outcome = stories::play(seed, is_replay);
+    let failed = campaign::run(armed, |seed, is_replay| {
+        let outcome = play(seed, is_replay);
         let is_only_late =
             matches!(&outcome.broken[..], [(name, ..)] if *name == format!("{:?}", Check::WantedComesAtOnce));
         played.fetch_add(1, Relaxed);

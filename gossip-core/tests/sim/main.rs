@@ -18,6 +18,7 @@ mod failure;
 mod forget;
 mod heal;
 mod join;
+mod large_pools;
 mod leave;
 mod lifeguard;
 mod lifeguard_table;

@@ -161,6 +161,7 @@ impl Host {
     ) {
         let connection = SimConnection { exchange, stream, side, begun: fabric.now, deadline, timer: None };
         self.connections.insert(id, connection);
+        self.most_connections = self.most_connections.max(self.connections.len());
         self.drive_exchange(fabric, id);
     }
 

@@ -92,6 +92,8 @@ pub(crate) struct Host {
     pub(crate) longest_sent: usize,
     seed: u64,
     pub(crate) connections: BTreeMap<ExchangeId, SimConnection>,
+    /// The most connections at a time, since a scenario last asked.
+    pub(crate) most_connections: usize,
     exchanges: u64,
     /// Commands that have not ended, and the time from which the wait for them counts.
     pub(crate) tasks: BTreeMap<TaskId, Time>,
@@ -173,6 +175,7 @@ impl Host {
             longest_sent: 0,
             seed,
             connections: BTreeMap::new(),
+            most_connections: 0,
             exchanges: 0,
             tasks: BTreeMap::new(),
             asks: BTreeMap::new(),
