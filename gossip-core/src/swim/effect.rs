@@ -147,6 +147,13 @@ pub enum Body {
         /// This node's boot id.
         boot_id: u64,
     },
+    /// The ack of a notification that asks whether this node lists its sender as a subscriber, without broadcasts.
+    Confirmation {
+        /// The sequence number of the notification.
+        seq: u32,
+        /// This node's boot id.
+        boot_id: u64,
+    },
     /// The node that was to be pinged does not answer.
     Nack {
         /// The sequence number of the indirect ping.

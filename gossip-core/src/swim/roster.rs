@@ -242,6 +242,11 @@ impl Roster {
         self.get(name).map_or_else(|| name.into(), |record| record.node.name.clone())
     }
 
+    /// A hash of a name, for which a peer can't find collisions.
+    pub(super) fn hash_of(&self, name: &[u8]) -> u64 {
+        hash(self.salt, name)
+    }
+
     /// The record at a position in the list.
     pub fn at(&self, position: usize) -> Option<&Record> {
         self.list.get(position)

@@ -65,7 +65,20 @@ pub struct Tuning {
     pub max_members: usize,
 }
 
+/// `gossip_nodes`, `gossip_interval` and `retransmit_mult` of the presets `lan`, `wan` and `local`.
+const PRESETS: [(usize, Duration, u32); 3] =
+    [(3, Duration::from_millis(200), 4), (4, Duration::from_millis(500), 4), (3, Duration::from_millis(100), 2)];
+
 impl Tuning {
+    /// Whether a large pool may gossip less. A user who has tuned gossip gets what the settings say. Probes and push/pulls
+    /// must be on, because they bring the news to the few members that have missed it.
+    pub(super) fn allows_quiet_updates(&self) -> bool {
+        PRESETS.contains(&(self.gossip_nodes, self.gossip_interval, self.retransmit_mult))
+            && !self.probe_interval.is_zero()
+            && !self.push_pull_interval.is_zero()
+            && self.guards.verify_reports
+    }
+
     /// The [`feature`] bits that this node announces.
     pub(super) fn features(&self) -> u8 {
         match (self.relay, self.map) {

@@ -105,6 +105,10 @@ pub struct Ping<'a> {
     pub alive: Text<'a>,
 }
 
+/// As [`Ping::alive`], it asks whether the receiver lists the sender as a subscriber. It is no announcement, so older
+/// versions send an ack without an answer.
+pub(crate) const ASKS_IF_LISTED: &[u8] = &[0];
+
 /// Asks the receiver to ping `target`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IndirectPing<'a> {

@@ -18,7 +18,7 @@ use crate::swim::pings::PingFor;
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
 use crate::swim::updates::alive::NAME_ACCEPTED;
-use crate::wire::message::{IndirectPing, Ping, Source, blob_bytes};
+use crate::wire::message::{ASKS_IF_LISTED, IndirectPing, Ping, Source, blob_bytes};
 
 /// Pings for other members at a time.
 const RELAYS_MAX: usize = 1024;
@@ -29,6 +29,7 @@ impl Swim {
         if !self.is_first_ping() {
             return;
         }
+        self.note_probe();
         let state = self.heard_from(now, &ping.source.node, from);
         if !ping.node.is_empty() && *ping.node != *self.name.as_bytes() {
             self.counters.pings_misdirected += 1;
@@ -50,6 +51,8 @@ impl Swim {
         let seq = ping.seq;
         let ack = if ping.alive.is_empty() {
             Body::Ack { seq, payload, boot_id }
+        } else if *ping.alive == *ASKS_IF_LISTED {
+            Body::Confirmation { seq, boot_id }
         } else {
             Body::Welcome { seq, boot_id }
         };
@@ -146,5 +149,6 @@ impl Swim {
     pub(crate) fn begin_input(&mut self, now: Time, silence: Duration) {
         self.note_silence(now, silence);
         self.probes.has_ping = false;
+        self.review_pool_size(now);
     }
 }

@@ -46,6 +46,10 @@ impl Swim {
         } else if *dead.node == *self.name.as_bytes() {
             self.handle_own_death(now, dead.incarnation);
         }
+        if self.is_own_goodbye(from, dead) {
+            self.handle_dead(now, dead);
+            return self.quieten(&dead.node);
+        }
         if !self.needs_check(from, dead) {
             return self.handle_dead(now, dead);
         }

@@ -178,6 +178,9 @@ impl Swim {
     pub fn give_up(&mut self, name: &[u8], incarnation: u32) {
         let leave = Dead { incarnation, node: Cow::Borrowed(name), from: Cow::Borrowed(name) };
         self.broadcast(name, None, |out| encode_dead(&leave, out));
+        if self.is_known_crash(name) {
+            self.quieten(name);
+        }
 
         if let Some(record) = self.roster.last_known_mut(name).filter(|record| record.state == State::Dead) {
             record.incarnation = record.incarnation.max(incarnation);

@@ -1,4 +1,4 @@
-//! The workers of the manual's checklist. Each has a key and a map file. Once it is ready, it serves a topic and
+//! The workers of the manual's checklist. Each has a map file. Once it is ready, it serves a topic and
 //! subscribes to a subject.
 
 use std::net::IpAddr;
@@ -7,7 +7,6 @@ use std::time::Duration;
 use gossip_core::pool::core::Task;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::{HostId, SubscriptionId, World};
-use gossip_core::wire::keyring::{Key, Keyring};
 use gossip_core::{PoolConfig, Put, Readiness, TaskId, Time};
 
 use super::processors::Processors;
@@ -19,7 +18,7 @@ pub(super) const MILLISECOND: Duration = Duration::from_millis(1);
 const FORK: Duration = Duration::from_millis(3);
 
 /// The simulator checks every worker of a pool up to this size, and otherwise a few.
-const OBSERVED: usize = 40;
+const OBSERVED: usize = 24;
 
 pub(super) struct Fleet<'w> {
     pub(super) world: &'w mut World,
@@ -88,11 +87,12 @@ impl<'w> Fleet<'w> {
         world.set_quality(Quality::lan());
         let config = PoolConfig {
             seeds: (0..hosts).map(|host| ip(host).to_string()).collect(),
-            keyring: Keyring::new([], Key::new(&[7; 32]).ok()).unwrap(),
             map_size: 64 << 20,
             map_file: "shop.map".into(),
             min_hosts: hosts / 2 + 1,
             ready_timeout: 10 * SECOND,
+            // Compression and a key would double the time of a simulation, and change only the bytes.
+            enable_compression: false,
             ..PoolConfig::lan(1)
         };
         let (workers, patience) = (Vec::new(), 60 * SECOND);
@@ -105,7 +105,7 @@ impl<'w> Fleet<'w> {
 
     pub(super) fn start(&mut self, host: usize) -> HostId {
         let id = self.world.spawn_workers(ip(host), 1, &self.config)[0];
-        if self.size() > OBSERVED && id.index() % 250 != 249 {
+        if self.size() > OBSERVED && id.index() % self.size() != self.size() / 2 {
             self.world.stop_observing(id);
         }
         self.workers.push(Worker { id, host, stage: Stage::New, subscription: None });

@@ -51,6 +51,8 @@ pub(super) struct CrashChecks {
 struct CrashCheck {
     process: Process,
     lead: Lead,
+    /// Two members have reported the crash, each to all members.
+    has_two_witnesses: bool,
     seq: u32,
     step: CrashStep,
     /// Its place among the checks of the node.
@@ -94,6 +96,8 @@ impl CrashChecks {
         if let Some(running) = self.checks.get_mut(&name) {
             if let Lead::Hangup = lead {
                 running.lead = lead;
+            } else if let (Lead::Report { witness: first, .. }, Lead::Report { witness, .. }) = (&running.lead, &lead) {
+                running.has_two_witnesses |= first != witness;
             }
             return;
         }
@@ -106,6 +110,7 @@ impl CrashChecks {
         let check = CrashCheck {
             process,
             lead,
+            has_two_witnesses: false,
             seq: context.random_seq(),
             step: CrashStep::Queued,
             ticket: None,
@@ -116,13 +121,14 @@ impl CrashChecks {
         self.checks.insert(name, check);
     }
 
-    /// Takes the steps that are due, and returns the processes that have ended.
+    /// Takes the steps that are due, and returns the processes that have ended, each with whether two witnesses have
+    /// reported it.
     pub(super) fn advance(
         &mut self,
         context: &mut Context,
         table: &mut WatchTable,
         watcher: Watcher,
-    ) -> Vec<(Process, Lead)> {
+    ) -> Vec<(Process, Lead, bool)> {
         let mut ended = Vec::new();
         self.checks.retain_mut(|name, check| {
             if check.process.record(context).is_none() || !context.allows_tcp_ping(name) {
@@ -132,7 +138,7 @@ impl CrashChecks {
                 CrashStep::Queued => check.start(context, table, watcher),
                 CrashStep::Retry(due) if due <= context.now() => check.ping(context),
                 CrashStep::Gone(due) if due <= context.now() => {
-                    ended.push((check.process.clone(), check.lead.clone()));
+                    ended.push((check.process.clone(), check.lead.clone(), check.has_two_witnesses));
                     check.step = CrashStep::Over;
                 }
                 _ => {}

@@ -1,0 +1,234 @@
+//! In a large pool, members don't gossip news that everyone has: rule 25 of `MEMBERSHIP.md`.
+//!
+//! A node tells every member itself that it has started, changed or left, and repeats that until each has acknowledged
+//! it. The receivers queue such an update as *quiet*: it travels with their probes, but begins no round of gossip. A member
+//! that the node can't reach gets it with the ack of its own next probe.
+//!
+//! Whether an update is quiet and whether the pool is large are separate facts. So the queued updates are gossiped as soon
+//! as a Go node joins, or the pool shrinks.
+
+use std::collections::HashSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::swim::diagnosis::evidence::Death;
+use crate::swim::effect::Body;
+use crate::swim::node::State;
+use crate::swim::pings::{About, AddressCheck, Notification, PingFor, Subject};
+use crate::swim::roster::Record;
+use crate::swim::swim::{Swim, SwimTimer};
+use crate::wire::message::{Alive, Dead, blob_bytes};
+use crate::wire::push_pull::RemoteState;
+
+/// A pool of more members than this is large.
+const SMALL_MAX: usize = 16;
+
+/// How long a count of the members is kept, for each record beyond the first [`COUNTED_AT_ONCE`]. Counting takes about a
+/// hundredth of that.
+const COUNT_KEPT_EACH: Duration = Duration::from_micros(1);
+const COUNTED_AT_ONCE: usize = 256;
+
+/// How often a node repeats its news early for the members that haven't acknowledged it, and for how many at most.
+const EARLY_REPEATS: u32 = 3;
+const STRAGGLERS_MAX: usize = 64;
+
+#[derive(Debug, Default)]
+pub(super) struct LargePool {
+    is_large: bool,
+    has_dead: bool,
+    /// The version of the member list at the last count, and the earliest time for the next.
+    counted: (u64, Time),
+    /// The current datagram has a ping or an ack, so it isn't a round of gossip.
+    is_probe: bool,
+    /// The hashes of the names whose arrival is no news to others, and until when.
+    expected: HashSet<u64>,
+    expected_until: Time,
+    /// The rounds of gossip that dead members still get because of quiet updates.
+    rounds_for_dead: usize,
+    repeats_left: u32,
+}
+
+impl Swim {
+    /// Whether the rules for large pools apply: there are more than 16 members, none is a Go node, and the settings of
+    /// gossip are those of a preset.
+    pub(crate) fn is_large_pool(&self) -> bool {
+        self.large_pool.is_large
+    }
+
+    /// Begins an input.
+    pub(super) fn review_pool_size(&mut self, now: Time) {
+        let pool = &mut self.large_pool;
+        pool.is_probe = false;
+        if now > pool.expected_until && pool.expected.capacity() > 0 {
+            pool.expected = HashSet::new();
+        }
+        if pool.counted.0 == self.version || now < pool.counted.1 {
+            return;
+        }
+        let many = self.roster.len().saturating_sub(COUNTED_AT_ONCE) as u32;
+        pool.counted = (self.version, now + COUNT_KEPT_EACH * many);
+        let (mut live, mut has_dead, mut has_go_node) = (0, false, false);
+        for record in self.roster.iter() {
+            live += usize::from(record.state.is_live());
+            has_dead |= record.state == State::Dead;
+            // A Go node that was declared dead by mistake depends on gossip too.
+            has_go_node |= record.state != State::Left && !record.runs_this_library();
+        }
+        pool.is_large = live > SMALL_MAX && !has_go_node && self.tuning.allows_quiet_updates();
+        pool.has_dead = has_dead;
+    }
+
+    /// Whether a round of gossip has anything for the live members.
+    pub(super) fn has_loud_updates(&self) -> bool {
+        self.broadcasts.len() > if self.is_large_pool() { self.broadcasts.quiet_len() } else { 0 }
+    }
+
+    /// Whether a round of gossip has anything for any node.
+    pub(crate) fn has_news(&self) -> bool {
+        self.has_loud_updates() || self.large_pool.rounds_for_dead > 0 && !self.broadcasts.is_empty()
+    }
+
+    pub(super) fn count_round_for_dead(&mut self) {
+        self.large_pool.rounds_for_dead = self.large_pool.rounds_for_dead.saturating_sub(1);
+    }
+
+    /// Whether the latest update about this node is one that all members get without gossip.
+    pub(crate) fn is_known_to_all(&self, name: &NodeName) -> bool {
+        self.is_large_pool() && self.broadcasts.is_quiet(name.as_bytes())
+    }
+
+    /// Makes the queued update about this node quiet.
+    pub(crate) fn quieten(&mut self, name: &[u8]) {
+        self.broadcasts.set_quiet(name, true);
+        // Nobody notifies a dead member. If it has restarted without seeds, it may hear of the pool only through gossip.
+        if self.large_pool.has_dead {
+            let rounds = (self.transmissions() as usize).div_ceil(self.tuning.gossip_nodes.max(1));
+            self.large_pool.rounds_for_dead = rounds;
+        }
+    }
+
+    /// The updates that follow in the current datagram travel with a ping or an ack.
+    pub(crate) fn note_probe(&mut self) {
+        self.large_pool.is_probe = true;
+    }
+
+    /// An unknown node has greeted this one, as it greets all members.
+    pub(crate) fn expect_greeter(&mut self, now: Time, name: &[u8]) {
+        if self.is_large_pool() && self.roster.last_known(name).is_none() {
+            self.expect(now, name);
+        }
+    }
+
+    fn expect(&mut self, now: Time, name: &[u8]) {
+        if self.large_pool.expected.len() < self.tuning.max_members {
+            self.large_pool.expected.insert(self.roster.hash_of(name));
+            self.large_pool.expected_until = now + self.tuning.probe_timeout * 4;
+        }
+    }
+
+    /// A state is about to be merged. `is_from_seed`: it is the response to a join of this node.
+    pub(crate) fn expect_members_of(&mut self, now: Time, state: &RemoteState, is_from_seed: bool) {
+        if is_from_seed {
+            self.expect_seeds_members(now, state);
+        } else if self.is_join_of_new_node(state)
+            && let Some(joiner) = state.sender().filter(|it| self.roster.last_known(&it.name).is_none())
+        {
+            self.expect(now, &joiner.name);
+            self.timers.set(now + self.change_pause() / 2, SwimTimer::JoinerHeard(joiner.name.as_ref().into()));
+        }
+    }
+
+    /// Whether a node that has no members yet joins this one. It will greet all members, and catch up itself.
+    pub(crate) fn is_join_of_new_node(&self, state: &RemoteState) -> bool {
+        self.is_large_pool() && state.join && state.len() == 1 && state.sender().is_some()
+    }
+
+    /// The members in a new node's first long list know each other. Further seeds may list others, and those are news.
+    fn expect_seeds_members(&mut self, now: Time, state: &RemoteState) {
+        let is_new = self.roster.len() == 1 || self.push_pulls.is_catching_up();
+        let is_first = self.roster.len() <= SMALL_MAX && self.large_pool.expected.is_empty();
+        let live = || state.nodes().filter(|it| State::from_wire(it.state).is_some_and(State::is_live));
+        if is_new && is_first && self.tuning.allows_quiet_updates() && live().nth(SMALL_MAX - 1).is_some() {
+            live().for_each(|record| self.expect(now, &record.name));
+            self.broadcasts.set_quiet(self.name.as_bytes(), true);
+            self.repeat_early(now);
+        }
+    }
+
+    /// A node that has joined this one can't greet the members if its datagrams don't arrive.
+    pub(super) fn check_joiner_heard(&mut self, name: &NodeName) {
+        if self.roster.get(name.as_bytes()).is_some_and(|record| record.heard == Time::ZERO) {
+            self.broadcasts.set_quiet(name.as_bytes(), false);
+        }
+    }
+
+    /// Whether all members get this announcement without gossip. Call it once, before the record changes.
+    pub(super) fn is_told_to_all(&mut self, alive: &Alive<'_>) -> bool {
+        let Some(record) = self.roster.get(&alive.node) else {
+            let expected = &mut self.large_pool.expected;
+            return !expected.is_empty() && expected.remove(&self.roster.hash_of(&alive.node));
+        };
+        // A node notifies nobody of a refutation, which changes only the incarnation.
+        let is_change = |record: &Record| {
+            let topics = record.current_topics().and_then(|topics| topics.as_blob());
+            blob_bytes(&alive.meta) != record.node.meta.as_bytes() || alive.topics != topics
+        };
+        self.is_large_pool()
+            && self.large_pool.is_probe
+            && record.node.name != self.name
+            && record.state == State::Alive
+            && record.boot_id == alive.boot_id
+            && is_change(record)
+    }
+
+    /// Whether a leave message comes from the live member that leaves, which tells all members itself.
+    pub(super) fn is_own_goodbye(&self, from: Option<SocketAddr>, dead: &Dead<'_>) -> bool {
+        let is_sender = |record: &Record| {
+            record.state.is_live()
+                && record.incarnation <= dead.incarnation
+                && from == Some(record.node.addr.socket_addr())
+        };
+        self.is_large_pool() && dead.node == dead.from && self.roster.get(&dead.node).is_some_and(is_sender)
+    }
+
+    /// Whether all members have had the report of this node's crash. Each worker then forgets the node by itself.
+    pub(super) fn is_known_crash(&self, name: &[u8]) -> bool {
+        self.is_large_pool() && self.roster.last_known(name).and_then(Record::death) == Some(Death::Crash)
+    }
+
+    /// This node has begun to greet or notify all members. No gossip will make up for a lost datagram, so the node repeats
+    /// it sooner than it would in a small pool.
+    pub(super) fn repeat_early(&mut self, now: Time) {
+        if std::mem::replace(&mut self.large_pool.repeats_left, EARLY_REPEATS) == 0 {
+            self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
+        }
+    }
+
+    pub(super) fn repeat_for_stragglers(&mut self, now: Time) {
+        let stragglers = self.pings.iter().filter_map(|(seq, ping)| match ping {
+            PingFor::Notification(Notification { member, subject: Subject::Change, tries: 1, .. }) => {
+                let record = self.roster.get(member.as_bytes()).filter(|it| it.state == State::Alive)?;
+                Some((Arc::clone(&record.node), Body::Changed { seq, node: member.clone() }))
+            }
+            PingFor::AddressCheck(AddressCheck { node, about: About::PendingMember(..), pings: 1, .. }) => {
+                Some((Arc::clone(node), Body::Greeting { seq, node: node.name.clone() }))
+            }
+            _ => None,
+        });
+        let stragglers: Vec<_> = stragglers.take(STRAGGLERS_MAX + 1).collect();
+        self.large_pool.repeats_left -= 1;
+        if stragglers.is_empty() || self.has_announced_leave() {
+            self.large_pool.repeats_left = 0;
+        } else if self.large_pool.repeats_left > 0 {
+            self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
+        }
+        // If most acks are missing, the members are far away or overloaded, and more datagrams wouldn't help.
+        let are_few = stragglers.len() <= STRAGGLERS_MAX.min(self.roster.len() * 2 / 3);
+        if are_few && !self.has_announced_leave() && !self.is_outbox_half_full() {
+            stragglers.into_iter().for_each(|(node, body)| self.post_to(&node, body));
+        }
+    }
+}
