@@ -137,7 +137,8 @@ impl Swim {
             && let Some(joiner) = state.sender().filter(|it| self.roster.last_known(&it.name).is_none())
         {
             self.expect(now, &joiner.name);
-            self.timers.set(now + self.change_pause() / 2, SwimTimer::JoinerHeard(joiner.name.as_ref().into()));
+            self.timers
+                .set(now + self.change_pause() / 2, SwimTimer::JoinerHeard(joiner.name.as_ref().into()));
         }
     }
 
@@ -213,9 +214,9 @@ impl Swim {
                 let record = self.roster.get(member.as_bytes()).filter(|it| it.state == State::Alive)?;
                 Some((Arc::clone(&record.node), Body::Changed { seq, node: member.clone() }))
             }
-            PingFor::AddressCheck(AddressCheck { node, about: About::PendingMember(..), pings: 1, .. }) => {
-                Some((Arc::clone(node), Body::Greeting { seq, node: node.name.clone() }))
-            }
+            PingFor::AddressCheck(AddressCheck {
+                node, about: About::PendingMember(..), pings: 1, ..
+            }) => Some((Arc::clone(node), Body::Greeting { seq, node: node.name.clone() })),
             _ => None,
         });
         let stragglers: Vec<_> = stragglers.take(STRAGGLERS_MAX + 1).collect();

@@ -66,8 +66,11 @@ pub struct Tuning {
 }
 
 /// `gossip_nodes`, `gossip_interval` and `retransmit_mult` of the presets `lan`, `wan` and `local`.
-const PRESETS: [(usize, Duration, u32); 3] =
-    [(3, Duration::from_millis(200), 4), (4, Duration::from_millis(500), 4), (3, Duration::from_millis(100), 2)];
+const PRESETS: [(usize, Duration, u32); 3] = [
+    (3, Duration::from_millis(200), 4),
+    (4, Duration::from_millis(500), 4),
+    (3, Duration::from_millis(100), 2),
+];
 
 impl Tuning {
     /// Whether a large pool may gossip less. A user who has tuned gossip gets what the settings say. Probes and push/pulls

@@ -57,14 +57,14 @@ impl Swim {
     /// A member has crashed, or others suspect it, so this node checks whether more are gone. All members may call this
     /// for the same failure: in a large pool only some of them act.
     pub fn look_for_more_failures(&mut self, now: Time) {
-        if self.may_call_roll() && self.rng.chance(SWEEPERS / self.roster.len() as f64) {
+        if self.may_call_roll(now) && self.rng.chance(SWEEPERS / self.roster.len() as f64) {
             self.extend_sweep(now, FEW);
         }
     }
 
     /// The probe of this member has failed.
     pub(in crate::swim) fn begin_sweep_after(&mut self, now: Time, name: &NodeName) {
-        if !self.may_call_roll() || self.suspicions.sweep.targets.contains_key(name) {
+        if !self.may_call_roll(now) || self.suspicions.sweep.targets.contains_key(name) {
             return;
         }
         if self.suspicions.sweep.targets.len() < TARGETS_MAX {
@@ -73,8 +73,11 @@ impl Swim {
         self.extend_sweep(now, FANOUT);
     }
 
-    fn may_call_roll(&self) -> bool {
-        self.tuning.guards.verify_reports && !self.tuning.probe_interval.is_zero() && !self.has_left()
+    fn may_call_roll(&self, now: Time) -> bool {
+        self.tuning.guards.verify_reports
+            && !self.tuning.probe_interval.is_zero()
+            && !self.has_left()
+            && !self.is_overloaded(now)
     }
 
     fn extend_sweep(&mut self, now: Time, count: usize) {
@@ -209,9 +212,12 @@ impl Swim {
     }
 
     /// The ping `seq` was acknowledged. It may belong to the sweep.
-    pub(in crate::swim) fn sweep_answered(&mut self, seq: u32) {
+    pub(in crate::swim) fn sweep_answered(&mut self, now: Time, seq: u32) {
         if let Some(PingFor::Sweep(name)) = self.pings.get(seq) {
             let name = name.clone();
+            if self.suspicions.sweep.targets.get(&name).is_some_and(|target| target.is_missed) {
+                self.note_slowness(now, now);
+            }
             self.remove_from_roll(&name);
         }
     }
@@ -236,7 +242,7 @@ impl Swim {
             self.found_more(newly_missed * FANOUT);
         }
         // A single failure is left to the usual suspicion.
-        if !self.suspicions.sweep.has_found_more || !self.may_call_roll() {
+        if !self.suspicions.sweep.has_found_more || !self.may_call_roll(now) {
             return self.end_sweep();
         }
         if !self.suspicions.sweep.targets.is_empty() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use gossip_core::sim::World;
 
 use super::fleet::{Cost, Fleet, SECOND};
+use crate::for_each_seed;
 
 /// Repetitions of an event are this far apart.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -79,16 +80,48 @@ impl<'w> Meter<'w> {
     }
 }
 
-/// Prints the figures of `bench/capacity.md` for the pools in `GOSSIP_FLEETS`, such as `8x4,15x8`: hosts, and workers on each.
+fn check_events(world: &mut World, hosts: usize, per_host: usize) {
+    let mut fleet = Fleet::new(world, hosts, per_host);
+    let (size, connections) = (fleet.size() as f64, (2 * (hosts + per_host) + 20) as f64);
+    fleet.cold_start();
+    let mut meter = Meter::new(fleet, 10);
+
+    let (start, leave, write, kill) = (meter.start(), meter.leave(), meter.write(), meter.kill());
+
+    assert!(start.connections <= connections && start.datagrams <= 10.0 * size, "a start: {start:?}");
+    assert!(leave.connections <= 10.0 && leave.datagrams <= 5.0 * size, "a leave: {leave:?}");
+    assert!(write.datagrams <= 4.0 * size, "a write: {write:?}");
+    assert!(kill.datagrams <= 13.0 * size, "a kill: {kill:?}");
+}
+
 #[test]
-#[ignore = "bench/capacity.py"]
+#[ignore = "slow"]
+fn an_event_costs_a_few_datagrams_for_each_member_and_connections_only_for_each_host() {
+    for_each_seed(3, |world| check_events(world, 8, 4));
+}
+
+#[test]
+#[ignore = "make test-release"]
+fn an_event_costs_no_more_for_each_member_of_a_larger_pool() {
+    for_each_seed(1, |world| check_events(world, 15, 8));
+}
+
+/// Prints the figures of `bench/capacity.md` for the pools in `GOSSIP_FLEETS`, such as `8x4,15x8`: hosts, and workers on each.
+/// With `GOSSIP_FLEET_TUNED`, the rules for large pools are off.
+#[test]
+#[ignore = "a measurement: make bench-pages"]
 fn table() {
     for shape in std::env::var("GOSSIP_FLEETS").as_deref().unwrap_or("8x4").split(',') {
         let (hosts, per_host) = shape.split_once('x').expect("a shape such as 8x4");
         let mut world = World::new(1);
         let mut fleet = Fleet::new(&mut world, hosts.parse().unwrap(), per_host.parse().unwrap());
+        if std::env::var_os("GOSSIP_FLEET_TUNED").is_some() {
+            fleet.tune_gossip();
+        }
         let print = |event: &str, Cost { datagrams, connections, bytes }, fleet: &mut Fleet<'_>| {
-            let most = fleet.take_most_connections();
+            // Periodic push/pulls make the idle traffic a little uneven.
+            let (connections, bytes, most) =
+                (f64::max(connections, 0.0), f64::max(bytes, 0.0), fleet.take_most_connections());
             println!("cost | {shape} | {event} | {datagrams:.0} | {connections:.0} | {bytes:.0} | {most}");
         };
 

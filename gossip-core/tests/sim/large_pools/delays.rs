@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use gossip_core::base::rng::Rng;
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::{HostId, World};
-use gossip_core::base::rng::Rng;
 
 use super::fleet::{Fleet, MILLISECOND, SECOND};
 
@@ -18,14 +18,20 @@ impl Delays {
     pub(super) fn measure(fleet: &mut Fleet<'_>, loss: f64, trials: usize) -> Self {
         let mut rng = Rng::from_seed(fleet.world.rng().child_seed());
         let _loss = fleet.world.rule(move |packet: &Packet<'_>| {
-            if packet.carrier == Carrier::Datagram && rng.chance(loss) { Verdict::Drop } else { Verdict::Pass }
+            if packet.carrier == Carrier::Datagram && rng.chance(loss) {
+                Verdict::Drop
+            } else {
+                Verdict::Pass
+            }
         });
         let mut delays = Self::default();
         let [starts, changes, writes, leaves, kills] = &mut delays.0;
         for trial in 0..trials {
             let [leaver, victim] = [(); 2].map(|()| {
                 let new = fleet.start_anywhere();
-                starts.push(watch(fleet, new, |world, member| is_live(world, member, new) && is_live(world, new, member)));
+                starts.push(watch(fleet, new, |world, member| {
+                    is_live(world, member, new) && is_live(world, new, member)
+                }));
                 new
             });
 
@@ -35,7 +41,9 @@ impl Delays {
                 world.belief(member, origin).is_some_and(|it| it.meta() == meta.as_bytes())
             }));
             let key = fleet.write(origin);
-            writes.push(watch(fleet, origin, |world, member| world.machine(member).map().unwrap().get(&key).is_some()));
+            writes.push(watch(fleet, origin, |world, member| {
+                world.machine(member).map().unwrap().get(&key).is_some()
+            }));
             fleet.leave(leaver);
             leaves.push(watch(fleet, leaver, |world, member| !is_live(world, member, leaver)));
             fleet.kill(victim);
@@ -66,7 +74,7 @@ fn watch(fleet: &mut Fleet<'_>, origin: HostId, knows: impl Fn(&World, HostId) -
 
 /// Prints, in milliseconds: the mean delay of all members, and the median and the longest delay of the slowest member.
 #[test]
-#[ignore = "bench/capacity.py"]
+#[ignore = "a measurement: make bench-pages"]
 fn table() {
     for loss in [0.0, 0.05, 0.2] {
         let mut world = World::new(1);
@@ -78,7 +86,11 @@ fn table() {
             let mean = (all.iter().sum::<Duration>() / all.len() as u32).as_millis();
             let mut slowest: Vec<_> = trials.iter().map(|trial| trial[trial.len() - 1].as_millis()).collect();
             slowest.sort_unstable();
-            println!("delay | {loss} | {kind} | {mean} | {} | {}", slowest[slowest.len() / 2], slowest[slowest.len() - 1]);
+            println!(
+                "delay | {loss} | {kind} | {mean} | {} | {}",
+                slowest[slowest.len() / 2],
+                slowest[slowest.len() - 1]
+            );
         }
     }
 }

@@ -17,6 +17,9 @@ pub(super) const MILLISECOND: Duration = Duration::from_millis(1);
 /// The time between the starts of two workers on a host.
 const FORK: Duration = Duration::from_millis(3);
 
+/// All hosts are seeds, up to this number.
+const SEEDS_MAX: usize = 15;
+
 /// The simulator checks every worker of a pool up to this size, and otherwise a few.
 const OBSERVED: usize = 24;
 
@@ -82,21 +85,41 @@ fn ip(host: usize) -> IpAddr {
 }
 
 impl<'w> Fleet<'w> {
-    /// No worker is running yet. All hosts are seeds.
+    /// No worker is running yet. The hosts are up, so they refuse connections.
     pub(super) fn new(world: &'w mut World, hosts: usize, per_host: usize) -> Self {
         world.set_quality(Quality::lan());
+        let seeds = hosts.min(SEEDS_MAX);
         let config = PoolConfig {
-            seeds: (0..hosts).map(|host| ip(host).to_string()).collect(),
+            seeds: (0..seeds).map(|host| ip(host).to_string()).collect(),
             map_size: 64 << 20,
             map_file: "shop.map".into(),
-            min_hosts: hosts / 2 + 1,
+            min_hosts: seeds / 2 + 1,
             ready_timeout: 10 * SECOND,
             // Compression and a key would double the time of a simulation, and change only the bytes.
             enable_compression: false,
             ..PoolConfig::lan(1)
         };
+        for host in 0..seeds {
+            let placeholder = world.spawn_workers(ip(host), 1, &config)[0];
+            world.crash(placeholder);
+        }
         let (workers, patience) = (Vec::new(), 60 * SECOND);
-        Self { world, config, hosts, per_host, workers, processors: None, patience, entries: 0, most_connections: 0 }
+        Self {
+            world,
+            config,
+            hosts,
+            per_host,
+            workers,
+            processors: None,
+            patience,
+            entries: 0,
+            most_connections: 0,
+        }
+    }
+
+    /// Turns the rules for large pools off, with a change of the settings that is too small to have any other effect.
+    pub(super) fn tune_gossip(&mut self) {
+        self.config.gossip_interval += Duration::from_nanos(1);
     }
 
     pub(super) fn size(&self) -> usize {
@@ -188,14 +211,20 @@ impl<'w> Fleet<'w> {
     pub(super) fn agree(&mut self) {
         self.run_until(Self::is_steady);
         let end = self.world.now() + self.patience;
-        let is_current = |fleet: &Self, id| {
-            let machine = fleet.world.machine(id);
-            machine.servers("price").len() == fleet.workers.len() && machine.map().unwrap().len() == fleet.entries
-        };
-        while !(self.world.converged() && self.workers.iter().all(|worker| is_current(self, worker.id))) {
+        while !(self.world.converged() && self.have_all_entries() && self.list_all_servers()) {
             assert!(self.world.now() < end, "the workers disagree; {}", self.world.describe());
             self.run_for(SECOND / 20);
         }
+    }
+
+    pub(super) fn have_all_entries(&self) -> bool {
+        self.workers.iter().all(|worker| self.world.machine(worker.id).map().unwrap().len() == self.entries)
+    }
+
+    fn list_all_servers(&self) -> bool {
+        self.workers
+            .iter()
+            .all(|worker| self.world.machine(worker.id).servers("price").len() == self.workers.len())
     }
 
     /// Returns how long it took.
@@ -205,7 +234,8 @@ impl<'w> Fleet<'w> {
             if self.world.now().since(begun) > self.patience {
                 let busy: Vec<_> = self.workers.iter().filter(|it| it.stage != Stage::Running).collect();
                 let first = busy.first().map(|it| (it, self.world.machine(it.id).why_not_ready()));
-                self.world.fail(&format!("condition not met; {} workers are busy, such as {first:?}", busy.len()));
+                self.world
+                    .fail(&format!("condition not met; {} workers are busy, such as {first:?}", busy.len()));
             }
             self.run_for(MILLISECOND);
         }
@@ -235,7 +265,8 @@ impl<'w> Fleet<'w> {
             match worker.stage {
                 _ if world.is_paused(id) => {}
                 Stage::New => {
-                    worker.stage = Stage::Joining(world.begin_task(id, Task::Ready, Some(60 * SECOND)).unwrap());
+                    worker.stage =
+                        Stage::Joining(world.begin_task(id, Task::Ready, Some(60 * SECOND)).unwrap());
                 }
                 Stage::Joining(task) => match world.outcome(id, task).and_then(Readiness::of) {
                     None => {}
@@ -246,7 +277,9 @@ impl<'w> Fleet<'w> {
                         (worker.subscription, worker.stage) = (Some(subscription), Stage::Subscribing(task));
                     }
                 },
-                Stage::Subscribing(task) if world.outcome(id, task).is_some() => worker.stage = Stage::Running,
+                Stage::Subscribing(task) if world.outcome(id, task).is_some() => {
+                    worker.stage = Stage::Running
+                }
                 Stage::Leaving(task) if world.outcome(id, task).is_some() => ended.push(id),
                 _ => {}
             }

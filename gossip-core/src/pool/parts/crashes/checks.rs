@@ -96,7 +96,9 @@ impl CrashChecks {
         if let Some(running) = self.checks.get_mut(&name) {
             if let Lead::Hangup = lead {
                 running.lead = lead;
-            } else if let (Lead::Report { witness: first, .. }, Lead::Report { witness, .. }) = (&running.lead, &lead) {
+            } else if let (Lead::Report { witness: first, .. }, Lead::Report { witness, .. }) =
+                (&running.lead, &lead)
+            {
                 running.has_two_witnesses |= first != witness;
             }
             return;
