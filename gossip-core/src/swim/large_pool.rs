@@ -1,13 +1,13 @@
 //! In a large pool, members don't gossip news that everyone has: rule 25 of `MEMBERSHIP.md`.
 //!
 //! A node tells every member itself that it has started, changed or left, and repeats that until each has acknowledged
-//! it. The receivers queue such an update as *quiet*: it travels with their probes, but begins no round of gossip. A member
-//! that the node can't reach gets it with the ack of its own next probe.
+//! it. The receivers queue such an update as *quiet*: it travels with their probes, but begins no round of gossip. If a
+//! member doesn't acknowledge it, the node has it gossiped after all.
 //!
 //! Whether an update is quiet and whether the pool is large are separate facts. So the queued updates are gossiped as soon
 //! as a Go node joins, or the pool shrinks.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::Body;
-use crate::swim::node::State;
+use crate::swim::node::{Node, State};
 use crate::swim::pings::{About, AddressCheck, Notification, PingFor, Subject};
 use crate::swim::roster::Record;
 use crate::swim::swim::{Swim, SwimTimer};
@@ -31,9 +31,13 @@ const SMALL_MAX: usize = 16;
 const COUNT_KEPT_EACH: Duration = Duration::from_micros(1);
 const COUNTED_AT_ONCE: usize = 256;
 
-/// How often a node repeats its news early for the members that haven't acknowledged it, and for how many at most.
+/// How often a node repeats its news early for the members that haven't acknowledged it, and for how many at a time.
 const EARLY_REPEATS: u32 = 3;
-const STRAGGLERS_MAX: usize = 64;
+const STRAGGLERS_MAX: usize = 128;
+
+/// A quiet update stays queued for at least so many probe intervals, and at most twice as long. Probes alone can't keep up
+/// with a steady stream of updates.
+const QUIET_PROBES: u32 = 10;
 
 #[derive(Debug, Default)]
 pub(super) struct LargePool {
@@ -44,11 +48,23 @@ pub(super) struct LargePool {
     /// The current datagram has a ping or an ack, so it isn't a round of gossip.
     is_probe: bool,
     /// The hashes of the names whose arrival is no news to others, and until when.
-    expected: HashSet<u64>,
+    expected: HashMap<u64, Spreading>,
     expected_until: Time,
     /// The rounds of gossip that dead members still get because of quiet updates.
     rounds_for_dead: usize,
+    /// The timers that are left for early repeats, and for the call for gossip after them.
     repeats_left: u32,
+    /// The queue's mark at the last removal of old quiet updates, and the time of the next.
+    aged: (u64, Time),
+}
+
+/// How a node passes an announcement on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Spreading {
+    Gossip,
+    Quiet,
+    /// It is from the list of a new node's seed, so it is no news at all.
+    None,
 }
 
 impl Swim {
@@ -63,7 +79,11 @@ impl Swim {
         let pool = &mut self.large_pool;
         pool.is_probe = false;
         if now > pool.expected_until && pool.expected.capacity() > 0 {
-            pool.expected = HashSet::new();
+            pool.expected = HashMap::new();
+        }
+        if pool.is_large && now >= pool.aged.1 {
+            let next = now + self.tuning.probe_interval * QUIET_PROBES;
+            pool.aged = (self.broadcasts.drop_old_quiet(pool.aged.0), next);
         }
         if pool.counted.0 == self.version || now < pool.counted.1 {
             return;
@@ -118,13 +138,13 @@ impl Swim {
     /// An unknown node has greeted this one, as it greets all members.
     pub(crate) fn expect_greeter(&mut self, now: Time, name: &[u8]) {
         if self.is_large_pool() && self.roster.last_known(name).is_none() {
-            self.expect(now, name);
+            self.expect(now, name, Spreading::Quiet);
         }
     }
 
-    fn expect(&mut self, now: Time, name: &[u8]) {
+    fn expect(&mut self, now: Time, name: &[u8], spreading: Spreading) {
         if self.large_pool.expected.len() < self.tuning.max_members {
-            self.large_pool.expected.insert(self.roster.hash_of(name));
+            self.large_pool.expected.insert(self.roster.hash_of(name), spreading);
             self.large_pool.expected_until = now + self.tuning.probe_timeout * 4;
         }
     }
@@ -136,7 +156,7 @@ impl Swim {
         } else if self.is_join_of_new_node(state)
             && let Some(joiner) = state.sender().filter(|it| self.roster.last_known(&it.name).is_none())
         {
-            self.expect(now, &joiner.name);
+            self.expect(now, &joiner.name, Spreading::Quiet);
             self.timers
                 .set(now + self.change_pause() / 2, SwimTimer::JoinerHeard(joiner.name.as_ref().into()));
         }
@@ -152,8 +172,9 @@ impl Swim {
         let is_new = self.roster.len() == 1 || self.push_pulls.is_catching_up();
         let is_first = self.roster.len() <= SMALL_MAX && self.large_pool.expected.is_empty();
         let live = || state.nodes().filter(|it| State::from_wire(it.state).is_some_and(State::is_live));
-        if is_new && is_first && self.tuning.allows_quiet_updates() && live().nth(SMALL_MAX - 1).is_some() {
-            live().for_each(|record| self.expect(now, &record.name));
+        let is_large = || live().nth(SMALL_MAX - 1).is_some() && live().all(|record| record.boot_id != 0);
+        if is_new && is_first && self.tuning.allows_quiet_updates() && is_large() {
+            live().for_each(|record| self.expect(now, &record.name, Spreading::None));
             self.broadcasts.set_quiet(self.name.as_bytes(), true);
             self.repeat_early(now);
         }
@@ -166,14 +187,20 @@ impl Swim {
         }
     }
 
-    /// Whether all members get this announcement without gossip. Call it once, before the record changes.
-    pub(super) fn is_told_to_all(&mut self, alive: &Alive<'_>) -> bool {
-        let Some(record) = self.roster.get(&alive.node) else {
-            let expected = &mut self.large_pool.expected;
-            return !expected.is_empty() && expected.remove(&self.roster.hash_of(&alive.node));
-        };
+    /// Call it once for an announcement that is accepted, before the record changes.
+    pub(super) fn spreading_of(&mut self, alive: &Alive<'_>) -> Spreading {
+        let expected = &mut self.large_pool.expected;
+        match self.roster.get(&alive.node) {
+            None if expected.is_empty() => Spreading::Gossip,
+            None => expected.remove(&self.roster.hash_of(&alive.node)).unwrap_or(Spreading::Gossip),
+            Some(record) if self.is_notified_change(record, alive) => Spreading::Quiet,
+            Some(_) => Spreading::Gossip,
+        }
+    }
+
+    fn is_notified_change(&self, record: &Record, alive: &Alive<'_>) -> bool {
         // A node notifies nobody of a refutation, which changes only the incarnation.
-        let is_change = |record: &Record| {
+        let is_change = || {
             let topics = record.current_topics().and_then(|topics| topics.as_blob());
             blob_bytes(&alive.meta) != record.node.meta.as_bytes() || alive.topics != topics
         };
@@ -182,7 +209,7 @@ impl Swim {
             && record.node.name != self.name
             && record.state == State::Alive
             && record.boot_id == alive.boot_id
-            && is_change(record)
+            && is_change()
     }
 
     /// Whether a leave message comes from the live member that leaves, which tells all members itself.
@@ -203,14 +230,14 @@ impl Swim {
     /// This node has begun to greet or notify all members. No gossip will make up for a lost datagram, so the node repeats
     /// it sooner than it would in a small pool.
     pub(super) fn repeat_early(&mut self, now: Time) {
-        if std::mem::replace(&mut self.large_pool.repeats_left, EARLY_REPEATS) == 0 {
+        if std::mem::replace(&mut self.large_pool.repeats_left, EARLY_REPEATS + 1) == 0 {
             self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
         }
     }
 
     pub(super) fn repeat_for_stragglers(&mut self, now: Time) {
         let stragglers = self.pings.iter().filter_map(|(seq, ping)| match ping {
-            PingFor::Notification(Notification { member, subject: Subject::Change, tries: 1, .. }) => {
+            PingFor::Notification(Notification { member, subject: Subject::Change, tries: 1 | 2, .. }) => {
                 let record = self.roster.get(member.as_bytes()).filter(|it| it.state == State::Alive)?;
                 Some((Arc::clone(&record.node), Body::Changed { seq, node: member.clone() }))
             }
@@ -219,17 +246,27 @@ impl Swim {
             }) => Some((Arc::clone(node), Body::Greeting { seq, node: node.name.clone() })),
             _ => None,
         });
-        let stragglers: Vec<_> = stragglers.take(STRAGGLERS_MAX + 1).collect();
+        let stragglers: Vec<_> = stragglers.collect();
         self.large_pool.repeats_left -= 1;
-        if stragglers.is_empty() || self.has_announced_leave() {
+        if stragglers.is_empty() || self.has_announced_leave() || self.is_overloaded(now) {
             self.large_pool.repeats_left = 0;
-        } else if self.large_pool.repeats_left > 0 {
+        } else if self.large_pool.repeats_left == 0 {
+            // This node may not reach them at all. To the other members this is a refutation, which they gossip.
+            self.raise_incarnation(0);
+        } else {
             self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
+            // If most acks are missing, the members are far away or busy, and more datagrams wouldn't help.
+            if stragglers.len() <= self.roster.len() * 2 / 3 && !self.is_outbox_half_full() {
+                stragglers.into_iter().take(STRAGGLERS_MAX).for_each(|(node, body)| self.post_to(&node, body));
+            }
         }
-        // If most acks are missing, the members are far away or overloaded, and more datagrams wouldn't help.
-        let are_few = stragglers.len() <= STRAGGLERS_MAX.min(self.roster.len() * 2 / 3);
-        if are_few && !self.has_announced_leave() && !self.is_outbox_half_full() {
-            stragglers.into_iter().for_each(|(node, body)| self.post_to(&node, body));
+    }
+
+    /// A member doesn't acknowledge this node's leave, so a few others are asked to ping it. Their pings carry the leave.
+    pub(super) fn relay_goodbye(&mut self, now: Time, member: &Arc<Node>) {
+        if self.is_large_pool() {
+            let seq = self.expect_ack(PingFor::Contact, Some(now + self.tuning.probe_timeout));
+            self.ask_helpers(seq, member, false);
         }
     }
 }

@@ -109,6 +109,9 @@ pub struct Ping<'a> {
 /// versions send an ack without an answer.
 pub(crate) const ASKS_IF_LISTED: &[u8] = &[0];
 
+/// As [`Ping::alive`], it asks for an ack without broadcasts, like that of a greeting. All versions send one.
+pub(crate) const ASKS_FOR_BARE_ACK: &[u8] = &[1];
+
 /// Asks the receiver to ping `target`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IndirectPing<'a> {

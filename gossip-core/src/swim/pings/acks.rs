@@ -30,7 +30,7 @@ impl Swim {
             Some(PingFor::EndedProbe(name)) => self.late_response(now, received, from, &name.clone(), true),
             Some(PingFor::Contact) => {}
             Some(PingFor::Report(name)) => self.report_answered(now, &name.clone()),
-            Some(PingFor::Sweep(_)) => self.sweep_answered(now, ack.seq),
+            Some(PingFor::Sweep(_)) => self.sweep_answered(ack.seq),
             Some(PingFor::AddressCheck(_)) => {
                 if ack.boot_id != 0 {
                     self.announce_to_new_member(ack.seq);

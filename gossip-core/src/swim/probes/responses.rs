@@ -150,5 +150,6 @@ impl Swim {
         self.note_silence(now, silence);
         self.probes.has_ping = false;
         self.review_pool_size(now);
+        self.note_delay(now);
     }
 }

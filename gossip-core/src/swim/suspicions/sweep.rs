@@ -212,12 +212,9 @@ impl Swim {
     }
 
     /// The ping `seq` was acknowledged. It may belong to the sweep.
-    pub(in crate::swim) fn sweep_answered(&mut self, now: Time, seq: u32) {
+    pub(in crate::swim) fn sweep_answered(&mut self, seq: u32) {
         if let Some(PingFor::Sweep(name)) = self.pings.get(seq) {
             let name = name.clone();
-            if self.suspicions.sweep.targets.get(&name).is_some_and(|target| target.is_missed) {
-                self.note_slowness(now, now);
-            }
             self.remove_from_roll(&name);
         }
     }

@@ -76,19 +76,22 @@ fn watch(fleet: &mut Fleet<'_>, origin: HostId, knows: impl Fn(&World, HostId) -
 #[test]
 #[ignore = "a measurement: make bench-pages"]
 fn table() {
-    for loss in [0.0, 0.05, 0.2] {
+    for (hosts, trials, loss) in [(12, 5, 0.0), (12, 40, 0.05), (12, 40, 0.2), (50, 5, 0.2)] {
         let mut world = World::new(1);
-        let mut fleet = Fleet::new(&mut world, 12, 4);
+        let mut fleet = Fleet::new(&mut world, hosts, 4);
+        if std::env::var_os("GOSSIP_FLEET_TUNED").is_some() {
+            fleet.tune_gossip();
+        }
         fleet.cold_start();
-        let delays = Delays::measure(&mut fleet, loss, if loss > 0.0 { 40 } else { 5 });
+        let delays = Delays::measure(&mut fleet, loss, trials);
         for (kind, trials) in KINDS.iter().zip(&delays.0) {
             let all = trials.concat();
             let mean = (all.iter().sum::<Duration>() / all.len() as u32).as_millis();
             let mut slowest: Vec<_> = trials.iter().map(|trial| trial[trial.len() - 1].as_millis()).collect();
             slowest.sort_unstable();
             println!(
-                "delay | {loss} | {kind} | {mean} | {} | {}",
-                slowest[slowest.len() / 2],
+                "delay | {} | {loss} | {kind} | {mean} | {} | {}",
+fleet.size(), slowest[slowest.len() / 2],
                 slowest[slowest.len() - 1]
             );
         }

@@ -104,15 +104,47 @@ fn a_dead_member_that_has_restarted_without_seeds_still_gets_gossip() {
 }
 
 #[test]
-fn a_member_that_the_node_cannot_reach_gets_its_change_with_the_next_probe() {
+fn a_member_that_the_node_cannot_reach_gets_its_change_by_gossip() {
     for_each_seed(10, |world| {
         let nodes = calm_pool(world, LARGE, &PoolConfig::lan(1));
         let _cut = world.cut_one_way(&nodes[..1], &nodes[1..2]);
 
-        world.serve(nodes[0], "price", 1).unwrap();
+        for &node in [&nodes[0]].into_iter().chain(&nodes[LARGE / 2..]) {
+            world.serve(node, "price", 1).unwrap();
+        }
 
-        // The probe of that second may be for the node itself.
-        world.run_until(SECOND * 21 / 10, |world| world.machine(nodes[1]).servers("price").len() == 1);
+        world.run_until(SECOND / 2, |world| world.machine(nodes[1]).servers("price").len() == LARGE / 2 + 1);
+    });
+}
+
+#[test]
+fn a_member_that_the_node_cannot_reach_learns_of_its_leave_from_others() {
+    for_each_seed(10, |world| {
+        let nodes = calm_pool(world, LARGE, &PoolConfig::lan(1));
+        let _cut = world.cut_one_way(&nodes[..1], &nodes[1..2]);
+
+        world.leave(nodes[0]);
+
+        // Half of that time is the member's check of the report.
+        world.run_until(SECOND, |world| world.state(nodes[1], nodes[0]) == Some(State::Left));
+    });
+}
+
+#[test]
+fn quiet_updates_neither_delay_a_change_of_metadata_nor_stay_queued() {
+    for_each_seed(2, |world| {
+        let nodes = calm_pool(world, 60, &PoolConfig::lan(1));
+        for &node in &nodes {
+            (0..20).for_each(|topic| world.serve(node, &format!("topic{topic}"), 1).unwrap());
+        }
+        world.run_for(SECOND);
+        let queued = |world: &World| world.machine(nodes[0]).stats().broadcasts_queued;
+        assert!(queued(world) > 50);
+
+        let update = world.update(nodes[0], "new");
+
+        world.run_until(SECOND, |world| world.outcome(nodes[0], update).is_some());
+        world.run_until(22 * SECOND, |world| queued(world) == 0);
     });
 }
 
