@@ -43,7 +43,7 @@ NEEDS = $(foreach name,CARGO CC PYTHON,$(name)=$(call quoted,$($(name)))) sh tes
 
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
-.PHONY: wheel dist test-dist version former seeds promises publications planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
+.PHONY: wheel dist test-dist version former seeds promises publications planted soak relay-table bench bench-build bench-pages bench-core bench-python capacity faults fuzz miri loom
 .PHONY: function-order header abi calls-table overload-table lifeguard test-compat test-upgrade test-scale licences docs lint lint-rust clean
 
 demo: demo-node
@@ -115,6 +115,7 @@ Generated files
 Measurements
   make bench             comparisons with other libraries; its steps are bench-build and bench-pages
   make bench-core        the core alone; bench-python for the Python package
+  make capacity          traffic and memory of large pools, and what their updates cost
   make faults            real processes on hosts with faults; needs root
   make calls-table       real requests beside a bad member, and under overload
   make overload-table    simulated healthy loads and overloads of one topic
@@ -351,6 +352,10 @@ bench:
 # Builds the library and the peers for make bench.
 bench-build:
 	CARGO=$(CARGO) CC=$(CC) $(PYTHON) bench/bench.py --build
+
+# Writes bench/capacity.md. It takes gigabytes of memory, and most of an hour.
+capacity:
+	CARGO=$(CARGO) $(PYTHON) bench/capacity.py
 
 # Writes the pages again from the results in bench/results.
 bench-pages:

@@ -9,7 +9,7 @@ from math import ceil, log2
 
 from cases.memory import REST, settled
 from cases.process import SETTLE, measure
-from harness import pages
+from harness import pages, simulator
 from harness.machine import Machine
 from harness.programs import PROFILE, gossip_bench
 from harness.runs import Figures, lines
@@ -18,6 +18,8 @@ from harness.tables import markdown
 SIZES = (10, 100, 1000, 10_000)
 CHANGE_SIZES = (30, 300)
 CHANGES = {"join": "a join", "leave": "a leave", "stop": "a full stop"}
+# Hosts, and workers on each.
+FLEETS = ((8, 4), (15, 8), (125, 8))
 ENDINGS = {"leaves": "left", "killed": "were killed", "silent": "ended without proof"}
 
 
@@ -59,6 +61,32 @@ def churn(minutes: int) -> str:
     return markdown(["the pool's past", "bytes per second", "connections per second", "KiB sent for a join"], rows)
 
 
+def printed_rows(test: str, **environment: str) -> list[list[str]]:
+    """The cells of the rows that a measurement of gossip-core/tests/sim/large_pools prints."""
+    output = simulator.printed(f"large_pools::{test}::table", **environment)
+    return [line.strip().split(" | ")[1:] for line in output if " | " in line]
+
+
+def workers(fleets: tuple[tuple[int, int], ...]) -> str:
+    """The table of what events cost a pool of workers."""
+    rows: dict[str, list[str]] = {}
+    shapes = ",".join(f"{hosts}x{each}" for hosts, each in fleets)
+    for _, event, datagrams, connections, sent, most in printed_rows("costs", GOSSIP_FLEETS=shapes):
+        figures = (int(datagrams), int(connections), round(int(sent) / 1024), int(most))
+        rows.setdefault(event, [event]).append("; ".join(f"{figure:,}" for figure in figures))
+    return markdown(["workers", *(f"{hosts * each:,} on {hosts} hosts" for hosts, each in fleets)], list(rows.values()))
+
+
+def delays() -> str:
+    """The table of how long news takes, with the rules for large pools and without."""
+    both = zip(printed_rows("delays"), printed_rows("delays", GOSSIP_FLEET_TUNED="1"), strict=True)
+    rows = [
+        [f"{size} workers, {float(loss):.0%} lost: {kind}", "; ".join(times), "; ".join(tuned[3:])]
+        for (size, loss, kind, *times), tuned in both
+    ]
+    return markdown(["news", "large pool, ms", "full gossip, ms"], rows)
+
+
 def report(short: bool) -> str:
     """Measures, and returns the table."""
     sizes = (3, 30) if short else SIZES
@@ -85,7 +113,14 @@ def report(short: bool) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--short", action="store_true", help="use tiny sizes and only print, as a quick check")
-    short = parser.parse_args().short
+    parser.add_argument("--workers", action="store_true", help="write only the tables about pools of workers")
+    options = parser.parse_args()
+    short = options.short
+    if not short:
+        pages.fill(pages.CAPACITY, "bench/capacity.py: workers", workers(FLEETS))
+        pages.fill(pages.CAPACITY, "bench/capacity.py: delays", delays())
+    if options.workers:
+        return
     PROFILE.release = not short
     gossip_bench()
     tables = {
