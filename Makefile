@@ -310,7 +310,7 @@ SEEDS    ?= 200
 FIRST    ?= 0
 SCENARIO ?= survives_everything_at_once a_host_that_was_away members_that_reach_each_other a_quick_restart little_cpu_time
 # These have targets of their own.
-MEASUREMENTS = crowd::thousands each_part_of_lifeguard relay_table:: costs::table delays::table
+MEASUREMENTS = crowd::thousands each_part_of_lifeguard relay_table:: costs::table delays::table tunnels::table
 seeds: promises
 	$(CARGO) test --locked -p gossip-core --test sim --no-run
 	awk 'BEGIN { for (at = $(FIRST); (left = $(FIRST) + $(SEEDS) - at) > 0; at += 20) print at, left < 20 ? left : 20 }' | \

@@ -237,7 +237,9 @@ impl Swim {
 
     pub(super) fn repeat_for_stragglers(&mut self, now: Time) {
         let stragglers = self.pings.iter().filter_map(|(seq, ping)| match ping {
-            PingFor::Notification(Notification { member, subject: Subject::Change, tries: 1 | 2, .. }) => {
+            PingFor::Notification(Notification {
+                member, subject: Subject::Change, tries: 1 | 2, ..
+            }) => {
                 let record = self.roster.get(member.as_bytes()).filter(|it| it.state == State::Alive)?;
                 Some((Arc::clone(&record.node), Body::Changed { seq, node: member.clone() }))
             }
@@ -257,7 +259,10 @@ impl Swim {
             self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
             // If most acks are missing, the members are far away or busy, and more datagrams wouldn't help.
             if stragglers.len() <= self.roster.len() * 2 / 3 && !self.is_outbox_half_full() {
-                stragglers.into_iter().take(STRAGGLERS_MAX).for_each(|(node, body)| self.post_to(&node, body));
+                stragglers
+                    .into_iter()
+                    .take(STRAGGLERS_MAX)
+                    .for_each(|(node, body)| self.post_to(&node, body));
             }
         }
     }

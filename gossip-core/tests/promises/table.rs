@@ -77,8 +77,8 @@ promises! {
     BalancerBringsTheMap: Safety, "rule 20", "a new replica behind a load balancer has the map", "when it becomes ready";
     WorkersFormOnePool: Eventually, "rule 21", "workers become one ready pool, in whichever order they start and end", "once all hosts run";
     DeadWorkersAreForgotten: Eventually, "rule 22", "a dead worker causes no lasting alert", "once all hosts run";
-    NoFalseAlert: Eventually, "rule 25", "the gauges of the alerts are those of a fresh deployment, and their counters stand still", "after 90 calm seconds";
-    LastingFaultAlerts: Eventually, "rule 25", "the condition of its alert holds while a fault lasts", "from 90 s after the fault";
+    NoFalseAlert: Eventually, "rule 27", "the gauges of the alerts are those of a fresh deployment, and their counters stand still", "after 90 calm seconds";
+    LastingFaultAlerts: Eventually, "rule 27", "the condition of its alert holds while a fault lasts", "from 90 s after the fault";
     CommandsHideNoFault: Safety, "rule 22", "a command changes neither the missing hosts nor the lost members", "during and after the command";
     LostMembersBlockRotations: Safety, "keys.md", "a rotation doesn't succeed beside a host that is cut off", "when it ends";
     WorkersKeepTheirNames: Safety, "rule 8", "workers that start before their network have no name conflict", "once all hosts run";
