@@ -32,10 +32,15 @@ def gossip(host: Host, *arguments: str) -> Process:
     return host.spawn(sys.executable, "-m", "gossip", *arguments, PYTHONPATH=package)
 
 
-def members_warnings(host: Host) -> str:
-    command = gossip(host, "members", "--app", "shop")
-    command.wait()
-    return command.log()
+def members_warnings(host: Host, text: str) -> str:
+    """The warnings, which have this text. On a busy machine, the command may end before a seed has responded."""
+
+    def warnings() -> str:
+        command = gossip(host, "members", "--app", "shop")
+        command.wait()
+        return command.log() if text in command.log() else ""
+
+    return eventually(f"gossip members says {text!r}", warnings)
 
 
 def diagnose(doctor: Process | Host, target: str, finding: str) -> str:
@@ -109,8 +114,8 @@ def test_containers_with_published_ports_lack_their_advertised_addresses(lab: La
     assert SETTING in text, text
     assert re.search(rf"failed +address .* advertises {address}:7947", text), text
     assert re.search(rf"ok +own_port .* {there.address}:7947", text), text
-    warnings = members_warnings(here)
-    assert f"is running at {there.address}, but this node cannot reach its advertised address {address}" in warnings
+    cause = f"is running at {there.address}, but this node cannot reach its advertised address {address}"
+    warnings = members_warnings(here, cause)
     assert SETTING in warnings and f"no worker runs on the seed host {there.address}" not in warnings
 
 
@@ -191,7 +196,7 @@ def test_one_container_is_on_two_networks(lab: Lab) -> None:
 
     await_warning(worker, f"{both.address}:7947", "10.88.0.1", SETTING)
     assert f"advertises {both.address}:7947" in diagnose(second, "10.88.0.1", "advertised_unreachable")
-    assert f"{both.address}:7947; set advertise_addr" in members_warnings(second)
+    members_warnings(second, f"{both.address}:7947; set advertise_addr")
     text = diagnose(other, "10.88.0.2", "not_listed")
     assert f"which advertises {both.address}:7947" in text and SETTING in text, text
 
@@ -208,7 +213,7 @@ def test_a_member_is_reached_only_through_a_container_on_both_networks(lab: Lab)
     ready([first.worker(), both.worker()], {})
     lab.expect(members=2)
 
-    assert f"cannot reach its advertised address {first.address}:7947" in members_warnings(second)
+    members_warnings(second, f"cannot reach its advertised address {first.address}:7947")
     [worker] = ready([second.worker()], {})
     await_warning(worker, f"{first.address}:7947", SETTING)
     text = worker.do(f"doctor {first.address}:7947")["text"]

@@ -56,7 +56,9 @@ impl Swim {
         if let Some(relayed) = silence.filter(|silence| matches!(silence.end, ProbeEnd::Relayed(_))) {
             observations.on_relayed_answer(relayed.ended, node);
         }
-        observations.on_failure(now, node, FAILED_CONNECTIONS_TO_WARN);
+        if observations.is_relayed(node) {
+            observations.on_failure(now, node, FAILED_CONNECTIONS_TO_WARN);
+        }
     }
 
     /// The nodes that are running, but don't respond at their advertised addresses.
@@ -67,8 +69,8 @@ impl Swim {
 
     /// Whether `unreachable_nodes` may soon have further ones.
     pub(crate) fn checks_advertised_addresses(&self, now: Time) -> bool {
-        // A check takes three times as long as a ping.
-        let is_new = |at| now < at + self.tuning.probe_timeout.saturating_mul(3);
+        // A check has three pings. It may begin late, or go on unnoticed if a member has the same address.
+        let is_new = |at| now < at + self.tuning.probe_timeout.saturating_mul(8);
         self.doubtful_nodes(now)
             .any(|it| self.is_in_first_check(it) || !it.has_failed && it.responded.is_some_and(is_new))
     }
@@ -80,7 +82,9 @@ impl Swim {
     fn doubtful_nodes(&self, now: Time) -> impl Iterator<Item = &Observed> {
         let is_doubtful = |observed: &Observed| match self.roster.get(observed.node.name.as_bytes()) {
             Some(record) if record.state == State::Alive => {
-                is_unheard(record) && record.node.addr.socket_addr() == observed.node.advertised
+                observed.is_relayed
+                    && is_unheard(record)
+                    && record.node.addr.socket_addr() == observed.node.advertised
             }
             // A member that is suspect or gone is explained otherwise, unless it has responded since.
             record => record.is_none_or(|record| observed.responded > Some(record.since)),

@@ -79,7 +79,7 @@ pub(super) struct Observed {
     /// When it was last known to run.
     pub(super) responded: Option<Time>,
     /// It has answered other members, so it may become a member without a response to this node.
-    is_relayed: bool,
+    pub(super) is_relayed: bool,
     pub(super) has_failed: bool,
     /// The failures that followed a response, and the time of the last one.
     pub(super) failures: u32,
@@ -142,6 +142,10 @@ impl Observations {
         }
     }
 
+    pub(super) fn is_relayed(&self, node: &Node) -> bool {
+        self.nodes.iter().any(|it| it.is_relayed && it.is_about(node))
+    }
+
     /// A node that isn't a member has sent a ping.
     pub(in crate::swim) fn on_ping(&mut self, now: Time, name: &[u8]) {
         for observed in self.nodes.iter_mut().filter(|it| it.node.name.as_bytes() == name) {
@@ -152,11 +156,6 @@ impl Observations {
     /// A node has answered another member.
     pub(in crate::swim) fn on_relayed_answer(&mut self, at: Time, node: &Node) {
         self.update(node, |it| (it.responded, it.is_relayed) = (it.responded.max(Some(at)), true));
-    }
-
-    /// The node at `addr` has become a member.
-    pub(in crate::swim) fn on_member(&mut self, addr: SocketAddr) {
-        self.nodes.retain(|it| it.is_relayed || it.node.advertised != addr);
     }
 
     /// The node has answered at its advertised address, or has left.
