@@ -1,4 +1,4 @@
-# Alerts for Prometheus. They suit host_metrics of workers, metrics of single nodes, and agents, if these are scraped at
+# Alerts for Prometheus. They suit all_metrics of workers, metrics of single nodes, and agents, if these are scraped at
 # least once a minute. operations.md in the manual has the procedures that they mention.
 #
 # All workers of a host see the same trouble, so each rule drops the label worker, and fires once for the host.

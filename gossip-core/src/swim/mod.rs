@@ -81,5 +81,4 @@ pub mod updates;
 mod tests;
 
 pub(crate) use arrivals::open_checks::OpenChecks;
-pub(crate) use effect::Way;
 pub(crate) use own::LeaveStage;

@@ -11,7 +11,7 @@ use crate::pool::context::Context;
 use crate::pool::exchange::link::LinkNews;
 use crate::pool::machine::{Machine, Received};
 use crate::pool::parts::tunnels::{Arrived, Tunnels};
-use crate::swim::Way;
+use crate::swim::effect::Way;
 use crate::wire::error::Refused;
 
 /// The longest payload of a UDP datagram, which it has with IPv6.

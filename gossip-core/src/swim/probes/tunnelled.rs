@@ -4,9 +4,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::swim::Way;
 use crate::swim::diagnosis::evidence::{Helpers, ProbeEnd, Silence, StreamPing};
-use crate::swim::effect::Body;
+use crate::swim::effect::{Body, Way};
 use crate::swim::pings::{About, PingFor};
 use crate::swim::probes::Probe;
 use crate::swim::swim::Swim;
