@@ -1,5 +1,6 @@
 //! Finds out which addresses UDP doesn't reach, and when it reaches them again: rules 1 to 3 of `design/TUNNELS.md`.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -163,14 +164,14 @@ impl Blocks {
 
     fn seq_for(&mut self, context: &mut Context, addr: SocketAddr) -> u32 {
         let known =
-            self.blocked.get(&addr).map(|block| block.seq).or(self.trials.get(&addr).map(|it| it.seq));
+            self.blocked.get(&addr).map(|block| block.seq).or_else(|| self.trials.get(&addr).map(|it| it.seq));
         if let Some(seq) = known {
             return seq;
         }
         loop {
             let seq = context.random_seq();
-            if !self.pings.contains_key(&seq) {
-                self.pings.insert(seq, addr);
+            if let Entry::Vacant(vacant) = self.pings.entry(seq) {
+                vacant.insert(addr);
                 return seq;
             }
         }
@@ -326,7 +327,7 @@ impl Blocks {
         loop {
             let later =
                 self.last_retried.and_then(|last| self.blocked.range((Excluded(last), Unbounded)).next());
-            let Some((&addr, block)) = later.or(self.blocked.first_key_value()) else { return };
+            let Some((&addr, block)) = later.or_else(|| self.blocked.first_key_value()) else { return };
             self.last_retried = Some(addr);
             if context.record_at(addr).is_some() || context.now().since(block.used) < KEPT_FOR {
                 return ping(context, addr, block.seq);

@@ -358,7 +358,7 @@ impl Tunnel {
             _ => return None,
         };
         self.stage = Stage::Open(id);
-        self.busy_since.get_or_insert(context.now());
+        self.busy_since.get_or_insert_with(|| context.now());
         let prefix = context.layers.own().prefix.map_or(0, |prefix| prefix.len());
         let mut records = Vec::with_capacity(self.waiting.len());
         for datagram in self.waiting.drain(..) {
