@@ -102,13 +102,18 @@ impl Swim {
     }
 
     /// Whether a round of gossip has anything for the live members.
-    pub(super) fn has_loud_updates(&self) -> bool {
+    fn has_loud_updates(&self) -> bool {
         self.broadcasts.len() > if self.is_large_pool() { self.broadcasts.quiet_len() } else { 0 }
     }
 
     /// Whether a round of gossip has anything for any node.
     pub(crate) fn has_news(&self) -> bool {
         self.has_loud_updates() || self.large_pool.rounds_for_dead > 0 && !self.broadcasts.is_empty()
+    }
+
+    /// Whether a round of gossip would only repeat what the node at this address has.
+    pub(crate) fn has_nothing_for(&self, to: SocketAddr) -> bool {
+        self.is_large_pool() && !self.has_loud_updates() && self.roster.live_at(to).is_some()
     }
 
     pub(super) fn count_round_for_dead(&mut self) {
@@ -237,7 +242,9 @@ impl Swim {
 
     pub(super) fn repeat_for_stragglers(&mut self, now: Time) {
         let stragglers = self.pings.iter().filter_map(|(seq, ping)| match ping {
-            PingFor::Notification(Notification { member, subject: Subject::Change, tries: 1 | 2, .. }) => {
+            PingFor::Notification(Notification {
+                member, subject: Subject::Change, tries: 1 | 2, ..
+            }) => {
                 let record = self.roster.get(member.as_bytes()).filter(|it| it.state == State::Alive)?;
                 Some((Arc::clone(&record.node), Body::Changed { seq, node: member.clone() }))
             }
@@ -257,7 +264,10 @@ impl Swim {
             self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
             // If most acks are missing, the members are far away or busy, and more datagrams wouldn't help.
             if stragglers.len() <= self.roster.len() * 2 / 3 && !self.is_outbox_half_full() {
-                stragglers.into_iter().take(STRAGGLERS_MAX).for_each(|(node, body)| self.post_to(&node, body));
+                stragglers
+                    .into_iter()
+                    .take(STRAGGLERS_MAX)
+                    .for_each(|(node, body)| self.post_to(&node, body));
             }
         }
     }

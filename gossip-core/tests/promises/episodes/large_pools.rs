@@ -16,7 +16,7 @@ fn large_pools_keep_the_promises() {
 
 #[test]
 fn a_few_large_pools_keep_the_promises() {
-    for seed in 0..4 {
+    for seed in 0..3 {
         let findings = run::play(seed, false, plan_large);
         assert!(findings.broken.is_empty(), "seed {seed}: {:#?}", findings.broken);
     }

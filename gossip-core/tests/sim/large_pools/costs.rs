@@ -13,6 +13,9 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// The cost of an event is counted for this long. Updates travel with probes for up to 8 s.
 const AFTERMATH: Duration = Duration::from_secs(10);
 
+/// With 1,024 file descriptors, that leaves the program a quarter, and the node 40 for its sockets and files.
+const CONNECTIONS_MAX: usize = 728;
+
 pub(super) struct Meter<'w> {
     pub(super) fleet: Fleet<'w>,
     /// The traffic of one second.
@@ -84,14 +87,21 @@ fn check_events(world: &mut World, hosts: usize, per_host: usize) {
     let mut fleet = Fleet::new(world, hosts, per_host);
     let (size, connections) = (fleet.size() as f64, (2 * (hosts + per_host) + 20) as f64);
     fleet.cold_start();
+    assert!(fleet.sent().connections <= 1.25 * size * connections, "a cold start: {:?}", fleet.sent());
     let mut meter = Meter::new(fleet, 10);
 
     let (start, leave, write, kill) = (meter.start(), meter.leave(), meter.write(), meter.kill());
 
     assert!(start.connections <= connections && start.datagrams <= 10.0 * size, "a start: {start:?}");
-    assert!(leave.connections <= 10.0 && leave.datagrams <= 5.0 * size, "a leave: {leave:?}");
+    assert!(leave.datagrams <= 5.0 * size, "a leave: {leave:?}");
     assert!(write.datagrams <= 4.0 * size, "a write: {write:?}");
     assert!(kill.datagrams <= 13.0 * size, "a kill: {kill:?}");
+
+    let (leaver, fleet) = (meter.fleet.any(), &mut meter.fleet);
+    let before = fleet.world.traffic(leaver).streams;
+    fleet.leave(leaver);
+    fleet.run_until(Fleet::is_steady);
+    assert!(fleet.world.traffic(leaver).streams - before <= 2, "one member is enough to confirm the map");
 }
 
 #[test]
@@ -122,6 +132,10 @@ fn table() {
             // Periodic push/pulls make the idle traffic a little uneven.
             let (connections, bytes, most) =
                 (f64::max(connections, 0.0), f64::max(bytes, 0.0), fleet.take_most_connections());
+            assert!(
+                most <= CONNECTIONS_MAX || std::env::var_os("GOSSIP_FLEET_TUNED").is_some(),
+                "{event}: {most}"
+            );
             println!("cost | {shape} | {event} | {datagrams:.0} | {connections:.0} | {bytes:.0} | {most}");
         };
 

@@ -91,7 +91,8 @@ fn table() {
             slowest.sort_unstable();
             println!(
                 "delay | {} | {loss} | {kind} | {mean} | {} | {}",
-fleet.size(), slowest[slowest.len() / 2],
+                fleet.size(),
+                slowest[slowest.len() / 2],
                 slowest[slowest.len() - 1]
             );
         }
