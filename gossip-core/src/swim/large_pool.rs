@@ -102,13 +102,18 @@ impl Swim {
     }
 
     /// Whether a round of gossip has anything for the live members.
-    pub(super) fn has_loud_updates(&self) -> bool {
+    fn has_loud_updates(&self) -> bool {
         self.broadcasts.len() > if self.is_large_pool() { self.broadcasts.quiet_len() } else { 0 }
     }
 
     /// Whether a round of gossip has anything for any node.
     pub(crate) fn has_news(&self) -> bool {
         self.has_loud_updates() || self.large_pool.rounds_for_dead > 0 && !self.broadcasts.is_empty()
+    }
+
+    /// Whether a round of gossip would only repeat what the node at this address has.
+    pub(crate) fn has_nothing_for(&self, to: SocketAddr) -> bool {
+        self.is_large_pool() && !self.has_loud_updates() && self.roster.live_at(to).is_some()
     }
 
     pub(super) fn count_round_for_dead(&mut self) {
