@@ -296,6 +296,7 @@ def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
 def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
     """Each of these keeps all cores busy, or has deadlines that it would miss beside such a job."""
     yield Job("compat", "fresh-campaign", [*CAMPAIGN, "--fresh", "40", "--at-once", "20"])
+    yield Job("compat", "fresh-shapes", [*CAMPAIGN, "--shapes", "40", "--at-once", "20"])
     yield Job("compat", "workers-full", [*WORKERS, "-n", "2", "--full"])
     yield Job("c", "traffic-tools", [*TRAFFIC, "--tools"])
     for program in programs:

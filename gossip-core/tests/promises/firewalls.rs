@@ -114,7 +114,7 @@ pub fn equip(run: &mut Run, host: HostId) {
     let rng = &mut generator(run.findings.seed, 3);
     let (has_older, every) = (rng.chance(OLDER_VERSIONS), pick(&[1, 1, 2], rng));
     if !run.network.firewall.all_have_tunnels {
-        run.world.set_tunnels(host, !has_older || host.index() % every != 0);
+        run.world.set_tunnels(host, !has_older || !host.index().is_multiple_of(every));
     } else if run.network.firewall.is_scarce {
         run.world.set_descriptors(host, 64);
     }

@@ -163,8 +163,11 @@ impl Blocks {
     }
 
     fn seq_for(&mut self, context: &mut Context, addr: SocketAddr) -> u32 {
-        let known =
-            self.blocked.get(&addr).map(|block| block.seq).or_else(|| self.trials.get(&addr).map(|it| it.seq));
+        let known = self
+            .blocked
+            .get(&addr)
+            .map(|block| block.seq)
+            .or_else(|| self.trials.get(&addr).map(|it| it.seq));
         if let Some(seq) = known {
             return seq;
         }
