@@ -20,8 +20,7 @@ use crate::swim::node::{Node, State};
 use crate::swim::pings::{About, AddressCheck, Notification, PingFor, Subject};
 use crate::swim::roster::Record;
 use crate::swim::swim::{Swim, SwimTimer};
-use crate::wire::message::{Alive, Dead, blob_bytes};
-use crate::wire::push_pull::RemoteState;
+use crate::wire::message::{Alive, Dead, NodeRecord, blob_bytes};
 
 /// A pool of more members than this is large.
 const SMALL_MAX: usize = 16;
@@ -154,29 +153,22 @@ impl Swim {
         }
     }
 
-    /// A state is about to be merged. `is_from_seed`: it is the response to a join of this node.
-    pub(crate) fn expect_members_of(&mut self, now: Time, state: &RemoteState, is_from_seed: bool) {
-        if is_from_seed {
-            self.expect_seeds_members(now, state);
-        } else if self.is_join_of_new_node(state)
-            && let Some(joiner) = state.sender().filter(|it| self.roster.last_known(&it.name).is_none())
-        {
-            self.expect(now, &joiner.name, Spreading::Quiet);
-            self.timers
-                .set(now + self.change_pause() / 2, SwimTimer::JoinerHeard(joiner.name.as_ref().into()));
+    /// A node without members is joining this one, and will greet all members.
+    pub(crate) fn expect_joiner(&mut self, now: Time, name: &[u8]) {
+        if self.roster.last_known(name).is_none() {
+            self.expect(now, name, Spreading::Quiet);
+            self.timers.set(now + self.change_pause() / 2, SwimTimer::JoinerHeard(name.into()));
         }
     }
 
-    /// Whether a node that has no members yet joins this one. It will greet all members, and catch up itself.
-    pub(crate) fn is_join_of_new_node(&self, state: &RemoteState) -> bool {
-        self.is_large_pool() && state.join && state.len() == 1 && state.sender().is_some()
-    }
-
     /// The members in a new node's first long list know each other. Further seeds may list others, and those are news.
-    fn expect_seeds_members(&mut self, now: Time, state: &RemoteState) {
+    pub(crate) fn expect_seeds_members<'a, I>(&mut self, now: Time, records: impl Fn() -> I)
+    where
+        I: Iterator<Item = NodeRecord<'a>>,
+    {
         let is_new = self.roster.len() == 1 || self.push_pulls.is_catching_up();
         let is_first = self.roster.len() <= SMALL_MAX && self.large_pool.expected.is_empty();
-        let live = || state.nodes().filter(|it| State::from_wire(it.state).is_some_and(State::is_live));
+        let live = || records().filter(|it| State::from_wire(it.state).is_some_and(State::is_live));
         let is_large = || live().nth(SMALL_MAX - 1).is_some() && live().all(|record| record.boot_id != 0);
         if is_new && is_first && self.tuning.allows_quiet_updates() && is_large() {
             live().for_each(|record| self.expect(now, &record.name, Spreading::None));

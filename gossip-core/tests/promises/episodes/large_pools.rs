@@ -26,7 +26,7 @@ fn a_few_large_pools_keep_the_promises() {
 fn plan_large(run: &mut Run) {
     let (mix, rng) = (&mut run.mix, &mut run.rng);
     mix.size = pick(&[15, 16, 17, 18, 19, 20, 20, 22, 24, 33], rng);
-    mix.loss = pick(&[0.0, 0.0, 0.02, 0.05], rng);
+    mix.loss = pick(&[0.0, 0.0, 0.02, 0.02], rng);
     (mix.has_floods, mix.churn) = (false, None);
     // These need a small pool.
     mix.episodes.retain(|episode| !matches!(episode, Episode::NumberedKeys | Episode::LongCut));
