@@ -19,7 +19,7 @@ SIZES = (10, 100, 1000, 10_000)
 CHANGE_SIZES = (30, 300)
 CHANGES = {"join": "a join", "leave": "a leave", "stop": "a full stop"}
 # Hosts, and workers on each.
-FLEETS = ((8, 4), (15, 8), (125, 8))
+FLEETS = ((8, 4), (15, 8), (40, 8), (125, 8))
 ENDINGS = {"leaves": "left", "killed": "were killed", "silent": "ended without proof"}
 
 
