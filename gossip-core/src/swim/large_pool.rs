@@ -233,6 +233,11 @@ impl Swim {
     }
 
     pub(super) fn repeat_for_stragglers(&mut self, now: Time) {
+        // With hundreds of members, the first notifications are still being sent.
+        if !self.notifications.due.is_empty() {
+            self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
+            return;
+        }
         let stragglers = self.pings.iter().filter_map(|(seq, ping)| match ping {
             PingFor::Notification(Notification {
                 member, subject: Subject::Change, tries: 1 | 2, ..

@@ -163,7 +163,7 @@ impl AdvertisedCheck {
         for attempt in self.attempts.iter_mut().filter(|it| it.awaits_ack() && it.pings.len() < PINGS_MAX) {
             let seq = context.swim.fresh_seq();
             let body = Body::Check { seq, node: self.node.name.clone(), full: false };
-            context.swim.post(attempt.addr, self.node.understands(5), body);
+            context.swim.post_over_udp(attempt.addr, self.node.understands(5), body);
             attempt.pings.push(Pinged { seq, sent: now, full: false, rtt: None });
             self.next_ping = now + step.max(Duration::from_nanos(1));
         }
