@@ -46,7 +46,7 @@ pub(super) struct LargePool {
     counted: (u64, Time),
     /// The current datagram has a ping or an ack, so it isn't a round of gossip.
     is_probe: bool,
-    /// The hashes of the names whose arrival is no news to others, and until when.
+    /// The hashes of the names of new members that the others already know, and until when.
     expected: HashMap<u64, Spreading>,
     expected_until: Time,
     /// The rounds of gossip that dead members still get because of quiet updates.
@@ -62,7 +62,7 @@ pub(super) struct LargePool {
 pub(super) enum Spreading {
     Gossip,
     Quiet,
-    /// It is from the list of a new node's seed, so it is no news at all.
+    /// It is from the list of a new node's seed, so the other members already have it.
     None,
 }
 
@@ -127,7 +127,7 @@ impl Swim {
     /// Makes the queued update about this node quiet.
     pub(crate) fn quieten(&mut self, name: &[u8]) {
         self.broadcasts.set_quiet(name, true);
-        // Nobody notifies a dead member. If it has restarted without seeds, it may hear of the pool only through gossip.
+        // Dead members aren't notified. One that has restarted without seeds may hear of the pool only through gossip.
         if self.large_pool.has_dead {
             let rounds = (self.transmissions() as usize).div_ceil(self.tuning.gossip_nodes.max(1));
             self.large_pool.rounds_for_dead = rounds;
@@ -196,7 +196,7 @@ impl Swim {
     }
 
     fn is_notified_change(&self, record: &Record, alive: &Alive<'_>) -> bool {
-        // A node notifies nobody of a refutation, which changes only the incarnation.
+        // A refutation changes only the incarnation, and causes no notifications.
         let is_change = || {
             let topics = record.current_topics().and_then(|topics| topics.as_blob());
             blob_bytes(&alive.meta) != record.node.meta.as_bytes() || alive.topics != topics

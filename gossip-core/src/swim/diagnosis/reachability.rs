@@ -33,7 +33,7 @@ impl Swim {
 
     /// A pending member has answered none of the pings.
     pub(in crate::swim) fn note_silent_address(&mut self, now: Time, node: &Node) {
-        // Without its own address, this node reaches nobody.
+        // While this host has lost its own address, all other addresses are silent.
         if !self.alarms.address_lost {
             self.alarms.observations.on_failure(now, node, SILENCES_TO_WARN);
         }

@@ -43,7 +43,7 @@ impl Rejoin {
     /// A node is reported to have left, or has been forgotten. If it is a lost member, this node stops reconnecting to
     /// it and passes the message on.
     pub(crate) fn on_leave_message(&mut self, context: &mut Context, name: &[u8], incarnation: u32) {
-        // A node that is alone may have nobody left to miss.
+        // This may have been the last lost member of a node that is alone.
         self.must_advance |= !context.swim.has_peers() && !self.lost.is_empty();
         self.workers.dead.on_forgotten(name);
         self.reported.retain(|member| member.name().as_bytes() != name || member.incarnation > incarnation);

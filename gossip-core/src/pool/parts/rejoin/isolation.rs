@@ -1,6 +1,6 @@
 //! The events `Isolated` and `Healed`, and the gauge.
 //!
-//! Only another member ends an isolation. The gauge also returns to 0 when there is no longer anybody to reach, as after
+//! Only another member ends an isolation. The gauge also returns to 0 when no seed or lost member is left to reach, as after
 //! a service has shrunk to one replica.
 
 use std::time::Duration;
