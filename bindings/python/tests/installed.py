@@ -44,6 +44,7 @@ for part in (
     f"gossip/_core{suffix}",
     "gossip_agent/dashboard/static/index.html",
     "gossip/manual/python.md",
+    "gossip/manual/python-recipes.md",
 ):
     assert part in files, part
 for page in (here.parent / "manual").glob("*.md"):

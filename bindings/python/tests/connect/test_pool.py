@@ -70,7 +70,7 @@ def test_arguments_win_and_the_ports_do_not_depend_on_the_name(host: Host) -> No
 
 def test_mistakes_are_named(host: Host, caplog: pytest.LogCaptureFixture) -> None:
     connect: Any = gossip.connect
-    with pytest.raises(TypeError, match="did you mean 'seeds'"):
+    with pytest.raises(TypeError, match="^unknown setting 'seed'; did you mean 'seeds'"):
         connect("shop", seed="a")
     with pytest.raises(TypeError, match="min_hosts must be int"):
         connect("shop", min_hosts="2")
@@ -230,7 +230,7 @@ def test_isolated_pools_are_empty_and_apart(host: Host) -> None:
     assert not open_workers() and pool.config.min_hosts == 2 and not Path("blog.map").exists()
 
 
-@pytest.mark.parametrize("page", ["python.md", "python-testing.md"])
+@pytest.mark.parametrize("page", ["python.md", "python-recipes.md"])
 def test_the_manual(page: str) -> None:
     (code,) = re.findall(r"with isolated -->\n```python\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)
     with isolated():

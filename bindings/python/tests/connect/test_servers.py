@@ -64,8 +64,10 @@ class Forgiven(Program):
         return without_pauses(super().output)
 
 
-def first_program() -> str:
-    page = (ROOT / "docs/python-workers.md").read_text()
+def first_program(host: Host) -> str:
+    """Returns the manual's `shop.py`, and sets the variable with which the manual runs it."""
+    host.set(GOSSIP_MAP_FILE="shop.map")
+    page = (ROOT / "docs/python.md").read_text()
     return str(re.findall(r"with uvicorn -->\n```python\n(.*?)```", page, re.DOTALL)[0])
 
 
@@ -111,17 +113,17 @@ def stop(server: Program, departures: int) -> None:
 def test_uvicorn_with_workers(host: Host) -> None:
     need("fastapi")
     command = "uvicorn shop:app --port={port} --workers=2 --timeout-worker-healthcheck=60"
-    server, port = start(host, first_program(), command)
+    server, port = start(host, first_program(host), command)
     server.says("startup complete", 2)
     request(port, "PUT", "/prices/tea?price=4")
-    pool.wait_for(lambda pool: pool.map.get("tea") == b"4" and len(workers()) == 2, timeout=DEADLINE)
+    pool.wait_for(lambda pool: pool.map.get("price/tea") == b"4" and len(workers()) == 2, timeout=DEADLINE)
     stop(Forgiven(server), departures=2)
 
 
 def test_uvicorn_starts_and_stops_while_the_pool_is_not_ready(host: Host) -> None:
     need("fastapi")
     host.set(**never_ready())
-    server, _ = start(host, first_program(), "uvicorn shop:app --port={port}")
+    server, _ = start(host, first_program(host), "uvicorn shop:app --port={port}")
     server.says("Waiting for application startup")
     server.process.send_signal(signal.SIGINT)
     assert server.process.wait(10) == 0 and "Traceback" not in server.output
@@ -130,12 +132,13 @@ def test_uvicorn_starts_and_stops_while_the_pool_is_not_ready(host: Host) -> Non
 @pytest.mark.parametrize("name", ["fastapi", "flask", "django"])
 def test_a_reloader_has_no_node_in_its_parent(host: Host, name: str) -> None:
     need(name)
+    # This process opens its node first, so it has no map file.
+    pool.map["tea"] = pool.map["price/tea"] = b"4"
     source, command = {
-        "fastapi": (first_program(), "uvicorn shop:app --reload --port={port}"),
+        "fastapi": (first_program(host), "uvicorn shop:app --reload --port={port}"),
         "flask": (COMMON + FLASK, "flask --app=shop run --debug --no-debugger --port={port}"),
         "django": (COMMON + DJANGO, "django runserver --settings=shop 127.0.0.1:{port}"),
     }[name]
-    pool.map["tea"] = b"4"
     server, port = start(host, source, command)
     assert request(port) == b"4"
     eventually(workers)

@@ -1,4 +1,4 @@
-"""The blocks of docs/recipes.md, and the trap that each recipe names."""
+"""`shop.py` of docs/python.md, the recipes that extend it, and the trap that each recipe names."""
 
 import asyncio
 import re
@@ -21,8 +21,8 @@ from connect.hosts import host as host
 from gossip import aio
 from support import DEADLINE, ROOT, eventually, need, reserved_port
 
-PAGE = (ROOT / "docs" / "recipes.md").read_text()
-BLOCKS: list[str] = re.findall(r"```\w+\n(.*?)```", PAGE, re.DOTALL)
+PAGES = "".join((ROOT / "docs" / name).read_text() for name in ("python.md", "python-recipes.md"))
+BLOCKS: list[str] = re.findall(r"<!-- tested(?:: recipe| with uvicorn) -->\n```\w+\n(.*?)```", PAGES, re.DOTALL)
 
 pool = gossip.connect("shop")
 
@@ -43,7 +43,7 @@ def save_shop() -> None:
 
 
 def export_map_file(host: Host) -> None:
-    name, value = recipe("export").removeprefix("export").strip().split("=")
+    name, value = recipe("export").splitlines()[0].removeprefix("export ").split("=")
     host.set(**{name: value.replace("$PWD", str(Path.cwd()))})
 
 
@@ -74,9 +74,9 @@ def test_no_block_is_untested_or_longer_than_25_lines() -> None:
     assert max(block.count("\n") for block in BLOCKS) <= 25
 
 
-def test_the_readme_has_the_program_that_the_tests_of_servers_run() -> None:
-    (program,) = re.findall(r"with uvicorn -->\n```python\n.*?```", (ROOT / "README.md").read_text(), re.DOTALL)
-    assert program in (ROOT / "docs" / "python-workers.md").read_text()
+def test_the_manual_has_only_the_web_service_that_the_tests_run() -> None:
+    pages = [ROOT / "README.md", *(ROOT / "docs").glob("*.md")]
+    assert [page.name for page in pages for _ in re.findall("def set_price", page.read_text())] == ["python.md"]
 
 
 def test_two_servers_share_their_prices_their_rooms_and_a_background_worker(host: Host) -> None:

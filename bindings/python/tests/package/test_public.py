@@ -107,8 +107,7 @@ def blocks(page: Path) -> list[str]:
 PAGES = [
     PACKAGE / "README.md",
     ROOT / "docs" / "nodes.md",
-    ROOT / "docs" / "python-workers.md",
-    ROOT / "docs" / "python-asyncio.md",
+    ROOT / "docs" / "python.md",
 ]
 
 

@@ -2,7 +2,7 @@
 
     sio = socketio.AsyncServer(client_manager=AsyncGossipManager(seeds=["web.internal"], key_file="gossip.key"))
 
-The manual's page docs/python-frameworks.md explains how to deploy them, and lists the differences from Redis.
+The manual's page docs/python-recipes.md explains how to deploy them, and lists the differences from Redis.
 
 **Settings.** Further keywords are `worker_ports`, such as `"7947-7999"`, and the fields of `gossip.Config` and
 `gossip.PoolConfig`. Each process opens a node when it first needs one, so a manager may be created before a fork. One
