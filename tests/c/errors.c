@@ -535,6 +535,9 @@ static void one_refused_value_is_one_problem(void)
     EXPECT(GOSSIP_ERR_CONFIG, gossip_config_set(config, "threads", "99", &err));
     CHECK(gossip_error_problem_count(err) == 1 && lists(err, "threads", "99", "64"));
     gossip_error_free(err);
+    EXPECT(GOSSIP_ERR_CONFIG, gossip_config_set(config, "thread", "2", &err));
+    CHECK(strstr(gossip_error_message(err), "unknown setting \"thread\"") != NULL && strcmp(gossip_error_field(err), "key") == 0);
+    gossip_error_free(err);
     EXPECT(GOSSIP_ERR_NULL_ARG, gossip_config_set(config, NULL, "99", &err));
     CHECK(gossip_error_problem_count(err) == 0 && strcmp(gossip_error_field(err), "key") == 0);
     gossip_error_free(err);

@@ -95,8 +95,9 @@ static void a_bad_setting_is_named(void)
     is_refused(NULL, GOSSIP_ERR_NULL_ARG, "settings", "settings");
     is_refused(SETTINGS(LOOPBACK, "key_file", NULL, "seeds", ""), GOSSIP_ERR_CONFIG, "key_file", "key_file is NULL");
     is_refused(SETTINGS(LOOPBACK, "seeds"), GOSSIP_ERR_CONFIG, "seeds", "must have a value");
-    is_refused(SETTINGS(LOOPBACK, "sedes", secret), GOSSIP_ERR_CONFIG, "key", "sedes");
-    is_refused(SETTINGS(LOOPBACK, "meta", "name", secret), GOSSIP_ERR_CONFIG, "key", "the value of meta");
+    is_refused(SETTINGS(LOOPBACK, "sedes", secret), GOSSIP_ERR_CONFIG, "key", "unknown setting \"sedes\"");
+    is_refused(SETTINGS(LOOPBACK, "meta", "name", secret), GOSSIP_ERR_CONFIG, "key",
+               "unknown setting (24 bytes long); it follows the value of meta");
     is_refused(SETTINGS(LOOPBACK, "tcp_timeout", "1", "tcp_timeout_ms", "2"), GOSSIP_ERR_CONFIG, "tcp_timeout", "twice");
     is_refused(SETTINGS(LOOPBACK, "name", "\xff"), GOSSIP_ERR_INVALID_UTF8, "name", "name");
     is_refused(SETTINGS(LOOPBACK, "threads", ""), GOSSIP_ERR_CONFIG, "threads", "whole number");

@@ -72,6 +72,9 @@ void every_problem_is_listed()
         CHECK(!problem.field.empty() && !problem.value.empty() && !problem.rule.empty());
     CHECK(why.problems()[0].field == why.field());
 
+    gossip::pool_config(1).set("seed", "10.0.0.2", {ec, why});
+    CHECK(ec == gossip::errc::config && std::string(why.message()).find("unknown setting \"seed\"") != std::string::npos);
+
     const gossip::pool pool = node.register_pool(gossip::pool_config(1));
     node.start();
     const std::string gone = closed_addr();

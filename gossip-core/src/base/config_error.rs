@@ -4,12 +4,15 @@ use std::fmt;
 
 use crate::base::secrets::hide_keys;
 
+/// The rule that an unknown setting breaks. Its problem has the field `key`, after the argument of the setters.
+const KNOWN_NAME: &str = "must be the name of a setting";
+
 /// A value that cannot work.
 ///
-/// Displayed as `probe_timeout is 2s, must be at most probe_interval (1s)`.
+/// Displayed as `probe_timeout is 2s, must be at most probe_interval (1s)`, or as `unknown setting "seed"`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// The configuration key, as in the manual.
+    /// The name of the setting, as in the manual. It is `key` if the name is unknown.
     pub field: &'static str,
     /// The value as the user wrote it, without secrets.
     pub value: String,
@@ -33,6 +36,12 @@ impl ConfigError {
         Self(vec![Problem::new(field, &value.to_string(), &rule.into())])
     }
 
+    /// The error that no setting has this `name`. The `remark` is appended to the message.
+    #[doc(hidden)]
+    pub fn unknown_setting(name: impl fmt::Display, remark: &str) -> Self {
+        Self::new("key", name, format!("{KNOWN_NAME}{remark}"))
+    }
+
     /// The first problem, in the order of the manual.
     pub fn first(&self) -> &Problem {
         &self.0[0]
@@ -46,7 +55,10 @@ impl ConfigError {
 
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} is {}, {}", self.field, self.value, self.rule)
+        match self.rule.strip_prefix(KNOWN_NAME) {
+            Some(remark) => write!(f, "unknown setting {}{remark}", self.value),
+            None => write!(f, "{} is {}, {}", self.field, self.value, self.rule),
+        }
     }
 }
 

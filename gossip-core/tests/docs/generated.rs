@@ -82,7 +82,7 @@ fn key_row<C>(key: &Key<C>, default: &C, presets: &[(&str, C)]) -> String {
 
 #[test]
 fn the_configuration_reference_is_that_of_the_source() {
-    const HEAD: &str = "| key | default | range | meaning |\n| --- | --- | --- | --- |\n";
+    const HEAD: &str = "| setting | default | range | meaning |\n| --- | --- | --- | --- |\n";
 
     let mut node = HEAD.to_owned();
     for key in NODE_KEYS {
@@ -164,7 +164,7 @@ fn the_statuses_are_those_of_the_header() {
         let _ = writeln!(rows, "| `{name}` | {number} | {retriable} | {meaning} |");
     }
     assert!(rows.contains("| yes |"), "the header marks no status as retriable");
-    check("statuses.md", "statuses", &rows);
+    check("c.md", "statuses", &rows);
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn the_refusals_of_each_language_and_the_manual_are_those_of_the_core() {
         rows.push(format!("| `{upper}`{in_rust} | {meaning} |\n"));
     }
     rows.sort();
-    check("statuses.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
+    check("c.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
     check_part("gossip-ffi/src/values/error.rs", "// generated: refusals\n", "    // end", &c);
     check_part("include/gossip/errors.hpp", "// generated: refusals\n", "    // end", &cpp);
     check_part("bindings/python/src/gossip/errors.py", "# generated: refusals\n", "    # end", &python);

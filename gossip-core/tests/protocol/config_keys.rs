@@ -152,8 +152,9 @@ fn seeds_are_written_as_a_list_and_a_flawed_one_is_named() {
 }
 
 #[test]
-fn an_unknown_key_is_named() {
+fn an_unknown_setting_is_named() {
     let error = settings::get(NODE_KEYS, &Config::default(), "port").unwrap_err();
 
-    assert_eq!(error.to_string(), "key is \"port\", must be a configuration key");
+    assert_eq!(error.to_string(), "unknown setting \"port\"");
+    assert_eq!((error.first().field, &*error.first().value), ("key", "\"port\""));
 }

@@ -86,14 +86,9 @@ impl<'a> Settings<'a> {
     /// text as long as an encryption key, without the underscore that all long names have.
     fn unknown(&self, key: &str) -> Failure {
         let may_be_secret = key.len() >= 16 && !key.contains('_');
-        let shown = if may_be_secret { format!("{} bytes long", key.len()) } else { format!("{key:?}") };
-        let rule = match self.0.last() {
-            Some(Setting { name: before, .. }) => {
-                format!("must be a configuration key; it follows the value of {before}")
-            }
-            None => "must be a configuration key".to_owned(),
-        };
-        ConfigError::new("key", shown, rule).into()
+        let shown = if may_be_secret { format!("({} bytes long)", key.len()) } else { format!("{key:?}") };
+        let place = self.0.last().map(|before| format!("; it follows the value of {}", before.name));
+        ConfigError::unknown_setting(shown, &place.unwrap_or_default()).into()
     }
 
     /// Applies the settings that are in `table`.

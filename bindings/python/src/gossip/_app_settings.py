@@ -57,7 +57,7 @@ def as_texts(settings: Mapping[str, Any]) -> list[tuple[str, str]]:
             texts.append((name, b",".join(map(b64encode, PoolConfig.lan(1, keys=value).keys)).decode()))
             continue
         if (key := _KEYS.get(name)) is None:
-            raise TypeError(f"connect has no setting {name!r}; {_advice(name)}")
+            raise TypeError(f"unknown setting {name!r}; {_advice(name)}")
         given: Any = os.fspath(value) if isinstance(value, os.PathLike) else value
         text = given if key.kind == "list" and isinstance(given, str) else key.to_text(given)
         texts.append((f"{name}_ms" if key.kind == "duration" else name, text))

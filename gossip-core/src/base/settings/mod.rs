@@ -1,4 +1,4 @@
-//! Configuration keys: one row for each. Checks, string setters and the tables of the manual use them.
+//! The settings: one row for each. Checks, string setters and the tables of the manual use them.
 
 mod values;
 mod warnings;
@@ -71,7 +71,7 @@ impl fmt::Display for Range {
     }
 }
 
-/// One configuration key of a configuration `C`.
+/// One setting of a configuration `C`.
 pub struct ConfigKey<C: 'static> {
     /// The field's name, as in Rust and Python.
     pub name: &'static str,
@@ -208,9 +208,7 @@ fn find<C>(keys: &'static [ConfigKey<C>], name: &str) -> Result<&'static ConfigK
     let has_name = |key: &&ConfigKey<C>| {
         key.name == name || (key.kind == Kind::Duration && name.strip_suffix("_ms") == Some(key.name))
     };
-    keys.iter()
-        .find(has_name)
-        .ok_or_else(|| ConfigError::new("key", format!("{name:?}"), "must be a configuration key"))
+    keys.iter().find(has_name).ok_or_else(|| ConfigError::unknown_setting(format!("{name:?}"), ""))
 }
 
 /// The row of a flag, a count with two bounds, or a duration with a limit in hours. A duration may be zero if the

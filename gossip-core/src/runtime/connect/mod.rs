@@ -15,7 +15,7 @@ use crate::runtime::handles::pool::Pool;
 pub use settings::{ConnectSettings, OWN_KEYS, clean};
 
 /// Makes this process a worker of the application `name`, and waits until it is ready. Any number of processes can do
-/// that with the same arguments. `docs/workers.md` lists the defaults and the environment variables.
+/// that with the same arguments. `docs/lifecycle.md` lists the defaults and the environment variables.
 ///
 /// `settings` are keys of [`Config`](crate::Config) and [`PoolConfig`](crate::PoolConfig) with their values as text, or
 /// `keys` in base64, or `allow_unencrypted`. They override the environment.
