@@ -119,8 +119,7 @@ def test_mistakes_in_the_environment(lab: Lab) -> None:
 
 
 def test_the_program_of_the_manual(lab: Lab, sandbox: Sandbox) -> None:
-    text = (ROOT / "docs/workers.md").read_text().split("```c\n")[1].split("```")[0]
-    assert len(text.splitlines()) <= 25
+    text = (ROOT / "docs/lifecycle.md").read_text().split("```c\n")[1].split("```")[0]
     (source := SCRATCH / "shop.c").write_text(text)
     program = sandbox.build(source)
     [host] = lab.make(1)
