@@ -27,6 +27,7 @@ PROGRAMS = ("tests/c/**/*", "tests/cpp/**/*", "tests/loops/**/*")
 EXAMPLES = ("examples/c/*", "examples/cpp/*", "tests/demo/*", "tests/install/consumer/*", "tests/rollout/*")
 FLAGS = {
     "host.c": ["-rdynamic"],
+    "http_server.c": ["-lmicrohttpd"],
     "libuv.c": ["-luv"],
     "microhttpd.c": ["-lmicrohttpd"],
     "plain.cpp": ["-fno-exceptions", "-fno-rtti"],
@@ -62,7 +63,7 @@ def run_python(tree: Path, excepted: list[str], options: argparse.Namespace) -> 
         print("\n".join(chosen) or "0 passed: no released test has changed")
         return 0
 
-    # The tests find the package and the headers by their own path.
+    # The tests find the package and the headers by their own path. docs/ and examples/ stay those of the release.
     for folder in (PACKAGE / "src", Path("include")):
         shutil.rmtree(tree / folder)
         (tree / folder).symlink_to(ROOT / folder)

@@ -17,13 +17,12 @@ from types import SimpleNamespace
 from typing import Any
 
 import gossip
+import gossip.testing
 import pytest
 from gossip import aio
-from gossip.testing import Simulation
 from loops import until
 from servers.test_grpc import CHANNEL, METHOD, echo_handler, grpcio_server
 from servers.test_servers import certificate, thread
-from simulated import LOCAL, joined
 from support import DEADLINE, ROOT, config, eventually, need, pool_config
 
 __all__ = ["certificate"]
@@ -32,7 +31,7 @@ DOCS = ROOT / "docs"
 
 FRAGMENTS: list[str] = [
     block
-    for page in [*DOCS.glob("python*.md"), DOCS / "owners.md"]
+    for page in DOCS.glob("python*.md")
     for block in re.findall(r"(?<!-->\n)```python\n(.*?)```", page.read_text(), re.DOTALL)
 ]
 
@@ -189,17 +188,6 @@ def test_grpcio_client(monkeypatch: pytest.MonkeyPatch) -> None:
         execute(fragment("insecure_channel"), names)
 
         assert names["reply"] == b"hello"
-
-
-def test_owners() -> None:
-    with Simulation(1) as sim:
-        agent, *caches = joined(sim, 4, LOCAL)
-        for cache in caches:
-            cache.serve("cache", lambda _: b"")
-        sim.run_until(lambda: len(agent.servers("cache")) == 3)
-        execute(fragment("first_two"), names := scope(pool=agent))
-
-        assert len({member.name for member in names["first_two"]} - {agent.name}) == 2
 
 
 def test_seeds() -> None:
