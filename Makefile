@@ -196,6 +196,7 @@ advisories:
 readme: demo-node
 	@$(PYPATH) $(PYTHON) tests/demo/readme.py $(C99) -- $(CXX17) -- $(LINK)
 	@$(PYPATH) $(PYTHON) tests/demo/guides.py
+	@$(PYPATH) CC=$(call quoted,$(CC)) $(PYTHON) tests/demo/programs.py
 	@$(PYPATH) $(PYTHON) tests/demo/tutorial.py $(C99) -- $(LINK)
 
 # The reference of the Python package, as web pages in target/python-reference.

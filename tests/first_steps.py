@@ -4,18 +4,14 @@
 from __future__ import annotations
 
 import os
-import re
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-from demo.terminal import run_first_program
+from demo.terminal import readme_programs, run_first_program
 from rig.paths import ROOT
 
-# A program, and the first command after it.
-STEP = re.compile(r"<!-- tested: \w+ -->\n```\w+\n(.*?)```.*?```sh\n(make run FILE=)(\S+)", re.DOTALL)
-FILES = ["hello.py", "hello.c"]
 # For all commands together. CPU time doesn't depend on what else the machine runs.
 CPU_SECONDS = 30
 
@@ -35,15 +31,12 @@ def main() -> None:
     # A make below another one would print its folder.
     for variable in ("MAKEFLAGS", "MAKELEVEL"):
         os.environ.pop(variable, None)
-    steps = STEP.findall((ROOT / "README.md").read_text(encoding="utf-8"))
-    if [name for *_, name in steps] != FILES:
-        sys.exit(f"the README should run {FILES}")
     # The user may have files of these names in the clone.
     with tempfile.TemporaryDirectory(prefix="my programs ") as folder:
-        for program, command, name in steps:
+        for name, program in readme_programs().items():
             file = Path(folder, name)
             file.write_text(program, encoding="utf-8")
-            words = f"{command}{file}".split(maxsplit=2)
+            words = ["make", "run", f"FILE={file}"]
             print("$", *words, flush=True)
             print(output := run_first_program(file.suffix, words, ROOT), end="")
             if "Compiling" in output:

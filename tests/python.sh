@@ -141,7 +141,7 @@ types)
         MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
         (cd ../../bench && MYPYPATH=../tests:../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         (cd ../../tests && MYPYPATH=compat:../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py rig runner compat/*.py)
-        (cd ../../tests && MYPYPATH=.:demo "$venv/bin/python" -m mypy --strict ffi/ffi.py install/examples.py demo/readme.py demo/tutorial.py)
+        (cd ../../tests && MYPYPATH=.:demo "$venv/bin/python" -m mypy --strict ffi/ffi.py install/examples.py demo/readme.py demo/tutorial.py demo/programs.py)
         for folder in workers traffic rollout hosts; do
             (cd "../../tests/$folder" && MYPYPATH=..:../compat:../../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         done

@@ -8,8 +8,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from demo.terminal import run_first_program
-from first_steps import FILES, STEP
+from demo.terminal import readme_programs, run_first_program
 from rig.paths import ROOT, TARGET
 from rig.process import Process
 
@@ -73,9 +72,7 @@ class Commands(unittest.TestCase):
         return make.log()
 
     def test_the_programs_of_the_readme_run(self) -> None:
-        steps = STEP.findall((ROOT / "README.md").read_text(encoding="utf-8"))
-        self.assertEqual([name for *_, name in steps], FILES)
-        for text, _, name in steps:
+        for name, text in readme_programs().items():
             command = ["make", "--old-file=built", "run", self.save(name, text)]
             run_first_program(Path(name).suffix, command, self.clone, self.variables)
 

@@ -45,10 +45,10 @@ def run(block: str) -> list[str]:
 
 
 def main() -> None:
-    # The README's block reads the variables of `connect`, which could lead to a real pool.
+    # Some blocks read the variables of `connect`, which could lead to a real pool.
     for name in [name for name in os.environ if name.startswith("GOSSIP_")]:
         del os.environ[name]
-    pages = [DOCS.parent / "README.md", *sorted(DOCS.glob("*.md"))]
+    pages = sorted(DOCS.glob("*.md"))
     blocks = [(page.name, block) for page in pages for block in BLOCK.findall(page.read_text())]
     if not blocks:
         sys.exit("the manual has no marked block")

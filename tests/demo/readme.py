@@ -3,7 +3,7 @@
 
     readme.py COMPILE_C... -- COMPILE_CPP... -- LINK...     the arguments before and after a file on a compiler's line
 
-Every block that follows a `<!-- tested: LANGUAGE -->` mark is run, and its output is checked.
+These are the programs of the README, and the one that follows `<!-- tested: cpp -->` in docs/cpp.md.
 """
 
 from __future__ import annotations
@@ -19,11 +19,9 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 from rig.paths import ROOT, TARGET
-from terminal import run_first_program
+from terminal import readme_programs, run_first_program
 
-SUFFIX = {"c": "c", "cpp": "cpp", "python": "py"}
-PAGES = ("README.md", "docs/cpp.md")
-BLOCK = re.compile(r"<!-- tested: (c|cpp|python) -->\n```\w+\n(.*?)```", re.DOTALL)
+BLOCK_OF_CPP = re.compile(r"<!-- tested: cpp -->\n```cpp\n(.*?)```", re.DOTALL)
 
 
 def split(arguments: list[str]) -> list[list[str]]:
@@ -39,7 +37,7 @@ def split(arguments: list[str]) -> list[list[str]]:
 
 def command_for(language: str, source: Path, compilers: dict[str, list[str]], link: list[str]) -> list[str]:
     """The command that runs a program; one in C or C++ is compiled first."""
-    if language == "python":
+    if language == "py":
         return [sys.executable, str(source)]
     program = source.with_suffix("")
     subprocess.run([*compilers[language], str(source), "-o", str(program), *link], check=True)
@@ -49,24 +47,23 @@ def command_for(language: str, source: Path, compilers: dict[str, list[str]], li
 def main(arguments: list[str]) -> int:
     c, cpp, link = split(arguments)
     compilers = {"c": c, "cpp": cpp}
-    blocks = [block for page in PAGES for block in BLOCK.findall((ROOT / page).read_text(encoding="utf-8"))]
-    if {language for language, _ in blocks} != {"c", "cpp", "python"}:
-        print(f"{PAGES} should hold a C, a C++ and a Python program, not {blocks}", file=sys.stderr)
-        return 1
+    (in_cpp,) = BLOCK_OF_CPP.findall((ROOT / "docs/cpp.md").read_text(encoding="utf-8"))
+    programs = readme_programs() | {"hello.cpp": in_cpp}
     # Some systems run no programs from /tmp.
     with tempfile.TemporaryDirectory(dir=TARGET) as folder:
-        for language, text in blocks:
+        for name, text in programs.items():
+            language = name.rpartition(".")[2]
             tool = compilers.get(language, [sys.executable])[0]
             if shutil.which(tool) is None:
                 print(f"SKIPPED: no {tool}; the first {language} program is not run", file=sys.stderr)
                 if os.environ.get("CI"):
                     return 1
                 continue
-            source = Path(folder) / f"readme.{SUFFIX[language]}"
+            source = Path(folder, name)
             source.write_text(text, encoding="utf-8")
             command = command_for(language, source, compilers, link)
             output = run_first_program(source.suffix, command, Path(folder))
-            print(f"first program, {language}: {output.splitlines()[0]}")
+            print(f"first program, {name}: {output.splitlines()[0]}")
     return 0
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import secrets
 import signal
 import sys
@@ -11,9 +12,11 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
+from rig.paths import ROOT
 from rig.process import Process
 
-PATIENCE = 60
+# Seconds to wait for a line. A shorter time helps while you write a page.
+PATIENCE = int(os.environ.get("PATIENCE", "60"))
 
 
 def new_host(variables: Mapping[str, str] = os.environ) -> dict[str, str]:
@@ -23,12 +26,17 @@ def new_host(variables: Mapping[str, str] = os.environ) -> dict[str, str]:
     return kept | {"GOSSIP_BIND": address, "GOSSIP_NAME": "ada"}
 
 
+def allow_ctrl_c() -> None:
+    """A shell's background jobs ignore Ctrl-C, and their children would inherit that. Only the main thread can change it."""
+    if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
 class Terminal(Process):
     """A running command, whose output includes its errors."""
 
     def __init__(self, command: list[str], folder: Path, variables: Mapping[str, str]) -> None:
-        # A shell's background jobs ignore Ctrl-C, and their children would inherit that.
-        signal.signal(signal.SIGINT, signal.default_int_handler)
+        allow_ctrl_c()
         super().__init__(*command, cwd=folder, env=variables, stderr="lines", own_session=True, deadline=PATIENCE)
 
     def press_ctrl_c(self) -> None:
@@ -36,21 +44,33 @@ class Terminal(Process):
         self.wait()
 
 
+def readme_programs() -> dict[str, str]:
+    """The README's programs, by the names of their files."""
+    text = (ROOT / "README.md").read_text(encoding="utf-8")
+    programs = dict(re.findall(r"<!-- tested: program (\S+) -->\n```\w+\n(.*?)```", text, re.DOTALL))
+    assert list(programs) == ["hello.c", "hello.py"], f"the README has the programs {list(programs)}"
+    assert all(f"`make run FILE={name}" in text for name in programs), "the README should say how to run them"
+    return programs
+
+
 def run_first_program(suffix: str, command: list[str], folder: Path, variables: Mapping[str, str] = os.environ) -> str:
-    """Checks the first program of a language, and returns its output. The one in Python is started twice."""
+    """Checks the first program of a language, and returns its output. Those of the README are started twice."""
     host = new_host(variables)
     with Terminal(command, folder, host) as ada:
-        if suffix != ".py":
-            ada.says({".c": r"hello from ada-\S+", ".cpp": r"ada-\S+ says hi"}[suffix])
+        if suffix == ".cpp":
+            ada.says(r"ada-\S+ says hi")
             ada.finish()
             return ada.output()
-        ada.says(r"1 running: HELLO from ada-\S+")
+        line = {".c": "{count} running, no colour", ".py": r"{count} running: HELLO from {member}-\S+"}[suffix].format
+        ada.says(line(count=1, member="ada"))
         with Terminal(command, folder, host | {"GOSSIP_NAME": "bob"}) as bob:
-            ada.says(r"2 running: HELLO from bob-\S+")
-            bob.says(r"2 running: HELLO from ada-\S+")
+            ada.says(line(count=2, member="bob"))
+            bob.says(line(count=2, member="ada"))
             ada.press_ctrl_c()
-            bob.says(r"1 running: HELLO from bob-\S+")
+            bob.says(line(count=1, member="bob"))
             bob.press_ctrl_c()
-    if "Traceback" in (output := ada.output() + bob.output()):
-        sys.exit(output)
+    output = ada.output() + bob.output()
+    # Ctrl-C also reaches make, which then ends by that signal.
+    statuses = {0, -signal.SIGINT} if command[0] == "make" else {0}
+    assert "Traceback" not in output and {ada.status(), bob.status()} <= statuses, output
     return output

@@ -1,19 +1,17 @@
-//! Runs the C examples, and the code in `docs/c.md`.
+//! Runs the C examples. `make readme` runs the programs of the manual.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use gossip_core::{Config, ConnectSettings, Framing, Gossip, PoolConfig, Readiness};
+use gossip_core::{Config, Framing, Gossip, PoolConfig};
 use gossip_testing::uninterrupted;
 
 use crate::daemon::{Program, patient_source};
 use crate::support::chatter::{Chatter, WorkerHost, check_rejoin_example, the_registry_works};
 use crate::support::compile::compile_c;
-use crate::support::{has, root, run};
+use crate::support::{has, run};
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
@@ -105,87 +103,6 @@ fn a_cluster_changes_key_and_label_without_losing_a_message() {
 fn the_rejoin_example_reconnects_and_explains_a_failure() {
     if has("cc", "the example rejoin") {
         check_rejoin_example(&compile_c("examples/c/rejoin.c"));
-    }
-}
-
-#[test]
-fn the_code_in_the_manual_compiles_and_its_program_runs() {
-    if !has("cc", "the programs in the manual") {
-        return;
-    }
-    let manual = fs::read_to_string(root().join("docs/c.md")).expect("docs/c.md is there");
-    // loops.rs checks the fragment for libuv.
-    let blocks = manual.split("```c\n").skip(1).filter_map(|rest| rest.split("```").next());
-    let blocks: Vec<_> =
-        blocks.filter(|block| !block.contains("uv_") && !block.contains("gossip_delegate_t")).collect();
-    assert!(blocks.len() > 1, "only {} blocks found", blocks.len());
-    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual.c");
-    // The first block is a program, and the others add functions to it.
-    fs::write(&source, blocks.concat()).expect("it can be written");
-    let program = compile_c(source.to_str().expect("the path is text"));
-    let program = program.to_str().expect("the path is text");
-    let seed = gossip_core::connect("shop", &[("bind_port", "0")], DEADLINE).unwrap();
-    let seeds = format!("GOSSIP_SEEDS={}", seed.node().local_addr());
-
-    let server = Chatter::start(Path::new("env"), &["GOSSIP_BIND=:0", &seeds, program]);
-    let call = seed.call_service("echo", Some(b"a key"), "hello", DEADLINE);
-    server.obeys_sigterm();
-
-    assert_eq!(call.unwrap().result.unwrap(), "hello");
-}
-
-#[test]
-fn the_manuals_own_node_has_a_delegate_two_pools_and_a_listener() {
-    if !has("cc", "the program of the manual") {
-        return;
-    }
-    let manual = fs::read_to_string(root().join("docs/c.md")).expect("docs/c.md is there");
-    let block = manual
-        .split("```")
-        .find(|block| block.contains("gossip_delegate_t delegate"))
-        .expect("it has the program");
-    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual_node.c");
-    fs::write(&source, &block["c".len()..]).expect("it can be written");
-    let program = compile_c(source.to_str().expect("the path is text"));
-    let mut worker = Chatter::of(&mut WorkerHost::new().command(&program, "ada"));
-    let addr = worker.hears("joined: ").split_off("joined: ".len());
-
-    let settings = ConnectSettings::read("shop", &[("bind_port", "0"), ("seeds", &addr)], []).unwrap();
-    let node = settings.new_node().unwrap();
-    let pools =
-        [settings.pool.further_pool(2), settings.pool].map(|pool| node.register_pool(pool, None).unwrap());
-    node.start().unwrap();
-    assert!(pools.iter().all(|pool| pool.wait_ready(DEADLINE).unwrap() == Readiness::Joined));
-    assert_eq!(worker.hears(""), format!("joined: {}", node.local_addr()));
-
-    let (mut client, mut greeting) = (TcpStream::connect(&addr).expect("the port accepts"), [0; 6]);
-    client.write_all(b"hi\n").and_then(|()| client.read_exact(&mut greeting)).expect("it responds");
-    assert_eq!(&greeting, b"hello\n");
-    worker.ends();
-}
-
-/// Runs the first block of C on each page. It must print what its comments with "prints" say.
-#[test]
-fn the_c_in_the_guides_runs() {
-    if !has("cc", "the C in the guides") {
-        return;
-    }
-    let frame = fs::read_to_string(root().join("tests/demo/guide.c")).expect("the frame is there");
-    for page in ["port", "map", "services"] {
-        let text = fs::read_to_string(root().join(format!("docs/{page}.md"))).expect("the page is there");
-        let (_, rest) = text.split_once("```c\n").expect("it has a block of C");
-        let (block, _) = rest.split_once("```").expect("the block ends");
-        let (functions, statements): (Vec<_>, Vec<_>) =
-            block.split("\n\n").partition(|part| part.starts_with("static "));
-        let program = frame.replace("/* functions */", &functions.join("\n"));
-        let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("guide_{page}.c"));
-        fs::write(&source, program.replace("/* statements */", &statements.join("\n")))
-            .expect("it is written");
-
-        let printed = run(&mut Command::new(compile_c(source.to_str().expect("the path is text"))));
-
-        let promised = block.lines().filter_map(|line| line.split_once("/* prints ")?.1.strip_suffix(" */"));
-        assert_eq!(printed.lines().collect::<Vec<_>>(), promised.collect::<Vec<_>>(), "{page}.md");
     }
 }
 

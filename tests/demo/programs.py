@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""Compiles the programs of the guides, and plays the terminal sessions that the pages show. Run `make built` first.
+
+    programs.py [PAGE...]     by default, the README and all pages of the manual
+
+`<!-- tested: program NAME.c -->` marks a program, and `<!-- played -->` a console block; `session.py` describes its lines.
+A scene consists of programs and the console blocks after them. Each scene has a pool and a folder of its own.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from rig.compiling import compile_c, link_flags
+from rig.paths import ROOT, TARGET
+from session import Program, Session
+from terminal import allow_ctrl_c
+
+BLOCK = re.compile(r"<!-- (?:tested: program (\S+)|played) -->\n```\w+\n(.*?)```", re.DOTALL)
+BLOCK_OF_C = re.compile(r"^([^\n]*)\n```c\n(.*?)```", re.DOTALL | re.MULTILINE)
+# The output of the programs goes to a pipe, but they are written for a terminal.
+LINE_BUFFERED = """#include <stdio.h>
+__attribute__((constructor)) static void as_in_a_terminal(void) { setvbuf(stdout, NULL, _IOLBF, 0); }
+"""
+
+
+def build(source: Path, text: str, flags: list[str]) -> tuple[str, Program]:
+    """Returns the program, and what a reader types to start it."""
+    source.write_text(text, encoding="utf-8")
+    if source.suffix == ".py":
+        command = [sys.executable, "-u", str(source)]
+        return f"python3 {source.name}", Program(command, "KeyboardInterrupt" in text)
+    program = compile_c(source, source.with_suffix(""), "-std=c99", "-pedantic", *flags)
+    return f"./{source.stem}", Program([str(program)], "SIGINT" in text)
+
+
+def check(page: Path, flags: list[str]) -> int:
+    """Returns the number of programs."""
+    text = page.read_text(encoding="utf-8")
+    for mark, block in BLOCK_OF_C.findall(text):
+        assert "int main(" not in block or mark.startswith(("<!-- tested", "<!-- tutorial")), "a program has no mark"
+    programs: dict[str, Program] = {}
+    scenes = [""]
+    # Some systems run no programs from /tmp.
+    with tempfile.TemporaryDirectory(dir=TARGET) as folder:
+        for name, block in BLOCK.findall(text):
+            if not name:
+                scenes[-1] += block
+                continue
+            typed, program = build(Path(folder, name), block, flags)
+            assert typed not in programs, f"two programs are named {name}"
+            programs[typed] = program
+            scenes.append("")
+        started: set[str] = set()
+        for scene in filter(None, scenes):
+            with tempfile.TemporaryDirectory() as home:
+                started |= Session(programs, Path(home)).play(scene)
+    assert started == set(programs), f"no console block starts {set(programs) - started}"
+    return len(programs)
+
+
+def main(arguments: list[str]) -> int:
+    pages = [Path(page) for page in arguments] or [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+    allow_ctrl_c()
+    with tempfile.TemporaryDirectory(dir=TARGET) as folder, ThreadPoolExecutor(4) as threads:
+        (buffering := Path(folder, "buffering.c")).write_text(LINE_BUFFERED, encoding="utf-8")
+        flags = [str(buffering), *link_flags(Path(folder))]
+        results = {page: threads.submit(check, page, flags) for page in pages}
+        errors = [f"{page}: {error}" for page, result in results.items() if (error := result.exception())]
+    if errors:
+        print(*errors, sep="\n\n", file=sys.stderr)
+        return 1
+    count = sum(result.result() for result in results.values())
+    print(f"programs of the guides: {count} run as their pages show")
+    return 0 if count else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
