@@ -461,8 +461,17 @@ class Documents(unittest.TestCase):
         ]
         build = ["", "The table shows the plain build."]
         self.assertEqual(document.manual([self.result]).splitlines()[2:], [*rows, *build, "", QUIET.measured()])
-        with_language = [row.replace(" | 1 s", " (C) | 1 s") for row in rows[::2]]
-        self.assertEqual(document.readme([self.result]).splitlines()[2:], [*with_language, *build])
+
+    def test_the_readme_has_plain_costs_with_their_language_and_build(self) -> None:
+        rows = ["| win | 1 s | C |", "| hasty | too few samples | C |"]
+        self.assertEqual(document.readme([self.result]).splitlines()[2:], rows)
+        self.result.table.rows[0].is_optimised = True
+        optimised = ["| win | 1 s | C, optimised build |", rows[1], "", document.OPTIMISED_IN_README]
+        self.assertEqual(document.readme([self.result]).splitlines()[2:], optimised)
+
+    def test_each_row_of_the_readme_has_plain_words(self) -> None:
+        figures = [row.figure for row in document.rows_of(store.load(CASES)) if row.in_readme]
+        self.assertCountEqual(figures, document.PLAIN_WORDS)
 
     def test_every_page_names_the_build_of_each_row(self) -> None:
         for count, daggers, sentence in (
@@ -472,7 +481,7 @@ class Documents(unittest.TestCase):
         ):
             for row in self.result.table.rows[:count]:
                 row.is_optimised = True
-            for page in (document.readme, document.manual, document.everything):
+            for page in (document.manual, document.everything):
                 self.assertIn(sentence, page([self.result]))
                 self.assertEqual(page([self.result]).count("† |"), daggers)
 
@@ -520,14 +529,6 @@ class Documents(unittest.TestCase):
         result: fault_table.Result = {"figures": {"by victims": [0, 51], "back": [0.2345, inf]}, "measured": ""}
         text = fault_table.text({"a": "a cut", "b": "a loss"}, {"a": result})
         self.assertIn("| a cut | | 0 / 51 | | | 0.2 s / over 90 s |\n| a loss: no result | | | | | |\n", text)
-
-    def test_the_readme_has_the_worst_count_of_each_library(self) -> None:
-        results: dict[str, fault_table.Result] = {
-            "a": {"figures": {"by others": [3, 7], "by victims": [51, 90]}, "measured": ""},
-            "b": {"figures": {"by others": [0, 40]}, "measured": ""},
-            "c": {"figures": {}, "measured": ""},
-        }
-        self.assertIn(f"3 times with this library (Rust), and 40 times with {GO}.", fault_table.summary(results))
 
     def test_only_the_generated_part_of_a_page_is_replaced(self) -> None:
         page_with = "a\n<!-- written by x -->\nkept\n<!-- end -->\n<!-- written by y -->\n{}<!-- end -->\nb\n".format

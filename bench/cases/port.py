@@ -120,7 +120,7 @@ def port(table: Table, options: Options) -> None:
     samples = measure([EUFORIA, CMUX, PLAIN], "connections", "load", 1)
     for peer, goal in ((EUFORIA, ratio(0.63 * MARGIN)), (CMUX, ratio(0.63 * MARGIN)), (PLAIN, None)):
         table.add("accepted connection: CPU time", unit, samples, "cpu", peer, goal)
-        table.headline("C" if peer == CMUX else "")
+        table.headline()
 
     samples = measure([EUFORIA, PLAIN], "sink", "datagrams")
     for peer, goal in ((EUFORIA, ratio(0.25 * MARGIN)), (PLAIN, None)):

@@ -127,7 +127,7 @@ def rates(table: Table, options: Options, peers: list[Peer]) -> None:
         for peer, goal in zip(peers, goals, strict=True):
             table.add(figure, rate("k/s", 1e-3), samples, "rate", peer.title, ratio(goal) if goal else None)
             if load == Load(2, 1, 1):
-                table.headline(readme="C" if peer.name == "nats" else "")
+                table.headline()
             elif load.wanting < load.members - 1 and peer.name in BROKERS:
                 table.headline()
         for peer in peers:

@@ -52,7 +52,7 @@ def requests(table: Table, options: Options) -> None:
     samples = measure(100, 1, TCP)
     for peer, goal in ((zeromq, ratio(1)), (grpc, None)):
         table.add("request: round trip", duration(), samples, "round trip", peer, goal)
-        table.headline()
+        table.headline(readme="C" if peer == zeromq else "")
     table.add("request: round trip", duration(), samples, "round trip", TCP)
     table.add("encrypted request: round trip", duration(), samples, "round trip", curve, ratio(1 / 1.1), KEYED)
     table.headline()
@@ -64,7 +64,7 @@ def requests(table: Table, options: Options) -> None:
     ):
         samples = measure(size, in_flight)
         table.add(figure, rate(), samples, "rate", zeromq, ratio(0.8))
-        table.headline(readme="C" if in_flight > 1 else "")
+        table.headline()
         table.add(figure, rate(), samples, "rate", grpc)
         table.add(f"{figure}, encrypted", rate(), samples, "rate", curve, ratio(lead), KEYED)
         table.headline()

@@ -3,8 +3,8 @@
 Each host is a network namespace with one member of each cluster, in the LAN preset of both libraries. A fault of
 a host affects both members at the same moment. Needs root, on Linux; no packet leaves the machine.
 
-A run of all faults writes the table in bench/faults.md, and its main results in the manual and the README. A run of
-selected faults only prints, unless it is to publish them.
+A run of all faults writes the table in bench/faults.md, and its main results in the manual. A run of selected faults
+only prints, unless it is to publish them.
 """
 
 import argparse
@@ -81,8 +81,7 @@ def publish() -> None:
     results = table.load()
     pages.fill(pages.FAULTS, "make faults", table.text(titles, results))
     pages.fill(pages.PERFORMANCE, "make faults", table.text({name: titles[name] for name in HEADLINES}, results))
-    pages.fill(pages.README, "make faults", table.summary(results))
-    print("wrote bench/faults.md, docs/performance.md and README.md")
+    print("wrote bench/faults.md and docs/performance.md")
 
 
 def main(options: argparse.Namespace) -> int:

@@ -55,16 +55,6 @@ def text(titles: Mapping[str, str], results: Mapping[str, Result]) -> str:
     return f"{table}\nEach cell shows this library / {GO}. {measured}"
 
 
-def summary(results: Mapping[str, Result]) -> str:
-    """The README's sentence on false deaths."""
-    counts = [result["figures"]["by others"] for result in results.values() if "by others" in result["figures"]]
-    ours, theirs = (max((count[side] for count in counts), default=0) for side in (0, 1))
-    return (
-        "[Network faults](bench/faults.md) can make healthy members declare each other dead. In each library's\n"
-        f"worst test, that happened {ours:.0f} times with this library (Rust), and {theirs:.0f} times with {GO}."
-    )
-
-
 def seconds(key: str, value: float) -> str:
     """A time as precisely as it is known: deaths come with their own time, but the member lists are polled."""
     if value == inf:

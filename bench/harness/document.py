@@ -7,7 +7,7 @@ from . import pages, plot
 from .machine import NOT_IDLE
 from .programs import BENCH
 from .store import Result
-from .tables import HEADLINE_SAMPLES, THIS_LIBRARY, Row, Table, grouped, line
+from .tables import HEADLINE_SAMPLES, THIS_LIBRARY, TOO_FEW, Row, Table, grouped, line
 
 DOCUMENT = BENCH / "results.md"
 INTRO = BENCH / "harness" / "results_intro.txt"
@@ -15,16 +15,16 @@ PICTURES = BENCH / "results"
 BOTH_BUILDS = "Rows with † show the optimised build, and the others the plain build."
 # The README's readers don't know the terms of the manual.
 PLAIN_WORDS = {
-    " (`ProbeInterval` 1 s, `SuspicionMult` 4)": ", LAN defaults",
-    "goes silent": "stops responding",
-    " node: resident": " process: resident",
-    "accepted connection": "a connection on the shared port",
-    "requests, 64 in flight": "calls, 64 at a time",
-    BOTH_BUILDS: (
-        "Rows with † use `make install OPTIMISE=1`, which compiles longer and runs faster. "
-        "The others use the default build."
-    ),
+    "1 of 8 processes is killed: time until all know": "time until all know that 1 of 8 members was killed",
+    "1 of 8 goes silent: time until all know": "time until all know that 1 of 8 members has gone silent",
+    "idle C node: resident memory": "resident memory of an idle process",
+    "idle Python node: resident memory": "resident memory of an idle process, with its interpreter",
+    "4 workers share a map: CPU time per read": "CPU time to read from the map",
+    "4 workers share a map: CPU time per write": "CPU time to write to a saved map, in all 4 members together",
+    "request: round trip": "time from a call to its reply, over loopback",
+    "24 members chat in rooms of 2: CPU time per delivery": "CPU time to deliver a publication, in a chat of 24 members",
 }
+OPTIMISED_IN_README = "The optimised build is that of `make install OPTIMISE=1`, which compiles longer and runs faster."
 
 
 def write(results: list[Result]) -> None:
@@ -64,13 +64,20 @@ def manual(results: list[Result]) -> str:
 
 
 def readme(results: list[Result]) -> str:
-    """The headline rows of the README. It leaves dates and machines to the manual, except a busy machine."""
+    """The README's costs, without comparisons. It leaves dates and machines to the manual, except a busy machine."""
     shown = [result for result in results if any(row.in_readme for row in result.table.rows)]
-    rows = [with_language(row) for row in rows_of(shown) if row.in_readme]
-    table = f"{listing(marked(rows))}\n\n{build_of(rows)}"
-    for term, plain in PLAIN_WORDS.items():
-        table = table.replace(term, plain)
-    return f"{table}\n\n{NOT_IDLE}" if any(result.machine.is_busy() for result in shown) else table
+    rows = [row for row in rows_of(shown) if row.in_readme]
+    lines = ["| | median | measured in |", "| --- | ---: | --- |"]
+    for row in rows:
+        cost = row.middle(row.ours) if len(row.ours) >= HEADLINE_SAMPLES else TOO_FEW
+        build = ", optimised build" if row.is_optimised else ""
+        lines.append(line([PLAIN_WORDS.get(row.figure, row.figure), cost, row.in_readme + build]))
+    parts = ["\n".join(lines)]
+    if any(row.is_optimised for row in rows):
+        parts.append(OPTIMISED_IN_README)
+    if any(result.machine.is_busy() for result in shown):
+        parts.append(NOT_IDLE)
+    return "\n\n".join(parts)
 
 
 def marked(rows: list[Row]) -> list[Row]:
@@ -87,11 +94,6 @@ def build_of(rows: list[Row]) -> str:
     if all(row.is_optimised for row in rows):
         return "The table shows the optimised build."
     return BOTH_BUILDS
-
-
-def with_language(row: Row) -> Row:
-    """A row of the README whose name includes its language."""
-    return row if row.in_readme in row.figure.split() else replace(row, figure=f"{row.figure} ({row.in_readme})")
 
 
 def listing(rows: list[Row]) -> str:
