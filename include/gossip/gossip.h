@@ -3,22 +3,84 @@
  *
  * SPDX-License-Identifier: MIT OR Apache-2.0
  *
- * This file is the reference for the C interface; docs/c.md is the guide. It is generated from
- * the doc comments in gossip-ffi. To change it, edit those and run: make header
+ * This file is the reference for the C interface; docs/c.md is the guide. The pages of docs/ are
+ * installed in share/doc/gossip/manual, and the example programs in share/doc/gossip/examples.
+ *
+ * The file is generated from the doc comments in gossip-ffi. To change it, edit those and run:
+ * make header
  *
  *
- * Overview
- * --------
- * gossip_connect joins the other processes of your application, and gossip_open starts a node with
- * one pool on a port of its own. Members serve topics with gossip_pool_serve_with, and
- * call them with gossip_pool_call. gossip_pool_publish reaches all subscribers of a subject.
+ * The functions that most programs need
+ * -------------------------------------
+ * Start and stop (docs/lifecycle.md)
+ *   gossip_connect            joins the other processes of your application, which form a pool
+ *   gossip_pool_wait_ready    waits for the join, if you gave gossip_connect the timeout 0
+ *   gossip_disconnect         leaves the pool and frees it
+ *   gossip_error_message      explains why a call has failed
  *
- * For more control, gossip_new binds one port for TCP and UDP, and gossip_register_pool adds up to
- * 256 pools, which use the protocol of hashicorp/memberlist. gossip_start starts the node, and
- * gossip_pool_join joins a cluster. gossip_pool_request calls a single member. Your own protocols
- * can share the port: gossip_listen, gossip_listen_prefix and gossip_listen_tcp give you ordinary
- * sockets, and gossip_packets gives you datagrams.
- * examples/c has complete programs.
+ * Members and their metadata (docs/members.md)
+ *   gossip_pool_members       lists the members: see gossip_members_get and gossip_member_name
+ *   gossip_pool_update_node   sets this member's metadata, which gossip_member_meta reads
+ *
+ * The shared map (docs/map.md)
+ *   gossip_pool_put           writes or deletes an entry
+ *   gossip_pool_get           reads an entry
+ *   gossip_pool_entries       lists entries: see gossip_entries_get and gossip_entry_value
+ *
+ * Calls, or RPC (docs/services.md)
+ *   gossip_pool_serve_with    runs your handler for each request to a topic
+ *   gossip_event_reply_bytes  answers a request
+ *   gossip_pool_call          calls a member that serves the topic, and waits for the reply
+ *   gossip_event_data         returns the bytes of a request, a reply or a publication
+ *
+ * Publish and subscribe (docs/publish.md)
+ *   gossip_pool_publish       sends data to all subscribers of a subject
+ *   gossip_pool_subscribe     puts the publications of a subject into a queue
+ *
+ * Follow changes of the members and the map (docs/events.md)
+ *   gossip_queue_new          creates an event queue, which you pass to gossip_connect
+ *   gossip_queue_poll         returns the next event, which you free with gossip_event_free
+ *   gossip_event_type         says what has happened: see gossip_event_member and gossip_event_entry
+ *   gossip_queue_fd           returns a file descriptor for your event loop
+ *
+ * The log and metrics (docs/metrics.md)
+ *   gossip_pool_node          returns the pool's node, which gossip_set_log needs
+ *   gossip_set_log            passes the log to your callback instead of standard error
+ *   gossip_pool_all_metrics   returns the metrics of all processes on this host, for Prometheus
+ *
+ * The programs examples/c/connect_*.c show members, the map, calls and publications.
+ *
+ *
+ * For more control
+ * ----------------
+ * gossip_open starts a node with one pool, on a port of its own. To assemble a node yourself, call
+ * gossip_new, which binds one port for TCP and UDP. gossip_register_pool adds up to 256 pools, which
+ * use the protocol of hashicorp/memberlist. gossip_start starts the node, and gossip_pool_join joins
+ * a cluster. gossip_pool_request calls a single member.
+ *
+ * Your own protocols can share the port (docs/port.md): gossip_listen, gossip_listen_prefix and
+ * gossip_listen_tcp give you ordinary sockets, and gossip_packets gives you datagrams.
+ *
+ *
+ * Which functions have `err`
+ * --------------------------
+ * Some functions have a last parameter `gossip_error_t **err`, which explains a failure in more
+ * detail than the status. You may pass NULL. Otherwise every call writes it: NULL on success, or an
+ * object that you free with gossip_error_free. For a function without `err`, pass the status to
+ * gossip_status_message.
+ *
+ * A function has `err` if it creates or changes a configuration, a node or a pool, opens a listener
+ * or a packet receiver, sends something, waits for other members, or uses the shared map. That
+ * includes all _async functions. These four are exceptions, and have no `err`:
+ *   gossip_config_new, gossip_pool_unsubscribe, gossip_pool_host_metrics, gossip_pool_all_metrics
+ *
+ * A function has no `err` if it only reads what this process already knows, such as the members, a
+ * setting or the metrics. Nor has a function that works on a queue, an event, a buffer, an interrupt,
+ * or an open listener or packet receiver. So polling, replying and accepting have no `err`. These
+ * eight are exceptions, and do have it:
+ *   gossip_addr_parse, gossip_event_result, gossip_listener_set_backlog, gossip_packets_send,
+ *   gossip_pool_explain, gossip_pool_with_headers, gossip_queue_set_wake_fd,
+ *   gossip_sockets_from_systemd
  *
  *
  * Conventions
@@ -26,8 +88,6 @@
  * Status    A function that can fail returns gossip_status_t, where 0 is success. Comments omit
  *           the prefix GOSSIP_ERR_. Any such function may also return PANIC or FATAL.
  *           Out-parameters are written only on success, and must not overlap.
- * err       The last parameter, `gossip_error_t **err`, may be NULL. Otherwise every call writes
- *           it: NULL on success, or an object that you free with gossip_error_free.
  * Strings   that you pass are NUL-terminated UTF-8. Messages and reports are UTF-8 too.
  * Bytes     that you pass are a pointer and a length. NULL with length 0 is empty. A length
  *           above 20 MiB always returns TOO_LARGE before any byte is read.
@@ -69,7 +129,7 @@
  * const handles    are thread-safe. "Threads: any" includes callbacks.
  * other handles    need exclusive access. This applies to setters of configurations and to _free.
  * callbacks        run on threads of the library: see gossip_delegate_t and gossip_set_log. They
- *                  may call exit.
+ *                  may call exit, but an exception or longjmp must never leave them.
  * fork             In the child, nodes, pools, listeners, packet receivers and queues return
  *                  FORKED, and can only be freed. The library's file descriptors are closed there.
  * signals          Handlers run on your own threads, except for faults such as SIGSEGV. A
@@ -708,7 +768,8 @@ typedef enum {
     /// The broadcast queue has room again after it refused a broadcast. Never dropped.
     GOSSIP_EVENT_BROADCAST_ROOM = 23,
     /// An `entry` of the shared map was written or is gone. If `entry` is NULL, read the whole map.
-    /// That event comes first, when the map is complete, and again after events were dropped.
+    /// The first ENTRY event is of this kind, and comes when the node has loaded the map. Another
+    /// comes whenever ENTRY events were dropped.
     GOSSIP_EVENT_ENTRY = 24,
     /// Other members had declared this node dead while it was paused or cut off. Drop any data that
     /// they may have taken over. Never dropped.
@@ -718,7 +779,8 @@ typedef enum {
     /// `gossip_event_reply_verdict`. Freeing it unanswered fails the request.
     GOSSIP_EVENT_REQUEST = 26,
     /// A server of some topic has come, gone or restarted, so call `gossip_pool_servers` again. Never
-    /// dropped. Off by default, except with `gossip_open`: see `gossip_pool_config_set_queue_events`.
+    /// dropped. The queues of `gossip_connect` and `gossip_open` receive it. For other queues, turn it
+    /// on with `gossip_pool_config_set_queue_events`.
     GOSSIP_EVENT_SERVERS = 27,
     /// A publication for the subscription with `tag` has arrived: `subject`, `data`, `sender_name`,
     /// `header`.
@@ -1301,14 +1363,14 @@ gossip_status_t gossip_pool_config_set_queue(gossip_pool_config_t *config,
                                              uint32_t asks,
                                              gossip_error_t **err);
 
-/// Selects the events that the queue receives. `types` has the bit `UINT64_C(1) << type` set for
-/// each `gossip_event_type_t` that you want. The default is all types except SUSPECT and SERVERS.
-/// Leave out PING_COMPLETE to avoid a wake-up for every probe. OVERFLOW, SHUTDOWN, RESULT, LOG,
-/// REQUEST, questions and the events of subscriptions aren't affected. Without MESSAGE, reliable
-/// messages are refused.
+/// Selects the events that the queue receives. For each `gossip_event_type_t` that you want, set
+/// the bit `UINT64_C(1) << type` in `types`. The default is all types except SUSPECT and SERVERS.
+/// Leave out PING_COMPLETE to avoid a wake-up for every probe. If you leave out MESSAGE, the pool
+/// refuses reliable messages. The mask has no effect on OVERFLOW, SHUTDOWN, RESULT, LOG, REQUEST,
+/// questions and the events of subscriptions.
 ///
-/// A mask that also has bits above that of SERVERS, such as `UINT64_MAX`, doesn't select SERVERS. For
-/// all types, pass `(UINT64_C(2) << GOSSIP_EVENT_SERVERS) - 1`.
+/// To receive all types, pass `(UINT64_C(2) << GOSSIP_EVENT_SERVERS) - 1`. Don't pass `UINT64_MAX`
+/// for that purpose: the queue receives SERVERS only if that is the highest bit that is set.
 ///
 /// Memory: none. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG.
@@ -1368,20 +1430,27 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 // Nodes
 // =================================================================================================
 
-/// Makes this process a worker of the application `name`, and waits until it is ready. Any number of
-/// processes can do that with the same arguments, and they form one pool. docs/workers.md lists the
-/// defaults and the environment variables.
+/// Connects this process to the other processes of the application `name`, and waits until it is
+/// ready. Any number of processes can call this with the same arguments. Each becomes a *worker*,
+/// and together they form one pool. docs/lifecycle.md lists the defaults and the environment
+/// variables.
 ///
-/// `settings` may be NULL. It has the form and the keys of `gossip_open`, except `id` and `preset`,
-/// and also `keys` in base64 and `allow_unencrypted`. It overrides the environment. Without seeds, the
-/// worker listens only on loopback. With seeds on the network, it needs a key.
+/// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
+/// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`
 ///
-/// `queue` may be NULL, and otherwise receives the same events as with `gossip_open`. With a
-/// `timeout_ms` of 0, the call succeeds without waiting; use `gossip_pool_wait_ready` then. After a
-/// failure nothing is open.
+/// The settings are those of `gossip_open`, except `id` and `preset`. There are two more: `keys`,
+/// for encryption keys in base64, and `allow_unencrypted`. A setting overrides its environment
+/// variable. Without seeds, the worker listens only on loopback. With seeds on the network, it
+/// needs an encryption key, unless you set `allow_unencrypted`.
 ///
-/// The first log that you set on the node receives the warnings about the settings. For a delegate,
-/// use `gossip_connect_config` instead.
+/// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: all types except
+/// SUSPECT and PING_COMPLETE. To receive events as callbacks, use `gossip_connect_config` instead.
+///
+/// If `timeout_ms` is 0, the call succeeds without waiting, and you can wait later with
+/// `gossip_pool_wait_ready`. After a failure nothing is open.
+///
+/// If the settings cause warnings, the first log that you set with `gossip_set_log` or
+/// `gossip_set_log_queue` receives them.
 ///
 /// Memory: copies `name` and `settings`; `pool` owns its node, and gossip_disconnect frees both.
 /// Threads: any; it reads the environment. Blocks: up to `timeout_ms`, and as gossip_register_pool.
@@ -1396,13 +1465,14 @@ gossip_status_t gossip_connect(const char *name,
                                gossip_pool_t **pool,
                                gossip_error_t **err);
 
-/// Returns the configurations that `gossip_connect` would use, with its defaults, its environment
-/// variables and its checks. It opens nothing. `settings` are those of `gossip_connect`, except
-/// `log_level`.
+/// Returns the configurations that `gossip_connect` would use, so that you can create the node
+/// yourself. It applies the same defaults, environment variables and checks, but opens nothing.
+/// `settings` are those of `gossip_connect`, except `log_level`.
 ///
-/// Pass `config` to `gossip_new`, and `pool_config` to `gossip_register_pool`. You can set a log, a
-/// delegate, listeners and further pools before `gossip_start`, which logs the warnings about the
-/// settings. That node is a worker of the application `name`.
+/// Pass `config` to `gossip_new`, and `pool_config` to `gossip_register_pool`. Before you call
+/// `gossip_start`, you can add a log, a delegate, listeners and more pools. `gossip_start` logs any
+/// warnings about the settings. The node is then a worker of the application `name`, as after
+/// `gossip_connect`.
 ///
 /// Memory: copies `name` and `settings`; free the results with gossip_config_free and
 /// gossip_pool_config_free. Threads: any; it reads the environment. Blocks: no.
@@ -1415,10 +1485,12 @@ gossip_status_t gossip_connect_config(const char *name,
                                       gossip_pool_config_t **pool_config,
                                       gossip_error_t **err);
 
-/// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both.
+/// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both. Call it
+/// before the process exits, or the other members see a crash.
 ///
-/// `writes_may_be_lost` may be NULL. It becomes 0 if the map outlives this process, as
-/// `gossip_pool_leave_kept_map` describes, and otherwise 1. It is also written after a failure.
+/// `writes_may_be_lost` may be NULL. It becomes 0 if the shared entries of the map outlive this
+/// process: they are saved in the `map_file`, or a member that stays has confirmed that it has
+/// them, or there are none. Otherwise it becomes 1. It is also written after a failure.
 ///
 /// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
 /// to `timeout_ms` for the leave, and then until running handlers and callbacks return.
@@ -1429,8 +1501,9 @@ gossip_status_t gossip_disconnect(gossip_pool_t *pool,
                                   int32_t *writes_may_be_lost,
                                   gossip_error_t **err);
 
-/// Returns the node of a pool that `gossip_connect` has opened, for its log, metrics and listeners.
-/// Returns NULL for any other handle.
+/// Returns the node of a pool that `gossip_connect` has opened. You need it for functions such as
+/// `gossip_set_log`, `gossip_metrics_text` and `gossip_listen_tcp`. Returns NULL for any other
+/// handle.
 ///
 /// Memory: the node belongs to `pool`; don't free it. Threads: any. Blocks: no.
 GOSSIP_API const gossip_t *gossip_pool_node(const gossip_pool_t *pool);
@@ -1743,8 +1816,9 @@ gossip_status_t gossip_pool_wall_clock(const gossip_pool_t *pool,
                                        uint64_t received_ns,
                                        int64_t *unix_ns);
 
-/// Announces new metadata of at most `GOSSIP_META_MAX` bytes, and waits until it has been gossiped.
-/// After AGAIN or TIMEOUT it is still announced.
+/// Replaces this node's metadata with at most `GOSSIP_META_MAX` bytes, and waits until the change
+/// has been gossiped. AGAIN and TIMEOUT only mean that the call has stopped waiting: the node still
+/// announces the change.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED,
@@ -1883,8 +1957,8 @@ gossip_status_t gossip_pool_wait_ready(const gossip_pool_t *pool,
                                        int32_t *readiness,
                                        gossip_error_t **err);
 
-/// Writes why this node isn't ready, as a text for operators. The text is empty if the node is ready,
-/// or has been reported alone.
+/// Writes why this node isn't ready, as a text for operators. The text is empty if the node is
+/// ready, which includes the result ALONE of `gossip_pool_wait_ready`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, BUFFER_TOO_SMALL, INVALID_STATE before the start, CLOSED, FORKED.
@@ -2373,24 +2447,30 @@ gossip_status_t gossip_pool_serve(const gossip_pool_t *pool,
 // Services
 // =================================================================================================
 
-/// Serves `topic` like `gossip_pool_serve`, but runs `handler` for each request on 1 to 1024 new
-/// `threads`. With one thread, it gets each caller's requests in order. Up to `GOSSIP_SERVE_LIMIT`
-/// requests may be queued or running.
+/// Serves `topic`, which has 1 to 255 bytes: `handler` runs for each request, on threads that this
+/// call starts. `threads` is their number, from 1 to 1024. With one thread, the handler gets each
+/// caller's requests in order. Up to `GOSSIP_SERVE_LIMIT` requests may be queued or running. To
+/// handle requests in your own thread instead, use `gossip_pool_serve`.
 ///
-/// The handler responds before it returns, for example with `gossip_event_reply_bytes`, and doesn't
-/// free the event. If it doesn't respond, the caller gets REQUEST_FAILED. It is a callback: it must
-/// not unwind, and may call any function except a shutdown of its pool or node, which returns
-/// DEADLOCK. A leave waits until the handler returns, even if its caller has given up. If the handler
-/// itself leaves, it must respond first.
+/// The handler must respond before it returns, for example with `gossip_event_reply_bytes`.
+/// Otherwise the caller gets REQUEST_FAILED. The handler doesn't free the event, and must not be
+/// left by an exception or `longjmp`. It may call any function except a shutdown of its pool or
+/// node, which returns DEADLOCK.
 ///
-/// To stop serving, call `gossip_pool_serve` with a NULL queue, which doesn't wait: the threads
-/// still handle the queued requests. A shutdown drops those, and waits for the running handlers. A
-/// leave keeps the handler for a later join. A forked child has no handler, and never calls `destroy`.
-/// If a handler forks and returns in the child, its thread ends there.
+/// A leave waits until the handler returns, even if the caller has given up. So a handler that
+/// leaves the pool itself must respond first. The handler stays registered after a leave, and
+/// serves again after a join.
+///
+/// To stop serving, call `gossip_pool_serve` with a NULL queue. That call returns at once, and the
+/// threads still handle the queued requests. A shutdown drops the queued requests, and waits for
+/// the running handlers.
 ///
 /// `destroy` may be NULL. Otherwise it is called exactly once with `user_data`, after the last
-/// handler has returned, and before a shutdown returns OK. If this call fails, that happens before
-/// it returns.
+/// handler has returned, and before a shutdown returns OK. If this call fails, it calls `destroy`
+/// before it returns.
+///
+/// A forked child runs no handler, and never calls `destroy`. If a handler forks and returns in the
+/// child, its thread ends there.
 ///
 /// Memory: copies `topic`; `user_data` must stay valid until `destroy`. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, CLOSED, FORKED; INVALID_ARG for an empty or too long topic, or for
@@ -2417,17 +2497,22 @@ gossip_status_t gossip_pool_servers(const gossip_pool_t *pool,
                                     const char *topic,
                                     gossip_members_t **members);
 
-/// Sends a request to the owner of `key` among the servers of `topic`, and waits for the reply. If
-/// `key` is NULL, the calls are spread over the servers. It moves on to the next owner like
-/// `gossip_pool_request_first`, with the same promises. While the topic has no server, it waits for
-/// one; after the timeout it then returns NOT_TAKEN, with GOSSIP_REFUSAL_NO_SERVER and a text that
-/// names the cause.
+/// Calls a service (RPC): sends a request to one of the members that serve `topic`, and waits for
+/// the reply. These members are the topic's *servers*, and may include this node.
 ///
-/// On a node that is still joining, a call with a key waits up to half of its timeout for the servers
-/// to be listed. The settings `sticky_keys` and `prefer_idle_servers` change which server gets a call.
+/// `key` is a routing key, such as the id of a user. The request goes to the server that owns this
+/// key. If `key` is NULL, the calls are spread over all servers. If a server doesn't accept the
+/// request, the call tries the next one, as `gossip_pool_request_first` does. At most one handler
+/// acts on the request. The settings `sticky_keys` and `prefer_idle_servers` change which server is
+/// chosen.
 ///
-/// `reply` may be NULL. Otherwise it receives a RESULT event: `gossip_event_data` is the reply, and
-/// `gossip_event_member` the member that has sent it.
+/// If the topic has no server, the call waits for one. If none appears before the timeout, it
+/// returns NOT_TAKEN with GOSSIP_REFUSAL_NO_SERVER, and the error's message names the cause. While
+/// this node is still joining, a call with a routing key waits for the list of servers, for up to
+/// half of its timeout.
+///
+/// `reply` may be NULL. Otherwise it receives a RESULT event. `gossip_event_data` returns the bytes
+/// of the reply, and `gossip_event_member` returns the member that sent it.
 ///
 /// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
 /// `timeout_ms`.
@@ -2491,13 +2576,17 @@ gossip_status_t gossip_pool_request_all(const gossip_pool_t *pool,
 // Publish and subscribe
 // =================================================================================================
 
-/// Publishes `data` to the subscriptions of all members that match `subject`, including those of this
-/// node. A subject has 1 to 255 bytes, and no character is special. A publication arrives at most
-/// once, and in its publisher's order. To add headers, use `gossip_pool_with_headers`.
+/// Publishes `data` under `subject`. Every matching subscription receives it, on all members and on
+/// this node. A subject has 1 to 255 bytes, and no character is special. A publication arrives at
+/// most once, and one node's publications arrive in order. To add headers, use
+/// `gossip_pool_with_headers`.
 ///
-/// OK means that the publication is in this node's log, from which it is sent. So leave before you
-/// shut down. The call usually returns at once. The first one waits for the join and for the
-/// subscribers, up to 2 s each, and later ones wait while the log is full.
+/// OK means that the publication is queued, and not yet that it has arrived. So call
+/// `gossip_disconnect` or `gossip_leave` before the process ends: both wait for the delivery.
+///
+/// The call usually returns at once. The first call in a pool waits up to 2 s for the join, and up
+/// to 2 s for the subscribers. Later calls wait only while this node's queue of publications is
+/// full.
 ///
 /// Memory: copies the arguments. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_UTF8, INVALID_ARG for an empty or too long subject, TOO_LARGE above
@@ -2528,17 +2617,20 @@ gossip_status_t gossip_pool_publish_async(const gossip_pool_t *pool,
                                           uint64_t tag,
                                           gossip_error_t **err);
 
-/// Subscribes to `subject` or, unless `is_prefix` is 0, to all subjects that begin with it. The empty
-/// prefix matches everything. Each publication becomes a GOSSIP_EVENT_PUBLICATION with `tag` in
-/// `queue`, which needn't be the queue of the pool. The subscription ends with
+/// Subscribes to `subject`. If `is_prefix` isn't 0, it subscribes to all subjects that begin with
+/// `subject`, and "" matches everything. Each publication becomes a GOSSIP_EVENT_PUBLICATION with
+/// `tag` in `queue`, which needn't be the queue of the pool. The subscription ends with
 /// `gossip_pool_unsubscribe`, or when the queue is closed.
 ///
-/// Each publication that is made after this call has returned arrives, or a later
-/// GOSSIP_EVENT_PUBLICATIONS_LOST does, unless its publisher ends while it can't reach this node.
-/// The limits of the queue don't apply: each subscription holds `subscription_queue_size` bytes. When it
-/// is full, publishers wait for a reader that takes 4 MiB a second from `queue`. For a slower one they
-/// wait about 1 s, and then PUBLICATIONS_LOST replaces its queued publications.
-/// Subscriptions that share a queue get each publisher's publications in order.
+/// After this call has returned, the subscription receives every new publication. If it misses one,
+/// it receives GOSSIP_EVENT_PUBLICATIONS_LOST instead. There is one exception: a publisher that
+/// ends while it can't reach this node can lose publications without that event. If several
+/// subscriptions share a queue, each publisher's publications are in order across all of them.
+///
+/// The limits of `gossip_queue_new` don't apply to publications. Instead, each subscription holds
+/// up to `subscription_queue_size` bytes. When it is full, publishers wait for you, provided that
+/// you read at least 4 MiB a second from `queue`. If you read more slowly, they wait about 1 s. The
+/// subscription's queued publications are then dropped, and it receives PUBLICATIONS_LOST.
 ///
 /// Memory: copies `subject`. Threads: any. Blocks: the first subscription of a pool waits for the
 /// join and for the members, up to 2 s each.
@@ -2643,15 +2735,18 @@ gossip_status_t gossip_event_header_at(const gossip_event_t *event,
 // The shared map
 // =================================================================================================
 
-/// Writes an entry of the shared map, which needs the setting `map_size` (see docs/map.md). This
-/// node sees the change at once, and the other members milliseconds later.
+/// Writes or deletes an entry of the shared map (see docs/map.md). This node sees the change at
+/// once, and the other members milliseconds later. The pool needs the setting `map_size`, which
+/// `gossip_connect` sets for you.
 ///
-/// `key` has 1 to 255 bytes, and `value` up to 1 MiB. If `value` is NULL and `len` is 0, the entry
-/// is deleted, so pass "" for an empty value. `kind` is a `gossip_put_t`. The entry expires after
-/// `ttl_ms`, or never if that is 0.
+/// `key` has 1 to 255 bytes, and `value` up to 1 MiB. To delete the entry, pass NULL as `value` and
+/// 0 as `len`. To write an empty value, pass "" and 0. `kind` is GOSSIP_PUT_SHARED for an entry
+/// that any member may change, or GOSSIP_PUT_OWN for one that belongs to this member and disappears
+/// with it. The entry expires after `ttl_ms`, or never if that is 0.
 ///
 /// Memory: copies key and value. Threads: any. Blocks: only in a worker with a `map_file`, for up to
-/// 250 ms, until its journal has a shared entry. The entry then survives the end of the process.
+/// 250 ms, while it appends a shared entry to its journal on the disk. The entry then survives the
+/// end of the process.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
 /// a leave; CLOSED, FORKED.
@@ -2685,12 +2780,16 @@ gossip_status_t gossip_pool_put_many(const gossip_pool_t *pool,
                                      size_t *written,
                                      gossip_error_t **err);
 
-/// Copies the value of the shared entry `key`, without adding a NUL. For own entries, use
-/// `gossip_pool_each`.
+/// Copies the value of the shared entry `key`, without adding a NUL. For entries that were written
+/// with GOSSIP_PUT_OWN, use `gossip_pool_each`.
+///
+/// The call reads this node's copy of the map, and never waits for the network. So before the node
+/// is ready, it can return NOT_FOUND for an entry that other members have.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
+/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
+/// waiting for those hosts.
 GOSSIP_API
 gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
                                 const char *key,
@@ -2699,33 +2798,41 @@ gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
                                 size_t *len,
                                 gossip_error_t **err);
 
-/// Lists the shared entries and the own entries of all live members whose keys begin with `prefix`,
-/// sorted by key and then by member. "" lists the whole map. Values aren't copied.
+/// Lists the entries whose keys begin with `prefix`, or the whole map for "". The list has the
+/// shared entries, and the entries that live members have written with GOSSIP_PUT_OWN. It is sorted
+/// by key and then by member. Values aren't copied. Read the list with `gossip_entries_len` and
+/// `gossip_entries_get`.
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
+/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
+/// waiting for those hosts.
 GOSSIP_API
 gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
                                     const char *prefix,
                                     gossip_entries_t **entries,
                                     gossip_error_t **err);
 
-/// Lists the own entries that the live members have for exactly `key`, sorted by member.
+/// Lists every live member's value for `key`, sorted by member. These are the entries that were
+/// written with GOSSIP_PUT_OWN under exactly this key.
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
+/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
+/// waiting for those hosts.
 GOSSIP_API
 gossip_status_t gossip_pool_each(const gossip_pool_t *pool,
                                  const char *key,
                                  gossip_entries_t **entries,
                                  gossip_error_t **err);
 
-/// Sets `is_complete` to 1 if this node has loaded the shared map from a member, or is its own only
-/// seed. Without seeds, it is 1 once the node has written an entry, restored one, or taken part in a
-/// join. It is 0 until then, and while the node drops entries because its `map_size` is
-/// too small. `gossip_pool_wait_ready` waits for the map.
+/// Sets `is_complete` to 1 if this node has the whole shared map, and otherwise to 0. To wait for
+/// the map, use `gossip_pool_wait_ready`.
+///
+/// A node with seeds has the whole map once it has loaded the map from a member, or if its only
+/// seed is the node itself. A node without seeds has it once it has written an entry, restored one
+/// from its file, or taken part in a join. In both cases, the result is 0 while the node drops
+/// entries because its `map_size` is too small.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; CONFIG if `map_size` is 0.
@@ -2831,9 +2938,12 @@ GOSSIP_API size_t gossip_buffer_limit(const gossip_buffer_t *buffer);
 // Event queues
 // =================================================================================================
 
-/// Creates a queue for up to `max_events` messages, states and questions with a total of
-/// `max_bytes`. 10000 and 64 MiB suit most programs. Membership changes have separate room:
-/// `max_events`, plus one for each member. A queue doesn't belong to a node.
+/// Creates an event queue, which you can pass to `gossip_connect`, `gossip_pool_subscribe` and
+/// `gossip_pool_serve`. It doesn't belong to a node.
+///
+/// The queue holds up to `max_events` messages, states and questions, with `max_bytes` in all.
+/// 10000 and 64 MiB suit most programs. Membership changes don't count towards these limits. They
+/// have room for another `max_events` events, plus one for each member.
 ///
 /// Memory: free `queue` with gossip_queue_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG; INVALID_ARG if a limit is 0.
@@ -2863,7 +2973,8 @@ gossip_status_t gossip_queue_set_wake_fd(const gossip_queue_t *queue,
                                          gossip_fd_t wake_fd,
                                          gossip_error_t **err);
 
-/// Returns the oldest event. It never runs callbacks.
+/// Removes the oldest event from the queue and returns it. If the queue is empty, it waits for an
+/// event. It never runs callbacks.
 ///
 /// Memory: free `event` with gossip_event_free. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, FORKED; AGAIN or TIMEOUT if there is no event; CLOSED when the queue is closed
@@ -3050,8 +3161,11 @@ GOSSIP_API size_t gossip_event_missing(const gossip_event_t *event);
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 GOSSIP_API const gossip_joined_t *gossip_event_joined(const gossip_event_t *event);
 
-/// Returns the entry of an ENTRY event. It is NULL if you should read the whole map, and for other
-/// events.
+/// Returns the entry that an ENTRY event is about. If the entry was deleted or has expired,
+/// `gossip_entry_value` returns NULL for it.
+///
+/// If this function itself returns NULL for an ENTRY event, any entry may have changed, so read the
+/// whole map with `gossip_pool_entries`. It also returns NULL for other types of event.
 ///
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 GOSSIP_API const gossip_entry_t *gossip_event_entry(const gossip_event_t *event);
@@ -3090,8 +3204,8 @@ gossip_status_t gossip_event_reply_verdict(const gossip_event_t *event,
                                            const char *reason);
 
 /// Answers a REQUEST with up to 1 MiB, or ASK_LOCAL_STATE with up to 20 MiB. If the data is too
-/// large, the event stays unanswered. For a request, TIMEOUT only says that the caller has stopped
-/// waiting; go on serving.
+/// large, the event stays unanswered. For a request, TIMEOUT means that the caller has stopped
+/// waiting. That isn't a fault of your program, so continue with the next request.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; TOO_LARGE; INVALID_ARG for other events; INVALID_STATE if
@@ -4030,12 +4144,13 @@ gossip_status_t gossip_pool_metrics_text(const gossip_pool_t *pool,
                                          size_t cap,
                                          size_t *len);
 
-/// Writes the metrics of this pool from all workers on this host, each with its port as the label
-/// `worker`. Serve this text if several workers share one HTTP port. It works before the pool is
-/// ready. A worker is left out if it doesn't answer within `timeout_ms`, for which 1000 is enough,
-/// or if it runs version 0.1.7 or older. A call after BUFFER_TOO_SMALL asks the workers again, so
-/// allow 64 KiB for each worker, and 8 KiB for each of its topics. Long names or labels need
-/// more.
+/// Writes the metrics of this pool from all workers on this host. Each series has the worker's port
+/// as the label `worker`. It works before the pool is ready. To include the other pools, the ports
+/// and the listeners, use `gossip_pool_all_metrics` instead.
+///
+/// The call asks the other workers, and leaves out any that doesn't answer within `timeout_ms`.
+/// 1000 is enough. Each call asks them again, so avoid BUFFER_TOO_SMALL with a large buffer: allow
+/// 64 KiB for each worker, and 8 KiB for each of its topics. Long names or labels need more.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
@@ -4047,12 +4162,15 @@ gossip_status_t gossip_pool_host_metrics(const gossip_pool_t *pool,
                                          size_t *len);
 
 /// Writes the metrics of all workers on this host, with all their pools, their ports and their
-/// listeners. Each series has the worker's port as the label `worker`. Any pool of the node gives
-/// the same text, even before it is ready. A worker is left out if it doesn't answer within
-/// `timeout_ms`, for which 1000 is enough. From version 0.1.8, and from nodes that aren't workers,
-/// it gets only the pools that this node has too. A call after BUFFER_TOO_SMALL asks the workers
-/// again, so allow 64 KiB for each pool of each worker, and 8 KiB for each topic.
-/// `gossip_pool_all_metrics_async` needs no buffer, and doesn't block.
+/// listeners. Serve this text if several workers share one HTTP port. Each series has the worker's
+/// port as the label `worker`. Any pool of the node gives the same text, even before it is ready.
+/// If another node on this host isn't a worker, the text includes only those of its pools that this
+/// node has too.
+///
+/// The call asks the other workers, and leaves out any that doesn't answer within `timeout_ms`.
+/// 1000 is enough. Each call asks them again, so avoid BUFFER_TOO_SMALL with a large buffer: allow
+/// 64 KiB for each pool of each worker, and 8 KiB for each topic. In an event loop, use
+/// `gossip_pool_all_metrics_async`, which needs no buffer and doesn't block.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.

@@ -4,12 +4,18 @@
  * SPDX-License-Identifier: MIT OR Apache-2.0
  *
  * This file and the parts that it includes are the reference for the C++ interface; docs/cpp.md is the
- * guide. Include only this file. It has only inline functions on top of gossip.h, so link with -lgossip.
+ * guide. The pages of docs/ are installed in share/doc/gossip/manual.
+ *
+ * Include only this file. It has only inline functions on top of gossip.h, so link with -lgossip.
  * It also compiles with -fno-exceptions and -fno-rtti.
  *
  *
  * Overview
  * --------
+ * Most programs begin with gossip::connected_pool (connect.hpp), which joins the other processes of
+ * an application. Its functions for members, the map, calls and publications are those of gossip::pool
+ * (pool.hpp). For more control, create the node yourself:
+ *
  *     #include <gossip/gossip.hpp>
  *     #include <iostream>
  *

@@ -527,10 +527,11 @@ public:
         write_entry(key, bytes(), kind, 0, fail);
     }
 
-    /// The value of the shared entry `key`, if it exists. For own entries, use `entries`.
+    /// The value of the shared entry `key`, if it exists. For own entries, use `each`. It reads this node's copy of
+    /// the map, so before the node is ready it can miss an entry that other members have.
     ///
-    /// Errors: invalid_utf8; config if `map_size` is 0; again while a pool with the settings of `connected_pool`
-    /// waits for `min_hosts`.
+    /// Errors: invalid_utf8; config if `map_size` is 0; again if the pool has the settings of `connected_pool` with
+    /// `min_hosts` above 1, and is still waiting for those hosts.
     std::optional<std::string> get(string_arg key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (!detail::is_given(key, fail))
@@ -571,8 +572,9 @@ public:
         return map_entries(made);
     }
 
-    /// Whether this node has loaded the shared map from a member, or is its own only seed. Without seeds, it
-    /// is true once the node has written an entry, restored one, or taken part in a join.
+    /// Whether this node has the whole shared map. A node with seeds has it once it has loaded the map from a
+    /// member, or if its only seed is the node itself. A node without seeds has it once it has written an entry,
+    /// restored one from its file, or taken part in a join.
     ///
     /// Errors: as `get`.
     bool map_is_complete(on_error fail GOSSIP_HPP_OR_THROW) const
@@ -705,8 +707,9 @@ public:
         return gossip::members(made);
     }
 
-    /// Sends a request to one of the servers of `topic`, and moves on like `request_first`. While the topic
-    /// has no server, it waits for one. It picks a server at random, unless `prefer_idle_servers` is set.
+    /// Calls a service (RPC): sends a request to one of the members that serve `topic`, and waits for the reply.
+    /// It picks a server at random, unless `prefer_idle_servers` is set. If that server doesn't accept the request,
+    /// the call tries the next one, as `request_first` does. If the topic has no server, the call waits for one.
     ///
     /// Memory: the result owns its member and its data. Blocks: up to `timeout` in all. Errors: as
     /// `request_first`; not_taken with `refusal::no_server` if no server has appeared. Its text names the cause.
@@ -715,9 +718,9 @@ public:
         return call_server(topic, nullptr, 0, data, timeout, fail);
     }
 
-    /// As above, for the owner of `key` among the servers. A node that is still joining waits up to half of
-    /// the timeout for the owner to be listed. With `sticky_keys`, the call is not taken if the owner is
-    /// overloaded or declines it.
+    /// As above, but the request goes to the server that owns the routing key `key`. While this node is still
+    /// joining, the call waits for the list of servers, for up to half of its timeout. With `sticky_keys`, the call
+    /// fails with `not_taken` if the owner is overloaded or declines it.
     first_reply call(string_arg topic, bytes key, bytes data, milliseconds timeout,
                      on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -827,9 +830,9 @@ public:
     /// Publishes up to 1 MiB to the subscriptions of all members that match `subject`, including those of this
     /// node. A subject has 1 to 255 bytes. The publication is sent in the background, so leave before you shut down.
     ///
-    /// Blocks: up to `timeout`, in the first call and while the log is full. Errors: invalid_arg, invalid_utf8,
-    /// too_large, cancelled; invalid_state after a leave; again or timeout, after which nothing is published; those of
-    /// `join` if a seed refuses this node.
+    /// Blocks: up to `timeout`, in the first call and while this node's queue of publications is full.
+    /// Errors: invalid_arg, invalid_utf8, too_large, cancelled; invalid_state after a leave; again or timeout, after
+    /// which nothing is published; those of `join` if a seed refuses this node.
     void publish(string_arg subject, bytes data, milliseconds timeout GOSSIP_HPP_OR(forever),
                  on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -1343,8 +1346,7 @@ public:
     }
 
     /// The metrics of this pool from all workers on this host, each with its port as the label `worker`. It
-    /// works before the pool is ready. A worker that doesn't answer in time, or runs version 0.1.7 or older,
-    /// is left out.
+    /// works before the pool is ready. A worker that doesn't answer in time is left out.
     ///
     /// Blocks: up to `timeout`, and once more for a text above 16 MiB. Errors: invalid_state before the start.
     std::string host_metrics(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const

@@ -22,20 +22,27 @@ use crate::calls::queue::{Attachment, gossip_queue_t};
 
 const OWN_KEYS: [&str; 3] = [connect::OWN_KEYS[0], connect::OWN_KEYS[1], "log_level"];
 
-/// Makes this process a worker of the application `name`, and waits until it is ready. Any number of
-/// processes can do that with the same arguments, and they form one pool. docs/workers.md lists the
-/// defaults and the environment variables.
+/// Connects this process to the other processes of the application `name`, and waits until it is
+/// ready. Any number of processes can call this with the same arguments. Each becomes a *worker*,
+/// and together they form one pool. docs/lifecycle.md lists the defaults and the environment
+/// variables.
 ///
-/// `settings` may be NULL. It has the form and the keys of `gossip_open`, except `id` and `preset`,
-/// and also `keys` in base64 and `allow_unencrypted`. It overrides the environment. Without seeds, the
-/// worker listens only on loopback. With seeds on the network, it needs a key.
+/// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
+/// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`
 ///
-/// `queue` may be NULL, and otherwise receives the same events as with `gossip_open`. With a
-/// `timeout_ms` of 0, the call succeeds without waiting; use `gossip_pool_wait_ready` then. After a
-/// failure nothing is open.
+/// The settings are those of `gossip_open`, except `id` and `preset`. There are two more: `keys`,
+/// for encryption keys in base64, and `allow_unencrypted`. A setting overrides its environment
+/// variable. Without seeds, the worker listens only on loopback. With seeds on the network, it
+/// needs an encryption key, unless you set `allow_unencrypted`.
 ///
-/// The first log that you set on the node receives the warnings about the settings. For a delegate,
-/// use `gossip_connect_config` instead.
+/// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: all types except
+/// SUSPECT and PING_COMPLETE. To receive events as callbacks, use `gossip_connect_config` instead.
+///
+/// If `timeout_ms` is 0, the call succeeds without waiting, and you can wait later with
+/// `gossip_pool_wait_ready`. After a failure nothing is open.
+///
+/// If the settings cause warnings, the first log that you set with `gossip_set_log` or
+/// `gossip_set_log_queue` receives them.
 ///
 /// Memory: copies `name` and `settings`; `pool` owns its node, and gossip_disconnect frees both.
 /// Threads: any; it reads the environment. Blocks: up to `timeout_ms`, and as gossip_register_pool.
@@ -85,13 +92,14 @@ pub unsafe extern "C-unwind" fn gossip_connect(
     })
 }
 
-/// Returns the configurations that `gossip_connect` would use, with its defaults, its environment
-/// variables and its checks. It opens nothing. `settings` are those of `gossip_connect`, except
-/// `log_level`.
+/// Returns the configurations that `gossip_connect` would use, so that you can create the node
+/// yourself. It applies the same defaults, environment variables and checks, but opens nothing.
+/// `settings` are those of `gossip_connect`, except `log_level`.
 ///
-/// Pass `config` to `gossip_new`, and `pool_config` to `gossip_register_pool`. You can set a log, a
-/// delegate, listeners and further pools before `gossip_start`, which logs the warnings about the
-/// settings. That node is a worker of the application `name`.
+/// Pass `config` to `gossip_new`, and `pool_config` to `gossip_register_pool`. Before you call
+/// `gossip_start`, you can add a log, a delegate, listeners and more pools. `gossip_start` logs any
+/// warnings about the settings. The node is then a worker of the application `name`, as after
+/// `gossip_connect`.
 ///
 /// Memory: copies `name` and `settings`; free the results with gossip_config_free and
 /// gossip_pool_config_free. Threads: any; it reads the environment. Blocks: no.
@@ -120,10 +128,12 @@ pub unsafe extern "C-unwind" fn gossip_connect_config(
     })
 }
 
-/// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both.
+/// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both. Call it
+/// before the process exits, or the other members see a crash.
 ///
-/// `writes_may_be_lost` may be NULL. It becomes 0 if the map outlives this process, as
-/// `gossip_pool_leave_kept_map` describes, and otherwise 1. It is also written after a failure.
+/// `writes_may_be_lost` may be NULL. It becomes 0 if the shared entries of the map outlive this
+/// process: they are saved in the `map_file`, or a member that stays has confirmed that it has
+/// them, or there are none. Otherwise it becomes 1. It is also written after a failure.
 ///
 /// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
 /// to `timeout_ms` for the leave, and then until running handlers and callbacks return.
@@ -151,8 +161,9 @@ pub extern "C" fn gossip_disconnect(
     })
 }
 
-/// Returns the node of a pool that `gossip_connect` has opened, for its log, metrics and listeners.
-/// Returns NULL for any other handle.
+/// Returns the node of a pool that `gossip_connect` has opened. You need it for functions such as
+/// `gossip_set_log`, `gossip_metrics_text` and `gossip_listen_tcp`. Returns NULL for any other
+/// handle.
 ///
 /// Memory: the node belongs to `pool`; don't free it. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]

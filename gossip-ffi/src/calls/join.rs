@@ -100,8 +100,8 @@ pub extern "C-unwind" fn gossip_pool_wait_ready(
     })
 }
 
-/// Writes why this node isn't ready, as a text for operators. The text is empty if the node is ready,
-/// or has been reported alone.
+/// Writes why this node isn't ready, as a text for operators. The text is empty if the node is
+/// ready, which includes the result ALONE of `gossip_pool_wait_ready`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, BUFFER_TOO_SMALL, INVALID_STATE before the start, CLOSED, FORKED.

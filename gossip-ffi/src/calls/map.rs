@@ -35,15 +35,18 @@ pub enum gossip_put_t {
     GOSSIP_PUT_OWN = 1,
 }
 
-/// Writes an entry of the shared map, which needs the setting `map_size` (see docs/map.md). This
-/// node sees the change at once, and the other members milliseconds later.
+/// Writes or deletes an entry of the shared map (see docs/map.md). This node sees the change at
+/// once, and the other members milliseconds later. The pool needs the setting `map_size`, which
+/// `gossip_connect` sets for you.
 ///
-/// `key` has 1 to 255 bytes, and `value` up to 1 MiB. If `value` is NULL and `len` is 0, the entry
-/// is deleted, so pass "" for an empty value. `kind` is a `gossip_put_t`. The entry expires after
-/// `ttl_ms`, or never if that is 0.
+/// `key` has 1 to 255 bytes, and `value` up to 1 MiB. To delete the entry, pass NULL as `value` and
+/// 0 as `len`. To write an empty value, pass "" and 0. `kind` is GOSSIP_PUT_SHARED for an entry
+/// that any member may change, or GOSSIP_PUT_OWN for one that belongs to this member and disappears
+/// with it. The entry expires after `ttl_ms`, or never if that is 0.
 ///
 /// Memory: copies key and value. Threads: any. Blocks: only in a worker with a `map_file`, for up to
-/// 250 ms, until its journal has a shared entry. The entry then survives the end of the process.
+/// 250 ms, while it appends a shared entry to its journal on the disk. The entry then survives the
+/// end of the process.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
 /// a leave; CLOSED, FORKED.
@@ -137,12 +140,16 @@ fn readable(pool: Option<&gossip_pool_t>) -> Result<Pool, Failure> {
     Ok(pool)
 }
 
-/// Copies the value of the shared entry `key`, without adding a NUL. For own entries, use
-/// `gossip_pool_each`.
+/// Copies the value of the shared entry `key`, without adding a NUL. For entries that were written
+/// with GOSSIP_PUT_OWN, use `gossip_pool_each`.
+///
+/// The call reads this node's copy of the map, and never waits for the network. So before the node
+/// is ready, it can return NOT_FOUND for an entry that other members have.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
+/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
+/// waiting for those hosts.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_get(
     pool: Option<&gossip_pool_t>,
@@ -162,12 +169,15 @@ pub unsafe extern "C-unwind" fn gossip_pool_get(
     })
 }
 
-/// Lists the shared entries and the own entries of all live members whose keys begin with `prefix`,
-/// sorted by key and then by member. "" lists the whole map. Values aren't copied.
+/// Lists the entries whose keys begin with `prefix`, or the whole map for "". The list has the
+/// shared entries, and the entries that live members have written with GOSSIP_PUT_OWN. It is sorted
+/// by key and then by member. Values aren't copied. Read the list with `gossip_entries_len` and
+/// `gossip_entries_get`.
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
+/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
+/// waiting for those hosts.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_entries(
     pool: Option<&gossip_pool_t>,
@@ -182,11 +192,13 @@ pub unsafe extern "C-unwind" fn gossip_pool_entries(
     })
 }
 
-/// Lists the own entries that the live members have for exactly `key`, sorted by member.
+/// Lists every live member's value for `key`, sorted by member. These are the entries that were
+/// written with GOSSIP_PUT_OWN under exactly this key.
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN while a pool with the settings of gossip_connect waits for `min_hosts`.
+/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
+/// waiting for those hosts.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_each(
     pool: Option<&gossip_pool_t>,
@@ -201,10 +213,13 @@ pub unsafe extern "C-unwind" fn gossip_pool_each(
     })
 }
 
-/// Sets `is_complete` to 1 if this node has loaded the shared map from a member, or is its own only
-/// seed. Without seeds, it is 1 once the node has written an entry, restored one, or taken part in a
-/// join. It is 0 until then, and while the node drops entries because its `map_size` is
-/// too small. `gossip_pool_wait_ready` waits for the map.
+/// Sets `is_complete` to 1 if this node has the whole shared map, and otherwise to 0. To wait for
+/// the map, use `gossip_pool_wait_ready`.
+///
+/// A node with seeds has the whole map once it has loaded the map from a member, or if its only
+/// seed is the node itself. A node without seeds has it once it has written an entry, restored one
+/// from its file, or taken part in a join. In both cases, the result is 0 while the node drops
+/// entries because its `map_size` is too small.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; CONFIG if `map_size` is 0.

@@ -222,8 +222,9 @@ pub extern "C-unwind" fn gossip_pool_wall_clock(
     })
 }
 
-/// Announces new metadata of at most `GOSSIP_META_MAX` bytes, and waits until it has been gossiped.
-/// After AGAIN or TIMEOUT it is still announced.
+/// Replaces this node's metadata with at most `GOSSIP_META_MAX` bytes, and waits until the change
+/// has been gossiped. AGAIN and TIMEOUT only mean that the call has stopped waiting: the node still
+/// announces the change.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED,

@@ -185,14 +185,14 @@ pub extern "C-unwind" fn gossip_pool_config_set_queue(
     })
 }
 
-/// Selects the events that the queue receives. `types` has the bit `UINT64_C(1) << type` set for
-/// each `gossip_event_type_t` that you want. The default is all types except SUSPECT and SERVERS.
-/// Leave out PING_COMPLETE to avoid a wake-up for every probe. OVERFLOW, SHUTDOWN, RESULT, LOG,
-/// REQUEST, questions and the events of subscriptions aren't affected. Without MESSAGE, reliable
-/// messages are refused.
+/// Selects the events that the queue receives. For each `gossip_event_type_t` that you want, set
+/// the bit `UINT64_C(1) << type` in `types`. The default is all types except SUSPECT and SERVERS.
+/// Leave out PING_COMPLETE to avoid a wake-up for every probe. If you leave out MESSAGE, the pool
+/// refuses reliable messages. The mask has no effect on OVERFLOW, SHUTDOWN, RESULT, LOG, REQUEST,
+/// questions and the events of subscriptions.
 ///
-/// A mask that also has bits above that of SERVERS, such as `UINT64_MAX`, doesn't select SERVERS. For
-/// all types, pass `(UINT64_C(2) << GOSSIP_EVENT_SERVERS) - 1`.
+/// To receive all types, pass `(UINT64_C(2) << GOSSIP_EVENT_SERVERS) - 1`. Don't pass `UINT64_MAX`
+/// for that purpose: the queue receives SERVERS only if that is the highest bit that is set.
 ///
 /// Memory: none. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG.

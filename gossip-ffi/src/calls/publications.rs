@@ -54,13 +54,17 @@ unsafe fn subjects_of<'a>(subject: *const c_char, is_prefix: i32) -> Result<Subj
     Ok(if is_prefix == 0 { Subjects::Exact(subject) } else { Subjects::Prefix(subject) })
 }
 
-/// Publishes `data` to the subscriptions of all members that match `subject`, including those of this
-/// node. A subject has 1 to 255 bytes, and no character is special. A publication arrives at most
-/// once, and in its publisher's order. To add headers, use `gossip_pool_with_headers`.
+/// Publishes `data` under `subject`. Every matching subscription receives it, on all members and on
+/// this node. A subject has 1 to 255 bytes, and no character is special. A publication arrives at
+/// most once, and one node's publications arrive in order. To add headers, use
+/// `gossip_pool_with_headers`.
 ///
-/// OK means that the publication is in this node's log, from which it is sent. So leave before you
-/// shut down. The call usually returns at once. The first one waits for the join and for the
-/// subscribers, up to 2 s each, and later ones wait while the log is full.
+/// OK means that the publication is queued, and not yet that it has arrived. So call
+/// `gossip_disconnect` or `gossip_leave` before the process ends: both wait for the delivery.
+///
+/// The call usually returns at once. The first call in a pool waits up to 2 s for the join, and up
+/// to 2 s for the subscribers. Later calls wait only while this node's queue of publications is
+/// full.
 ///
 /// Memory: copies the arguments. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_UTF8, INVALID_ARG for an empty or too long subject, TOO_LARGE above
@@ -115,17 +119,20 @@ pub unsafe extern "C-unwind" fn gossip_pool_publish_async(
     })
 }
 
-/// Subscribes to `subject` or, unless `is_prefix` is 0, to all subjects that begin with it. The empty
-/// prefix matches everything. Each publication becomes a GOSSIP_EVENT_PUBLICATION with `tag` in
-/// `queue`, which needn't be the queue of the pool. The subscription ends with
+/// Subscribes to `subject`. If `is_prefix` isn't 0, it subscribes to all subjects that begin with
+/// `subject`, and "" matches everything. Each publication becomes a GOSSIP_EVENT_PUBLICATION with
+/// `tag` in `queue`, which needn't be the queue of the pool. The subscription ends with
 /// `gossip_pool_unsubscribe`, or when the queue is closed.
 ///
-/// Each publication that is made after this call has returned arrives, or a later
-/// GOSSIP_EVENT_PUBLICATIONS_LOST does, unless its publisher ends while it can't reach this node.
-/// The limits of the queue don't apply: each subscription holds `subscription_queue_size` bytes. When it
-/// is full, publishers wait for a reader that takes 4 MiB a second from `queue`. For a slower one they
-/// wait about 1 s, and then PUBLICATIONS_LOST replaces its queued publications.
-/// Subscriptions that share a queue get each publisher's publications in order.
+/// After this call has returned, the subscription receives every new publication. If it misses one,
+/// it receives GOSSIP_EVENT_PUBLICATIONS_LOST instead. There is one exception: a publisher that
+/// ends while it can't reach this node can lose publications without that event. If several
+/// subscriptions share a queue, each publisher's publications are in order across all of them.
+///
+/// The limits of `gossip_queue_new` don't apply to publications. Instead, each subscription holds
+/// up to `subscription_queue_size` bytes. When it is full, publishers wait for you, provided that
+/// you read at least 4 MiB a second from `queue`. If you read more slowly, they wait about 1 s. The
+/// subscription's queued publications are then dropped, and it receives PUBLICATIONS_LOST.
 ///
 /// Memory: copies `subject`. Threads: any. Blocks: the first subscription of a pool waits for the
 /// join and for the members, up to 2 s each.

@@ -148,9 +148,12 @@ fn asks_of(flags: u32) -> Result<Asks, Failure> {
     })
 }
 
-/// Creates a queue for up to `max_events` messages, states and questions with a total of
-/// `max_bytes`. 10000 and 64 MiB suit most programs. Membership changes have separate room:
-/// `max_events`, plus one for each member. A queue doesn't belong to a node.
+/// Creates an event queue, which you can pass to `gossip_connect`, `gossip_pool_subscribe` and
+/// `gossip_pool_serve`. It doesn't belong to a node.
+///
+/// The queue holds up to `max_events` messages, states and questions, with `max_bytes` in all.
+/// 10000 and 64 MiB suit most programs. Membership changes don't count towards these limits. They
+/// have room for another `max_events` events, plus one for each member.
 ///
 /// Memory: free `queue` with gossip_queue_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG; INVALID_ARG if a limit is 0.
@@ -238,7 +241,8 @@ fn duplicate(fd: gossip_fd_t) -> Result<Own<File>, Failure> {
     Ok(copy)
 }
 
-/// Returns the oldest event. It never runs callbacks.
+/// Removes the oldest event from the queue and returns it. If the queue is empty, it waits for an
+/// event. It never runs callbacks.
 ///
 /// Memory: free `event` with gossip_event_free. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, FORKED; AGAIN or TIMEOUT if there is no event; CLOSED when the queue is closed

@@ -27,24 +27,30 @@ const THREADS_MAX: usize = gossip_core::DEFAULT_SERVE_LIMIT;
 pub type gossip_handler_cb_t =
     Option<unsafe extern "C" fn(user_data: *mut c_void, request: *const gossip_event_t)>;
 
-/// Serves `topic` like `gossip_pool_serve`, but runs `handler` for each request on 1 to 1024 new
-/// `threads`. With one thread, it gets each caller's requests in order. Up to `GOSSIP_SERVE_LIMIT`
-/// requests may be queued or running.
+/// Serves `topic`, which has 1 to 255 bytes: `handler` runs for each request, on threads that this
+/// call starts. `threads` is their number, from 1 to 1024. With one thread, the handler gets each
+/// caller's requests in order. Up to `GOSSIP_SERVE_LIMIT` requests may be queued or running. To
+/// handle requests in your own thread instead, use `gossip_pool_serve`.
 ///
-/// The handler responds before it returns, for example with `gossip_event_reply_bytes`, and doesn't
-/// free the event. If it doesn't respond, the caller gets REQUEST_FAILED. It is a callback: it must
-/// not unwind, and may call any function except a shutdown of its pool or node, which returns
-/// DEADLOCK. A leave waits until the handler returns, even if its caller has given up. If the handler
-/// itself leaves, it must respond first.
+/// The handler must respond before it returns, for example with `gossip_event_reply_bytes`.
+/// Otherwise the caller gets REQUEST_FAILED. The handler doesn't free the event, and must not be
+/// left by an exception or `longjmp`. It may call any function except a shutdown of its pool or
+/// node, which returns DEADLOCK.
 ///
-/// To stop serving, call `gossip_pool_serve` with a NULL queue, which doesn't wait: the threads
-/// still handle the queued requests. A shutdown drops those, and waits for the running handlers. A
-/// leave keeps the handler for a later join. A forked child has no handler, and never calls `destroy`.
-/// If a handler forks and returns in the child, its thread ends there.
+/// A leave waits until the handler returns, even if the caller has given up. So a handler that
+/// leaves the pool itself must respond first. The handler stays registered after a leave, and
+/// serves again after a join.
+///
+/// To stop serving, call `gossip_pool_serve` with a NULL queue. That call returns at once, and the
+/// threads still handle the queued requests. A shutdown drops the queued requests, and waits for
+/// the running handlers.
 ///
 /// `destroy` may be NULL. Otherwise it is called exactly once with `user_data`, after the last
-/// handler has returned, and before a shutdown returns OK. If this call fails, that happens before
-/// it returns.
+/// handler has returned, and before a shutdown returns OK. If this call fails, it calls `destroy`
+/// before it returns.
+///
+/// A forked child runs no handler, and never calls `destroy`. If a handler forks and returns in the
+/// child, its thread ends there.
 ///
 /// Memory: copies `topic`; `user_data` must stay valid until `destroy`. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, CLOSED, FORKED; INVALID_ARG for an empty or too long topic, or for
@@ -112,17 +118,22 @@ unsafe fn key_of<'a>(key: *const c_void, len: usize) -> Result<Option<&'a [u8]>,
     Ok((!key.is_null()).then_some(bytes))
 }
 
-/// Sends a request to the owner of `key` among the servers of `topic`, and waits for the reply. If
-/// `key` is NULL, the calls are spread over the servers. It moves on to the next owner like
-/// `gossip_pool_request_first`, with the same promises. While the topic has no server, it waits for
-/// one; after the timeout it then returns NOT_TAKEN, with GOSSIP_REFUSAL_NO_SERVER and a text that
-/// names the cause.
+/// Calls a service (RPC): sends a request to one of the members that serve `topic`, and waits for
+/// the reply. These members are the topic's *servers*, and may include this node.
 ///
-/// On a node that is still joining, a call with a key waits up to half of its timeout for the servers
-/// to be listed. The settings `sticky_keys` and `prefer_idle_servers` change which server gets a call.
+/// `key` is a routing key, such as the id of a user. The request goes to the server that owns this
+/// key. If `key` is NULL, the calls are spread over all servers. If a server doesn't accept the
+/// request, the call tries the next one, as `gossip_pool_request_first` does. At most one handler
+/// acts on the request. The settings `sticky_keys` and `prefer_idle_servers` change which server is
+/// chosen.
 ///
-/// `reply` may be NULL. Otherwise it receives a RESULT event: `gossip_event_data` is the reply, and
-/// `gossip_event_member` the member that has sent it.
+/// If the topic has no server, the call waits for one. If none appears before the timeout, it
+/// returns NOT_TAKEN with GOSSIP_REFUSAL_NO_SERVER, and the error's message names the cause. While
+/// this node is still joining, a call with a routing key waits for the list of servers, for up to
+/// half of its timeout.
+///
+/// `reply` may be NULL. Otherwise it receives a RESULT event. `gossip_event_data` returns the bytes
+/// of the reply, and `gossip_event_member` returns the member that sent it.
 ///
 /// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
 /// `timeout_ms`.

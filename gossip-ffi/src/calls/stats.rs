@@ -85,12 +85,13 @@ pub unsafe extern "C-unwind" fn gossip_pool_metrics_text(
     })
 }
 
-/// Writes the metrics of this pool from all workers on this host, each with its port as the label
-/// `worker`. Serve this text if several workers share one HTTP port. It works before the pool is
-/// ready. A worker is left out if it doesn't answer within `timeout_ms`, for which 1000 is enough,
-/// or if it runs version 0.1.7 or older. A call after BUFFER_TOO_SMALL asks the workers again, so
-/// allow 64 KiB for each worker, and 8 KiB for each of its topics. Long names or labels need
-/// more.
+/// Writes the metrics of this pool from all workers on this host. Each series has the worker's port
+/// as the label `worker`. It works before the pool is ready. To include the other pools, the ports
+/// and the listeners, use `gossip_pool_all_metrics` instead.
+///
+/// The call asks the other workers, and leaves out any that doesn't answer within `timeout_ms`.
+/// 1000 is enough. Each call asks them again, so avoid BUFFER_TOO_SMALL with a large buffer: allow
+/// 64 KiB for each worker, and 8 KiB for each of its topics. Long names or labels need more.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
@@ -110,12 +111,15 @@ pub unsafe extern "C-unwind" fn gossip_pool_host_metrics(
 }
 
 /// Writes the metrics of all workers on this host, with all their pools, their ports and their
-/// listeners. Each series has the worker's port as the label `worker`. Any pool of the node gives
-/// the same text, even before it is ready. A worker is left out if it doesn't answer within
-/// `timeout_ms`, for which 1000 is enough. From version 0.1.8, and from nodes that aren't workers,
-/// it gets only the pools that this node has too. A call after BUFFER_TOO_SMALL asks the workers
-/// again, so allow 64 KiB for each pool of each worker, and 8 KiB for each topic.
-/// `gossip_pool_all_metrics_async` needs no buffer, and doesn't block.
+/// listeners. Serve this text if several workers share one HTTP port. Each series has the worker's
+/// port as the label `worker`. Any pool of the node gives the same text, even before it is ready.
+/// If another node on this host isn't a worker, the text includes only those of its pools that this
+/// node has too.
+///
+/// The call asks the other workers, and leaves out any that doesn't answer within `timeout_ms`.
+/// 1000 is enough. Each call asks them again, so avoid BUFFER_TOO_SMALL with a large buffer: allow
+/// 64 KiB for each pool of each worker, and 8 KiB for each topic. In an event loop, use
+/// `gossip_pool_all_metrics_async`, which needs no buffer and doesn't block.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.

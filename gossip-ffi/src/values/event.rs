@@ -541,8 +541,11 @@ pub extern "C" fn gossip_event_joined(event: Option<&gossip_event_t>) -> Option<
     or_on_panic(None, || event?.joined.as_deref())
 }
 
-/// Returns the entry of an ENTRY event. It is NULL if you should read the whole map, and for other
-/// events.
+/// Returns the entry that an ENTRY event is about. If the entry was deleted or has expired,
+/// `gossip_entry_value` returns NULL for it.
+///
+/// If this function itself returns NULL for an ENTRY event, any entry may have changed, so read the
+/// whole map with `gossip_pool_entries`. It also returns NULL for other types of event.
 ///
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]

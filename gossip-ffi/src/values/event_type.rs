@@ -69,7 +69,8 @@ pub enum gossip_event_type_t {
     /// The broadcast queue has room again after it refused a broadcast. Never dropped.
     GOSSIP_EVENT_BROADCAST_ROOM = 23,
     /// An `entry` of the shared map was written or is gone. If `entry` is NULL, read the whole map.
-    /// That event comes first, when the map is complete, and again after events were dropped.
+    /// The first ENTRY event is of this kind, and comes when the node has loaded the map. Another
+    /// comes whenever ENTRY events were dropped.
     GOSSIP_EVENT_ENTRY = 24,
     /// Other members had declared this node dead while it was paused or cut off. Drop any data that
     /// they may have taken over. Never dropped.
@@ -79,7 +80,8 @@ pub enum gossip_event_type_t {
     /// `gossip_event_reply_verdict`. Freeing it unanswered fails the request.
     GOSSIP_EVENT_REQUEST = 26,
     /// A server of some topic has come, gone or restarted, so call `gossip_pool_servers` again. Never
-    /// dropped. Off by default, except with `gossip_open`: see `gossip_pool_config_set_queue_events`.
+    /// dropped. The queues of `gossip_connect` and `gossip_open` receive it. For other queues, turn it
+    /// on with `gossip_pool_config_set_queue_events`.
     GOSSIP_EVENT_SERVERS = 27,
     /// A publication for the subscription with `tag` has arrived: `subject`, `data`, `sender_name`,
     /// `header`.

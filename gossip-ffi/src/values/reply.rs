@@ -115,8 +115,8 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_verdict(
 }
 
 /// Answers a REQUEST with up to 1 MiB, or ASK_LOCAL_STATE with up to 20 MiB. If the data is too
-/// large, the event stays unanswered. For a request, TIMEOUT only says that the caller has stopped
-/// waiting; go on serving.
+/// large, the event stays unanswered. For a request, TIMEOUT means that the caller has stopped
+/// waiting. That isn't a fault of your program, so continue with the next request.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; TOO_LARGE; INVALID_ARG for other events; INVALID_STATE if
