@@ -1,6 +1,7 @@
 //! The header, the exported symbols, and the examples and pages that describe them.
 
 mod c_examples;
+mod connect_examples;
 #[path = "../support/daemon.rs"]
 mod daemon;
 mod exports;
