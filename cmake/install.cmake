@@ -12,6 +12,13 @@ install(FILES cmake/checkers/valgrind.supp cmake/checkers/tsan.supp DESTINATION 
 install(DIRECTORY docs/ DESTINATION "${gossip_doc}/manual")
 # The manual links to all of them.
 install(DIRECTORY examples DESTINATION "${gossip_doc}" REGEX "/(__pycache__|node_modules|\\.[a-z]+_cache)$" EXCLUDE)
+# The installed changelog links to manual/ instead of docs/. Links to the contributors' pages become plain text.
+file(READ CHANGELOG.md gossip_changelog)
+string(REPLACE "](docs/" "](manual/" gossip_changelog "${gossip_changelog}")
+string(REGEX REPLACE "\\[([^]]+)\\]\\(([A-Z]|bench/|design/)[^)]*\\)" "\\1" gossip_changelog "${gossip_changelog}")
+file(WRITE "${gossip_out}/CHANGELOG.md" "${gossip_changelog}")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS CHANGELOG.md)
+install(FILES "${gossip_out}/CHANGELOG.md" DESTINATION "${gossip_doc}")
 if(GOSSIP_SHARED)
     install(PROGRAMS "${gossip_shared}" DESTINATION "${CMAKE_INSTALL_LIBDIR}")
     install(FILES ${gossip_links} DESTINATION "${CMAKE_INSTALL_LIBDIR}")

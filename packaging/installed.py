@@ -249,6 +249,22 @@ def check_headers(dist: Path) -> None:
         assert not missing, f"{file.name} lacks {missing}"
 
 
+def check_manuals(dist: Path) -> None:
+    """In each package that has the manual, its links lead to files of that package."""
+    packages = {
+        "*.whl": ([sys.executable, "-m", "zipfile", "-e"], "gossip"),
+        "gossip-*-linux-*.tar.gz": (["sh", "-c", 'tar -xzf "$0" --strip-components=1 -C "$1"'], "share/doc/gossip"),
+        "libgossip-dev_*.deb": (["dpkg-deb", "--extract"], "usr/share/doc/gossip"),
+        "gossip-agent_*.deb": (["dpkg-deb", "--extract"], "usr/share/doc/gossip-agent"),
+    }
+    for pattern, (unpack, doc) in packages.items():
+        for file in dist.glob(pattern):
+            with tempfile.TemporaryDirectory() as folder:
+                run([*unpack, file, folder])
+                run([sys.executable, ROOT / "tests/install/manual.py", Path(folder, doc)])
+            print(f"{file.name} has a manual without broken links", flush=True)
+
+
 def main() -> None:
     """All packages in all systems."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -261,6 +277,7 @@ def main() -> None:
     emulator.enable([target])
     check_symbols(dist, target)
     check_headers(dist)
+    check_manuals(dist)
     for check in given.checks or (["cross"] if target.is_emulated or target.is_musl else CHECKS):
         begun = time.monotonic()
         if check == "source":

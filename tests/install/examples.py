@@ -27,12 +27,39 @@ NEEDS: dict[str, tuple[list[str], str]] = {
     "pool": (["ada", "0"], "hello\n/quit\n"),
 }
 # Arguments, and a pattern for the line that says that the program runs.
-RUN_UNTIL_SIGTERM: dict[str, tuple[list[str], str]] = {"epoll": ([], "ready"), "daemon": (["0"], "up: .*")}
+RUN_UNTIL_SIGTERM: dict[str, tuple[list[str], str]] = {
+    "epoll": ([], "ready"),
+    "daemon": (["0"], "up: .*"),
+    "http_server": (["0"], "serving HTTP"),
+    "connect_members": (["web"], "members: .*"),
+    "connect_map": (["follow"], "entries: 0"),
+    "connect_calls": (["serve"], "serving"),
+    "connect_pubsub": (["subscribe", "room:"], "subscribed"),
+}
+# The pkg-config modules of other libraries that an example needs.
+MODULES = {"http_server": "libmicrohttpd"}
 
 
 def sources() -> list[Path]:
-    """Every example in C and C++."""
-    return sorted([*(ROOT / "examples/c").glob("*.c"), *(ROOT / "examples/cpp").glob("*.cpp")])
+    """Every example in C and C++, except those that need a missing library. With CI=true that is a failure."""
+    found = []
+    for source in sorted([*(ROOT / "examples/c").glob("*.c"), *(ROOT / "examples/cpp").glob("*.cpp")]):
+        try:
+            other_flags(source)
+        except (FileNotFoundError, subprocess.CalledProcessError):
+            if os.environ.get("CI") == "true":
+                raise
+            print(f"SKIPPED: no {MODULES[source.stem]}, for {source.name}")
+        else:
+            found.append(source)
+    return found
+
+
+def other_flags(source: Path) -> list[str]:
+    """The compiler's options for any other library that the example needs."""
+    if source.stem not in MODULES:
+        return []
+    return subprocess.check_output(["pkg-config", "--cflags", "--libs", MODULES[source.stem]], text=True).split()
 
 
 def run(program: Path, environment: dict[str, str] | None = None) -> None:

@@ -16,6 +16,11 @@ import tempfile
 import unittest
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+import manual
+from demo.terminal import readme_programs, run_first_program
+
 import examples
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -112,6 +117,7 @@ class Tree(unittest.TestCase):
             "lib/pkgconfig/gossip-static.pc",
             "lib/cmake/gossip/gossipConfig.cmake",
             "lib/cmake/gossip/gossipConfigVersion.cmake",
+            "share/doc/gossip/CHANGELOG.md",
             "share/doc/gossip/LICENSE-MIT",
             "share/doc/gossip/LICENSE-APACHE",
             "share/doc/gossip/THIRD_PARTY.md",
@@ -144,6 +150,34 @@ class Tree(unittest.TestCase):
         there = root / "opt/gossip"
         files = {path.relative_to(there) for path in there.rglob("*")}
         self.assertEqual({path.relative_to(TREE) for path in TREE.rglob("*")}, files)
+
+
+class Manual(unittest.TestCase):
+    """The installed pages."""
+
+    def test_no_link_or_reference_leads_nowhere(self) -> None:
+        self.assertEqual([], manual.problems(TREE / "share/doc/gossip"))
+
+    def test_the_check_finds_each_kind_of_fault(self) -> None:
+        folder = WORK / "faulty/doc"
+        for name in ("manual", "examples"):
+            (folder / name).mkdir(parents=True)
+        (folder.parent / "outside.md").touch()
+        (folder / "manual/README.md").write_text("# The `C` manual\n```sh\n# comment\n```\n")
+        faults = {
+            "[a](../manual/README.md#the-c-manual), [b](https://example.org/b.md), `[c](c.md)`, `README.md`": 0,
+            "[a](gone.md)": 1,
+            "![a](gone.png)": 1,
+            "[a]: gone.md": 1,
+            "[a](#gone)": 1,
+            "[a](../manual/README.md#comment)": 1,
+            "[a](../../outside.md)": 1,
+            "It is in the source\ntree.": 1,
+            "See `design/WIRE.md`.": 1,
+        }
+        for text, count in faults.items():
+            (folder / "examples/README.md").write_text(text)
+            self.assertEqual(count, len(manual.problems(folder)), text)
 
 
 class Symbols(unittest.TestCase):
@@ -351,7 +385,8 @@ class PkgConfig(unittest.TestCase):
             program = WORK / source.parent.name / source.stem
             program.parent.mkdir(exist_ok=True)
             compiler = ("cc", "-std=c99") if source.suffix == ".c" else ("c++", "-std=c++17")
-            run(need(compiler[0]), compiler[1], *STRICT, installed, *self.shared(), "-pthread", "-o", program)
+            libraries = [*self.shared(), *examples.other_flags(source), "-pthread"]
+            run(need(compiler[0]), compiler[1], *STRICT, installed, *libraries, "-o", program)
             examples.run(program, loading())
 
 
@@ -412,17 +447,22 @@ class CMake(unittest.TestCase):
 
         folder = WORK / "manual"
         folder.mkdir()
-        (folder / "service.c").write_text(block("tested: c"))
+        (folder / "service.c").write_text(readme_programs()["hello.c"])
         (folder / "CMakeLists.txt").write_text(block("tested in tests/install: CMakeLists.txt"))
         build = self.consumers("manual-build", f"-DCMAKE_PREFIX_PATH={TREE}", source=folder)
-        worker = {"GOSSIP_NAME": "ada", "GOSSIP_BIND": "127.0.0.1:0"}
-        self.assertIn("hello from ada", run(build / "service", env=os.environ | worker))
+        run_first_program(".c", [str(build / "service")], folder)
         need("pkg-config")
         tree = WORK / "manual-tree"
         shutil.copytree(TREE, tree, symlinks=True)
         environment = {**loading(), "PKG_CONFIG_PATH": str(tree / "lib/pkgconfig")}
         run("sh", "-euc", block("tested in tests/install: pkg-config"), cwd=folder, env=environment)
-        self.assertIn("hello from ada", run(folder / "service", env=environment | worker))
+        run_first_program(".c", [str(folder / "service")], folder, environment)
+
+        (folder / "service.c").rename(folder / "hello.c")
+        (home := WORK / "manual-home").mkdir()
+        (home / ".local").symlink_to(tree)
+        run("sh", "-euc", block("tested in tests/install: hello"), cwd=folder, env=os.environ | {"HOME": str(home)})
+        run_first_program(".c", [str(folder / "hello")], folder)
 
 
 if __name__ == "__main__":
