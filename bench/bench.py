@@ -62,7 +62,7 @@ def arguments() -> argparse.Namespace:
         "case",
         nargs="*",
         metavar="CASE",
-        help=f"any of: {', '.join(CASES)}; or headlines, for those in the manual (default: all)",
+        help=f"any of: {', '.join(CASES)}; or headlines, for the main ones (default: all)",
     )
     parser.add_argument("--rounds", type=int, help="how often each contender runs (the default depends on the case)")
     mode = parser.add_mutually_exclusive_group()

@@ -453,14 +453,32 @@ class Documents(unittest.TestCase):
         self.result = store.Result(replace(table, changes=[]), QUIET, 60)
         self.with_changes = replace(self.result, table=table)
 
-    def test_the_manual_has_one_table_and_asks_for_five_samples(self) -> None:
+    def test_the_summary_has_one_table_and_asks_for_five_samples(self) -> None:
         rows = [
             f"| win | 1 s | {GO} (timeout 4 s) | 4 s | 4 × faster |",
             f"| loss | 3 s | {GO} (timeout 4 s) | 1 s | 3 × slower |",
             f"| hasty | 1 s | {GO} (timeout 4 s) | 4 s | too few samples |",
         ]
         build = ["", "The table shows the plain build."]
-        self.assertEqual(document.manual([self.result]).splitlines()[2:], [*rows, *build, "", QUIET.measured()])
+        self.assertEqual(document.summary([self.result]).splitlines()[2:], [*rows, *build, "", QUIET.measured()])
+
+    @staticmethod
+    def manual(results: list[store.Result]) -> str:
+        return document.manual(results, [("loss", "Go"), ("win", "Go"), ("win", "Redis"), ("detail", "Go")])
+
+    def test_the_manual_has_the_chosen_headlines_and_one_sentence_on_their_runs(self) -> None:
+        lines = self.manual([self.result]).splitlines()[2:]
+        self.assertEqual([row.split(" | ")[-1] for row in lines[:2]], ["3 × slower |", "4 × faster |"])
+        conditions = ["The table shows the plain build.", f"Measured on 2030-01-01, on {QUIET.hardware}."]
+        self.assertEqual(lines[2:], ["", *conditions])
+        later = replace(self.result, machine=replace(QUIET, date="2031-01-01", hardware="z"))
+        sentence = f"Measured between 2030-01-01 and 2031-01-01, on {QUIET.hardware}, or on z."
+        self.assertEqual(self.manual([self.result, later]).splitlines()[-1], sentence)
+
+    def test_each_chosen_row_of_the_manual_is_found_once(self) -> None:
+        figures = [row.split(" | ")[0] for row in document.manual(store.load(CASES)).split("\n\n")[0].splitlines()[2:]]
+        expected = [f"| {document.MANUAL_WORDS[figure]}" for figure, _ in document.MANUAL_ROWS]
+        self.assertEqual([figure.removesuffix(" †") for figure in figures], expected)
 
     def test_the_readme_has_plain_costs_with_their_language_and_build(self) -> None:
         rows = ["| win | 1 s | C |", "| hasty | too few samples | C |"]
@@ -481,28 +499,29 @@ class Documents(unittest.TestCase):
         ):
             for row in self.result.table.rows[:count]:
                 row.is_optimised = True
-            for page in (document.manual, document.everything):
+            # bench/results.md has the row twice: in its summary, and in the table of its case.
+            for page, times in ((self.manual, 1), (document.summary, 1), (document.everything, 2)):
                 self.assertIn(sentence, page([self.result]))
-                self.assertEqual(page([self.result]).count("† |"), daggers)
+                self.assertEqual(page([self.result]).count("† |"), daggers * times)
 
     def test_pages_have_the_losses_but_no_goals(self) -> None:
         self.assertIn("| 3 × slower |\n", document.everything([self.result]))
-        for page in (document.readme, document.manual, document.everything):
+        for page in (document.readme, self.manual, document.everything):
             self.assertNotRegex(page([self.result]), "goal|missed|no slower")
 
     def test_each_case_names_its_commit_and_day(self) -> None:
         later = store.Result(
             replace(self.result.table, case="later"), replace(QUIET, date="2031-01-01", commit="def"), 1
         )
-        self.assertIn("- `case`: Measured on 2030-01-01 with commit abc1234,", document.manual([self.result, later]))
-        self.assertIn("- `later`: Measured on 2031-01-01 with commit def,", document.manual([self.result, later]))
+        self.assertIn("- `case`: Measured on 2030-01-01 with commit abc1234,", document.summary([self.result, later]))
+        self.assertIn("- `later`: Measured on 2031-01-01 with commit def,", document.summary([self.result, later]))
         self.assertIn(
             "later: about\n\nMeasured on 2031-01-01 with commit def,", document.everything([self.result, later])
         )
 
     def test_a_busy_machine_is_named_on_every_page(self) -> None:
         busy = replace(self.result, machine=replace(QUIET, load=1.5))
-        for page in (document.readme, document.manual, document.everything):
+        for page in (document.readme, self.manual, document.everything):
             self.assertIn("not idle", page([self.result, busy]))
             self.assertNotIn("not idle", page([self.result]))
 

@@ -68,7 +68,7 @@ HEADLINES = (
     "publish",
     "rooms",
 )
-"""The cases that have a row in the manual."""
+"""The cases that have a row in the summary of bench/results.md."""
 
 OWN_BUILDS: dict[str, Callable[[], None]] = {
     "port": build_port,

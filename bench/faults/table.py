@@ -15,10 +15,10 @@ from .scenarios import PATIENCE, Figures
 FILE = FOLDER / "faults.json"
 COUNTS = {
     "by others": "healthy members declared dead by healthy ones",
-    "by victims": "by the 3 hosts",
-    "of victims": "the 3 declared dead",
+    "by victims": "healthy members declared dead by the 3 hosts",
+    "of victims": "the 3 hosts declared dead by healthy members",
 }
-TIMES = {"known": "3 crashes are known to all after", "back": "all are listed again after"}
+TIMES = {"known": "time until all know of 3 crashes", "back": "time until all members are listed again"}
 
 
 class Result(TypedDict):

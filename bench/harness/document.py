@@ -1,10 +1,11 @@
 """Writes all tables to bench/results.md, and the main figures to docs/performance.md and the README."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from statistics import median
 
 from . import pages, plot
-from .machine import NOT_IDLE
+from .machine import NOT_IDLE, Machine
 from .programs import BENCH
 from .store import Result
 from .tables import HEADLINE_SAMPLES, THIS_LIBRARY, TOO_FEW, Row, Table, grouped, line
@@ -23,6 +24,29 @@ PLAIN_WORDS = {
     "4 workers share a map: CPU time per write": "CPU time to write to a saved map, in all 4 members together",
     "request: round trip": "time from a call to its reply, over loopback",
     "24 members chat in rooms of 2: CPU time per delivery": "CPU time to deliver a publication, in a chat of 24 members",
+}
+# The manual's rows: the figure and the start of the peer's name. They are chosen by what users do, not by their results.
+MANUAL_ROWS = (
+    ("1 of 8 processes is killed: time until all know", "Go"),
+    ("1 of 8 goes silent: time until all know", "Go"),
+    ("idle node: CPU time per second", "Go"),
+    ("idle C node: resident memory", "Go"),
+    ("idle Python node: resident memory", "Go"),
+    ("4 workers share a map: CPU time per read", "Redis"),
+    ("4 workers share a map: CPU time per write", "Redis"),
+    ("request: round trip", "ZeroMQ"),
+    ("requests, 64 in flight", "ZeroMQ"),
+    ("publications to 1 subscriber", "NATS"),
+    ("24 members chat in rooms of 2: CPU time per delivery", "Redis"),
+    ("accepted connection: CPU time", "a plain socket"),
+)
+MANUAL_WORDS = PLAIN_WORDS | {
+    "idle node: CPU time per second": "CPU time of an idle process, in each second",
+    "idle C node: resident memory": "resident memory of an idle process in C",
+    "idle Python node: resident memory": "resident memory of an idle process in Python, with its interpreter",
+    "requests, 64 in flight": "calls to one member, 64 at a time",
+    "publications to 1 subscriber": "publications to one subscriber, at full speed",
+    "accepted connection: CPU time": "CPU time to accept a connection of your own protocol",
 }
 OPTIMISED_IN_README = "The optimised build is that of `make install OPTIMISE=1`, which compiles longer and runs faster."
 
@@ -56,8 +80,31 @@ def picture(table: Table, figure: str) -> str:
     return plot.amounts(figure, unit, values)
 
 
-def manual(results: list[Result]) -> str:
-    """The headline rows, whatever their results."""
+def manual(results: list[Result], chosen: Sequence[tuple[str, str]] = MANUAL_ROWS) -> str:
+    """The chosen headline rows in plain words, whatever their results. It leaves the commits to bench/results.md."""
+    found = [
+        (replace(row, figure=MANUAL_WORDS.get(figure, figure)), result.machine)
+        for figure, peer in chosen
+        for result in results
+        for row in result.table.rows
+        if row.in_manual and row.figure == figure and row.peer.startswith(peer)
+    ]
+    rows, machines = [row for row, _ in found], [machine for _, machine in found]
+    return f"{listing(marked(rows))}\n\n{build_of(rows)}\n{when_and_where(machines)}"
+
+
+def when_and_where(machines: list[Machine]) -> str:
+    """One sentence for several runs."""
+    dates = sorted({machine.date for machine in machines})
+    if not dates:
+        return ""
+    when = f"on {dates[0]}" if len(dates) == 1 else f"between {dates[0]} and {dates[-1]}"
+    text = f"Measured {when}, on {', or on '.join(sorted({machine.hardware for machine in machines}))}."
+    return f"{text} {NOT_IDLE}" if any(machine.is_busy() for machine in machines) else text
+
+
+def summary(results: list[Result]) -> str:
+    """All headline rows, for the top of bench/results.md."""
     shown = [result for result in results if any(row.in_manual for row in result.table.rows)]
     rows = [row for row in rows_of(shown) if row.in_manual]
     return f"{listing(marked(rows))}\n\n{build_of(rows)}\n\n{measured(shown)}"
@@ -121,6 +168,7 @@ def everything(results: list[Result]) -> str:
     """bench/results.md"""
     tools = "; ".join(dict.fromkeys(result.machine.tools for result in results))
     parts = ["# Results of `make bench`", INTRO.read_text().strip(), f"Built with {tools}."]
+    parts += ["## Summary", summary(results)]
     for result in results:
         table = replace(result.table, rows=marked(result.table.rows))
         conditions = f"{result.machine.measured()} {build_of(table.rows)}"

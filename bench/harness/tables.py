@@ -193,7 +193,7 @@ class Table:
                 self.changes.append(compared(other, name, None))
 
     def headline(self, readme: str = "") -> None:
-        """Shows the last row in the manual whatever its result, and in the README if `readme` names its language."""
+        """Shows the last row in the summary whatever its result, and in the README if `readme` names its language."""
         self.rows[-1].in_manual = True
         self.rows[-1].in_readme = readme
 
