@@ -1,4 +1,6 @@
-# Three agents in Kubernetes. deployment.md in the manual shows how to create the secret with their key.
+# Three agents in Kubernetes; see deployment.md in the manual. First create their encryption key:
+#
+#     gossip keys generate > key && kubectl create secret generic gossip-key --from-file=key && rm key
 apiVersion: v1
 kind: Service
 metadata: {name: gossip}
@@ -24,10 +26,10 @@ spec:
         - name: gossip
           image: YOUR-IMAGE              # with the Python package
           command: [gossip, agent]       # the first process, so that it leaves on SIGTERM
-          # A new pod that can't find the others stays unready, so a mistaken update halts and the old pods keep running.
-          # Keep the number above twice maxSurge, which doesn't count terminating pods, and at most replicas.
-          # The price: a pod that starts stays unready until three are running. Don't scale up while an update is
-          # unfinished. A StatefulSet needs podManagementPolicy: Parallel.
+          # A pod that starts isn't ready until three are running. So an update with a mistake halts, and the old pods
+          # keep running. The number must be more than twice maxSurge, because maxSurge doesn't count terminating
+          # pods, and must not exceed replicas. Don't scale up while an update is unfinished.
+          # In a StatefulSet, also set podManagementPolicy: Parallel.
           args: [--pool, "1,min_members=3"]
           env:
             - {name: GOSSIP_SEEDS, value: gossip}

@@ -1,11 +1,11 @@
-# Alerts for Prometheus. They suit all_metrics of workers, metrics of single nodes, and agents, if these are scraped at
-# least once a minute. operations.md in the manual has the procedures that they mention.
+# Alerts for Prometheus. They work with the metrics of a host's workers (gossip_pool_all_metrics), of a single node, or
+# of an agent. Scrape at least once a minute. operations.md in the manual has the procedures that the alerts mention.
 #
 # All workers of a host see the same trouble, so each rule drops the label worker, and fires once for the host.
 groups:
   - name: gossip-hosts
     rules:
-      # A reload or a reboot takes less than these two minutes.
+      # It waits two minutes, so that a restart or a reboot doesn't raise it.
       - alert: GossipHostMissing
         expr: max without (worker) (gossip_pool_hosts_missing + gossip_pool_seeds_unresolved) > 0
         for: 2m
@@ -15,8 +15,8 @@ groups:
           description: gossip members names the host. Start its workers, or retire it.
       # If you build your own node with seeds, and it may run alone, it needs ready_timeout or a call of wait_ready.
       #
-      # A worker that isn't a member appears only in the scrapes that it answers itself, so its last value counts for three
-      # minutes. The alert waits two minutes longer, because that worker may have ended.
+      # A worker that hasn't joined the others appears only in the scrapes that it answers itself. So the rule uses its last
+      # value for three minutes. The alert waits two minutes longer than that, in case the worker has ended.
       - alert: GossipNotReady
         expr: min without (worker) (last_over_time(gossip_pool_ready[3m])) == 0
         for: 5m
@@ -25,7 +25,8 @@ groups:
           summary: 'A worker on {{ $labels.instance }} is not ready'
           description: Its log and gossip members give the cause, such as too few hosts or another key.
       # This is the only alert when all hosts are down. It covers only targets that have served these metrics in the last
-      # day: it ends after a day, and never fires for one that has never answered. For those, alert on up == 0 for your job.
+      # day. So it ends after a day, and never fires for a target that has never answered. To cover those, add an alert
+      # on up == 0 for your job.
       - alert: GossipScrapeFails
         expr: up == 0 and on (job, instance) last_over_time(gossip_pool_ready[1d])
         for: 2m
@@ -33,7 +34,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} no longer serves its metrics'
           description: Start its workers. If you have retired the host, remove it from the targets.
-      # It bridges gaps as GossipNotReady does.
+      # Like GossipNotReady, it uses a worker's last value for three minutes.
       - alert: GossipIsolated
         expr: max without (worker) (last_over_time(gossip_pool_isolated[3m])) == 1
         for: 5m
@@ -48,8 +49,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has lost members, which block a key rotation'
           description: gossip members names them. If they will not return, run gossip forget --app NAME HOST_IP.
-      # A large map may be a minute old. If map_save_interval is above its default, add it to these 120 s. A restart
-      # resets the age, so failed saves count too.
+      # The file of a large map is normally up to a minute old. If you have raised map_save_interval, add it to these 120 s.
+      # A restart resets the age, so the rule also looks for failed saves.
       - alert: GossipMapNotSaved
         expr: |
           max without (worker) (gossip_pool_map_unsaved_age_seconds) > 120
@@ -86,8 +87,8 @@ groups:
   # Each of these happens now and then in a healthy pool, so it must last for ten minutes.
   - name: gossip-network
     rules:
-      # Go's memberlist has these metrics too, except the last. Only successful probes lower the score, so a node that
-      # is left alone keeps it.
+      # The health score rises when a node's probes fail, and only successful probes lower it. A node without other members
+      # keeps its score, so the rule leaves it out. Go's memberlist has these metrics too, except gossip_pool_ready.
       - alert: GossipUnhealthy
         expr: |
           max without (worker) (
@@ -134,7 +135,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has reached a limit: {{ $labels.reason }}'
           description: limits.md in the manual explains it.
-      # A busy host delays a timer now and then. This is one stall in every two seconds.
+      # A busy host delays a timer now and then. The rule fires above one such stall in two seconds.
       - alert: GossipStalled
         expr: max without (worker) (rate(gossip_pool_stalls_total[3m])) > 0.5
         for: 10m

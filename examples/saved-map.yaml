@@ -1,5 +1,7 @@
-# Three agents in Kubernetes whose shared map survives a restart of all pods. deployment.md in the manual shows how to
-# create the secret with their key.
+# Three agents in Kubernetes whose shared map survives a restart of all pods. See deployment.md in the manual.
+# First create their encryption key:
+#
+#     gossip keys generate > key && kubectl create secret generic gossip-key --from-file=key && rm key
 apiVersion: v1
 kind: Service
 metadata: {name: gossip}

@@ -1,4 +1,4 @@
-# Runs python/service.py or c/service.c in Kubernetes. First create the key:
+# Runs python/service.py or c/service.c in Kubernetes. First create the encryption key:
 #
 #     gossip keys generate > key && kubectl create secret generic settings-key --from-file=key && rm key
 
@@ -57,10 +57,10 @@ spec:
           image: YOUR-IMAGE
           # Without a shell, so that the program receives SIGTERM. For C: [/app/service]
           command: [python, /app/service.py]
-          # A new pod that can't find the others stays unready, so a mistaken update halts and the old pods keep the map.
-          # Keep the number above twice maxSurge, which doesn't count terminating pods, and at most replicas.
-          # The price: a pod that starts stays unready until three are running. Don't scale up while an update is
-          # unfinished. A StatefulSet needs podManagementPolicy: Parallel.
+          # A pod that starts isn't ready until three are running. So an update with a mistake halts, and the old pods
+          # keep the map. The number must be more than twice maxSurge, because maxSurge doesn't count terminating
+          # pods, and must not exceed replicas. Don't scale up while an update is unfinished.
+          # In a StatefulSet, also set podManagementPolicy: Parallel.
           args: [--min-members, "3"]
           env:
             # Unique among the running copies. The default is the host name.
@@ -73,9 +73,10 @@ spec:
             - {name: NODE_PORT, value: "7946"}
             # Names or addresses, separated by commas.
             - {name: SEEDS, value: settings-members}
-            # A secret is read-only, so update it before a rotation; see deployment.md in the manual.
+            # A secret is read-only, so update it before a rotation; see security.md in the manual.
             - {name: KEY_FILE, value: /run/secrets/settings/key}
-            # Seconds after which a copy logs why it isn't ready. Without --min-members, one that has found no other serves alone.
+            # Seconds after which a copy logs why it isn't ready. Without --min-members, a copy that has found no other
+            # member by then serves alone.
             - {name: READY_TIMEOUT, value: "30"}
             # Seconds for which a copy keeps serving after SIGTERM, until load balancers have removed it.
             - {name: STOP_DELAY, value: "5"}

@@ -1,4 +1,4 @@
-"""The commands of docs/operations.md, as they are written there, on three hosts."""
+"""The commands of docs/operations.md and docs/security.md, as they are written there, on three hosts."""
 
 import re
 import shutil
@@ -14,16 +14,17 @@ from lab import (
     stop,
     use_key_files,
 )
+from rig.compiling import compile_c, link_flags
 from rig.paths import ROOT
 from rig.waiting import eventually
 
-PAGE = (ROOT / "docs/operations.md").read_text()
+PAGES = (ROOT / "docs/operations.md").read_text() + (ROOT / "docs/security.md").read_text()
 COMMAND = f'gossip() {{ PYTHONPATH="{ROOT}/bindings/python/src" "{sys.executable}" -m gossip "$@"; }}\n'
 
 
-def blocks(heading: str) -> list[str]:
-    section = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    return [textwrap.dedent(block) for block in re.findall(r"(?s)```sh\n(.*?) *```", section)]
+def blocks(heading: str, language: str = "sh") -> list[str]:
+    section = PAGES.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return [textwrap.dedent(block) for block in re.findall(rf"(?s)```{language}\n(.*?) *```", section)]
 
 
 def shell(host: Host, script: str, status: int = 0) -> str:
@@ -127,6 +128,23 @@ def test_the_procedures_for_keys(lab: Lab) -> None:
     shutil.copy(first.folder / "keys", third.folder)
     ready(lab.start(third), MAP)
     lab.expect_one_pool()
+
+
+def test_the_program_that_rotates_the_key(lab: Lab) -> None:
+    first, second, third = follow_the_checklist(lab)
+    [program], old = blocks("Rotate the key", "c"), keys(first)
+    (source := first.folder / "rotate.c").write_text(program)
+    compile_c(source, first.folder / "rotate", "-std=c99", "-pedantic", *link_flags(first.folder))
+
+    shell(first, "./rotate")
+
+    assert keys(first) == keys(second) == keys(third) != old and len(keys(first)) == 1
+    reload(lab, third)
+
+    name = third.workers[0].state()["name"]
+    kill(third.workers)
+    lab.expect(members_lost=lab.size)
+    assert name in shell(first, "./rotate", status=1)
 
 
 def test_the_procedures_beside_the_last_release(lab: Lab, released_package: str) -> None:
