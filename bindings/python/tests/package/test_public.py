@@ -106,7 +106,7 @@ def blocks(page: Path) -> list[str]:
 
 PAGES = [
     PACKAGE / "README.md",
-    ROOT / "docs" / "nodes.md",
+    ROOT / "docs" / "port.md",
     ROOT / "docs" / "python.md",
 ]
 
