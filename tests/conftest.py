@@ -38,7 +38,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
     def is_chosen(item: pytest.Item) -> bool:
         if item.path.parent.name == "traffic":
-            return bool(config.option.tools == (item.path.name == "test_tools.py"))
+            return bool(config.option.tools == item.path.name.endswith("_tools.py"))
         return config.option.former is not None or "former" not in getattr(item, "fixturenames", ())
 
     items[:] = filter(is_chosen, items)

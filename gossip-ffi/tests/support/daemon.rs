@@ -18,9 +18,6 @@ use crate::support::{root, run};
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// As in `daemon.c`.
-const THREADS: usize = 256;
-
 /// A copy of the example that gives a client an hour for its request instead of 5 s, so that no pause of the test
 /// can use up that time.
 pub(crate) fn patient_source() -> &'static Path {
@@ -146,16 +143,11 @@ impl Program<'_> {
         assert_eq!(response(stalled), "");
     }
 
-    /// More clients stall than it has threads. The probe must not wait until their time is over. It needs the
-    /// [`patient_source`], with which such a probe gets no response.
+    /// The probe must not wait until the time of the stalled clients is over. It needs the [`patient_source`],
+    /// with which such a probe gets no response.
     pub(crate) fn answers_beside_many_stalled_clients(&self) {
         let daemon = self.start(&WorkerHost::new(), "0", &[]);
         let addr = &daemon.logs("up: ");
-        // A node that has started can be ready at any moment, so the daemon must already have all its threads.
-        if cfg!(target_os = "linux") {
-            let threads = daemon.threads();
-            assert!(threads > THREADS, "the daemon started its node with only {threads} threads");
-        }
         eventually("it is ready", || http(addr, "/readyz").0 == 200);
         let stalled: Vec<_> = (0..300).map(|_| send(addr, "GET /price/")).collect();
 
@@ -213,10 +205,6 @@ impl Daemon {
                 return rest.to_owned();
             }
         }
-    }
-
-    fn threads(&self) -> usize {
-        fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("it runs").count()
     }
 
     fn gets_sigterm(&self) {

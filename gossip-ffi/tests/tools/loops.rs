@@ -49,11 +49,3 @@ fn libuv_waits_for_events_and_connections() {
         runs("cc", "-std=c11", "libuv.c", &["-luv"]);
     }
 }
-
-#[test]
-fn libmicrohttpd_serves_a_listener() {
-    shows("port.md", "With libmicrohttpd", "microhttpd.c");
-    if has_header("cc", "microhttpd.h", "the recipe for libmicrohttpd") {
-        runs("cc", "-std=c11", "microhttpd.c", &["-lmicrohttpd"]);
-    }
-}

@@ -1,0 +1,167 @@
+/* An HTTP server on the gossip port. The node accepts the connections, and libmicrohttpd speaks HTTP on them.
+ *
+ *     cc http_server.c -lgossip -lmicrohttpd -o http_server    # Debian: apt install libmicrohttpd-dev
+ *     ./http_server &
+ *     gossip map --app shop --set 'green tea' 3.50
+ *     curl 127.0.0.1:7946/price/green%20tea                    # also /readyz and /metrics
+ *
+ * After SIGTERM it fails /readyz, and serves for 5 more seconds, or as many as its argument says. Connections that are
+ * still open then are closed. Any HTTP library will do if it takes sockets that have already been accepted. */
+#define _POSIX_C_SOURCE 200809L
+
+#include <err.h>
+#include <gossip/gossip.h>
+#include <microhttpd.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum { IDLE_SECONDS = 30, SCRAPE_MS = 1000, LEAVE_MS = 5000, TEXT_SIZE = 4096, METRICS_SIZE = 8 << 20 };
+
+static gossip_pool_t *pool;
+static gossip_listener_t *listener;
+static gossip_error_t *error;
+static int is_stopping; /* several threads use it, and C99 has no atomic_int */
+
+static void check(gossip_status_t status)
+{
+    if (status != GOSSIP_OK)
+        errx(1, "%s", error != NULL ? gossip_error_message(error) : gossip_status_name(status));
+}
+
+static enum MHD_Result respond(struct MHD_Connection *connection, unsigned status, const char *text)
+{
+    struct MHD_Response *response = MHD_create_response_from_buffer(strlen(text), (void *)text, MHD_RESPMEM_MUST_COPY);
+
+    if (response == NULL)
+        return MHD_NO;
+    const char *type = "text/plain; version=0.0.4; charset=utf-8"; /* the version is for Prometheus */
+    enum MHD_Result result = MHD_add_response_header(response, "Content-Type", type);
+    if (result == MHD_YES)
+        result = MHD_queue_response(connection, status, response);
+    MHD_destroy_response(response);
+    return result;
+}
+
+static int is_ready(char why[TEXT_SIZE])
+{
+    const gossip_status_t status = gossip_pool_why_not_ready(pool, why, TEXT_SIZE, NULL);
+
+    if (status != GOSSIP_OK)
+        snprintf(why, TEXT_SIZE, "not ready: %s", gossip_status_name(status));
+    return why[0] == '\0';
+}
+
+static enum MHD_Result serve_probe(struct MHD_Connection *connection)
+{
+    char why[TEXT_SIZE];
+
+    if (__atomic_load_n(&is_stopping, __ATOMIC_SEQ_CST))
+        return respond(connection, 503, "stopping");
+    if (!is_ready(why))
+        return respond(connection, 503, why);
+    return respond(connection, 200, "");
+}
+
+static enum MHD_Result serve_price(struct MHD_Connection *connection, const char *item)
+{
+    char text[TEXT_SIZE];
+    size_t len;
+
+    if (!is_ready(text))
+        return respond(connection, 503, text);
+    const gossip_status_t status = gossip_pool_get(pool, item, text, sizeof text - 1, &len, NULL);
+    if (status != GOSSIP_OK)
+        return respond(connection, status == GOSSIP_ERR_NOT_FOUND ? 404 : 500, "");
+    text[len] = '\0';
+    return respond(connection, 200, text);
+}
+
+static enum MHD_Result serve_metrics(struct MHD_Connection *connection)
+{
+    char *text = malloc(METRICS_SIZE);
+
+    if (text == NULL)
+        return MHD_NO;
+    const gossip_status_t status = gossip_pool_all_metrics(pool, SCRAPE_MS, text, METRICS_SIZE, NULL);
+    const enum MHD_Result result =
+        status == GOSSIP_OK ? respond(connection, 200, text) : respond(connection, 503, gossip_status_name(status));
+    free(text);
+    return result;
+}
+
+/* libmicrohttpd calls this after the headers, for each part of the body, and once more at the end of the request. */
+static enum MHD_Result on_request(void *context, struct MHD_Connection *connection, const char *path, const char *method,
+                                  const char *version, const char *body, size_t *body_len, void **state)
+{
+    (void)context, (void)method, (void)version, (void)body; /* no route changes anything, so any method will do */
+    if (*state == NULL || *body_len > 0) {
+        *state = connection; /* anything but NULL */
+        *body_len = 0;       /* discards this part */
+        return MHD_YES;
+    }
+    if (strcmp(path, "/readyz") == 0 || strcmp(path, "/") == 0)
+        return serve_probe(connection);
+    if (strcmp(path, "/metrics") == 0)
+        return serve_metrics(connection);
+    if (strncmp(path, "/price/", strlen("/price/")) == 0)
+        return serve_price(connection, path + strlen("/price/"));
+    return respond(connection, 404, "");
+}
+
+/* This is all that joins the two libraries. It ends when the listener is closed. */
+static void *hand_over_connections(void *server)
+{
+    gossip_fd_t fd;
+
+    while (gossip_listener_accept(listener, -1, GOSSIP_FD_NONBLOCK, &fd, NULL) == GOSSIP_OK) {
+        struct sockaddr_storage peer;
+        socklen_t len = sizeof peer;
+
+        if (getpeername(fd, (struct sockaddr *)&peer, &len) == 0)
+            MHD_add_connection(server, fd, (struct sockaddr *)&peer, len); /* it closes fd, even after an error */
+        else
+            close(fd);
+    }
+    return NULL;
+}
+
+int main(int argc, char **argv)
+{
+    /* With a thread for each connection, a handler may block, for example in gossip_pool_call. */
+    const unsigned flags =
+        MHD_USE_NO_LISTEN_SOCKET | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC;
+    pthread_t acceptor;
+    sigset_t stop;
+    int number;
+
+    sigemptyset(&stop); /* block the signals before any thread starts */
+    sigaddset(&stop, SIGTERM);
+    sigaddset(&stop, SIGINT);
+    sigprocmask(SIG_BLOCK, &stop, NULL);
+
+    check(gossip_connect("shop", NULL, NULL, 0, &pool, &error)); /* it doesn't wait: /readyz says when it is ready */
+    check(gossip_listen_tcp(gossip_pool_node(pool), &listener, &error));
+    struct MHD_Daemon *server = MHD_start_daemon(flags, 0, NULL, NULL, on_request, NULL, MHD_OPTION_CONNECTION_TIMEOUT,
+                                                 (unsigned)IDLE_SECONDS, MHD_OPTION_END);
+    if (server == NULL)
+        errx(1, "cannot start the HTTP server");
+    if (pthread_create(&acceptor, NULL, hand_over_connections, server) != 0)
+        errx(1, "cannot start a thread");
+    fputs("serving HTTP\n", stderr);
+
+    sigwait(&stop, &number);
+    __atomic_store_n(&is_stopping, 1, __ATOMIC_SEQ_CST);
+    sleep(argc > 1 ? (unsigned)atoi(argv[1]) : 5); /* until the load balancers have noticed */
+
+    check(gossip_listener_close(listener));
+    pthread_join(acceptor, NULL);
+    MHD_stop_daemon(server); /* it waits for the handlers, which use the pool */
+    gossip_listener_free(listener);
+    check(gossip_disconnect(pool, LEAVE_MS, NULL, &error));
+    return 0;
+}
