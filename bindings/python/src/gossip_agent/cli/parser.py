@@ -465,7 +465,8 @@ def _add_keys(commands: Any) -> None:
         handlers.rotate,
         "give the whole cluster a new key",
         "The new key is sent, encrypted with the old one. If that may have leaked, or a key file is\n"
-        "read-only, see security.md in the manual first. It names the members and hosts that it leaves behind.",
+        "read-only, see security.md in the manual first.\n"
+        "The command names the members and hosts that it leaves behind.",
         CLIENT | {FAILED: "a member blocks the rotation, or the command failed"},
     )
     rotate.add_argument(
