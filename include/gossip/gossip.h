@@ -2830,9 +2830,10 @@ gossip_status_t gossip_pool_each(const gossip_pool_t *pool,
 /// the map, use `gossip_pool_wait_ready`.
 ///
 /// A node with seeds has the whole map once it has loaded the map from a member, or if its only
-/// seed is the node itself. A node without seeds has it once it has written an entry, restored one
-/// from its file, or taken part in a join. In both cases, the result is 0 while the node drops
-/// entries because its `map_size` is too small.
+/// seed is the node itself. A worker without seeds has it as soon as it is ready, even if it is the
+/// only member. Any other node without seeds has it once it has written an entry, restored one from
+/// its file, or taken part in a join. In all cases, the result is 0 while the node drops entries
+/// because its `map_size` is too small.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; CONFIG if `map_size` is 0.

@@ -573,8 +573,8 @@ public:
     }
 
     /// Whether this node has the whole shared map. A node with seeds has it once it has loaded the map from a
-    /// member, or if its only seed is the node itself. A node without seeds has it once it has written an entry,
-    /// restored one from its file, or taken part in a join.
+    /// member, or if its only seed is the node itself. A worker without seeds has it as soon as it is ready. Any
+    /// other node without seeds has it once it has written an entry, restored one from its file, or taken part in a join.
     ///
     /// Errors: as `get`.
     bool map_is_complete(on_error fail GOSSIP_HPP_OR_THROW) const
