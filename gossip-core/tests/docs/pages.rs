@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::text::{between, prose, quoted, read, root, sources};
 
 /// Every page of the project, by its path from the root.
-fn pages() -> Vec<String> {
+pub(crate) fn pages() -> Vec<String> {
     let mut found = Vec::new();
     find_pages("", &mut found);
     found
@@ -123,6 +123,17 @@ fn every_page_that_the_source_names_is_there() {
         }
     }
     assert!(seen > 10, "only {seen} seen");
+}
+
+#[test]
+fn every_promise_cites_a_rule_or_a_page_that_is_there() {
+    let table = read("gossip-core/tests/promises/table.rs");
+    let rows = between(&table, "\npromises! {", "\n}").next().unwrap().lines();
+    let sources: Vec<_> = rows.filter_map(|row| quoted(row, '"').next()).collect();
+    assert!(sources.len() > 60, "only {} promises seen", sources.len());
+    for page in sources.iter().filter(|source| !source.starts_with("rule ")) {
+        assert!(root().join("docs").join(page).exists(), "a promise cites {page}");
+    }
 }
 
 /// Packages install `docs` and `examples` side by side, without the rest of the repository.

@@ -11,7 +11,7 @@ from .traffic import POLL
 
 # map.md: "about a second", on a machine that runs many campaigns
 SPREADS_WITHIN = 8
-# joining.md: "about 30 s"
+# members.md: "about 30 s"
 HEALS_WITHIN = 45
 # publish.md: the report of a lost publication can take this long
 REPORTED_WITHIN = 10

@@ -141,7 +141,7 @@ fn check_states(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
 fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     let concerned = [&[join.joiner], reached_seeds].concat();
     let Some(delay) = run.delay(&concerned, join.begun) else { return };
-    // map.md: It waits for a seed that is still loading
+    // LIMITS.md: It waits for a seed that is still loading
     let may_be_loading = |seed: &Pid| loading::was_loading(run, *seed, join.begun);
     // Rule 6: eight at a time
     let silent = join.addresses.len() - reached_seeds.len();

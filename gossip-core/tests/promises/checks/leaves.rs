@@ -99,11 +99,11 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
             limit = limit.max((process.started + secs(2) + run.limits.round_trips).since(leave.begun));
         }
     }
-    // messages.md: up to 64 KiB more in each following `gossip_interval`
+    // memberlist.md: up to 64 KiB more in each following `gossip_interval`
     limit += run.limits.gossip_interval * (leave.queued * 1400).div_ceil(64 << 10) as u32;
     limit += run.network.delay_by_losses(&[process.host], leave.begun - run.limits.about_a_second);
     limit += run.delay_by_tunnels();
-    // messages.md: `leave` waits for the messages that you began before it
+    // lifecycle.md: It delivers its pending publications, broadcasts and reliable messages
     limit += reliable::held_up_until(run, leave.leaver, leave.begun).since(leave.begun);
     if limit >= TIMEOUT {
         return;
@@ -112,7 +112,7 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
     run.check(Promise::LeaveSucceeds, matches!(returned, Returned::Left), |run| {
         format!("the leave of {} returns {returned:?} after {took:?}", run.processes[leave.leaver])
     });
-    // joining.md: if no member confirms the map, it waits for one that has joined in the last 30 s
+    // LIMITS.md: if no member confirms the map, it waits for one that has joined in the last 30 s
     let has_newcomer = run.processes[leave.leaver].last_listing + secs(30) > leave.begun;
     if !(run.mix.has_map && responding == 0 && !all_leave && has_newcomer) {
         run.check_duration(Promise::LeaveIsQuick, leave.leaver, took, limit);

@@ -44,7 +44,7 @@ pub fn was_loading(run: &Run, pid: Pid, time: Time) -> bool {
 
 /// Whether a join that began at `begun` has lost a member from which its map had to come.
 pub fn has_lost_source(run: &Run, joiner: Pid, seeds: &[Pid], begun: Time) -> bool {
-    // map.md: can fail if a seed is lost meanwhile, or a member from which it was loading
+    // LIMITS.md: can fail if the source of the map fails meanwhile
     let is_lost = |by: Pid, source: Pid, since: Time| {
         !run.processes[source].has_stayed_since(since) || run.is_cut(&[by, source], since)
     };

@@ -132,7 +132,7 @@ fn check_expired(run: &mut Run, pid: Pid, id: WriteId) {
     let write = &run.writes.all[id];
     let Some(&received) = write.holders.get(&pid).filter(|_| run.processes[pid].can_act()) else { return };
     let is_shown = run.read(pid, &write.slot) == Some(id);
-    // map.md: for the rest of its time to live
+    // LIMITS.md: for at most the time that it had left before the delay
     let latest = received + write.expires.unwrap().since(write.at) + run.limits.round_trips;
     if is_shown && run.now() < latest && run.may_be_late(id) {
         return run.after(latest.since(run.now()), move |run| check_expired(run, pid, id));

@@ -106,7 +106,7 @@ impl Run {
     /// Whether an expired entry has left a tombstone that the writer of `newer` didn't know, with a later stamp. It leaves
     /// one if it has replaced another entry, and otherwise only for a second.
     fn may_outrank(&self, older: &Write, newer: &Write) -> bool {
-        // limits.md: An entry that has expired can remove the later one in this way too
+        // LIMITS.md: If an entry wins because of a wrong clock and has already expired, its key disappears
         let is_close =
             older.expires.zip(newer.expires).is_some_and(|(old, new)| new.since(old) < millis(1100));
         (self.writes.by_slot[&newer.slot].len() > 2 || is_close)
@@ -147,7 +147,7 @@ impl Run {
 
     /// Whether a process that has had an entry may have received it late, and so with too much time left.
     pub fn may_be_late(&self, id: WriteId) -> bool {
-        // map.md: If a member was suspended or a connection stalled, an expired entry can appear again
+        // LIMITS.md: After a suspension or a stalled connection, an expired entry can appear again
         let write = &self.writes.all[id];
         let holders: Vec<_> = write.holders.keys().copied().collect();
         // A node that is still loading passes entries on without having had an event for them.
