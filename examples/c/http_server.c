@@ -6,7 +6,9 @@
  *     curl 127.0.0.1:7946/price/green%20tea                    # also /readyz and /metrics
  *
  * After SIGTERM it fails /readyz, and serves for 5 more seconds, or as many as its argument says. Connections that are
- * still open then are closed. Any HTTP library will do if it takes sockets that have already been accepted. */
+ * still open then are closed. Any HTTP library will do if it takes sockets that have already been accepted.
+ *
+ * At its limit on connections, libmicrohttpd closes each new one, also that of a probe. daemon.c makes room instead. */
 #define _POSIX_C_SOURCE 200809L
 
 #include <err.h>
@@ -20,7 +22,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { IDLE_SECONDS = 30, SCRAPE_MS = 1000, LEAVE_MS = 5000, TEXT_SIZE = 4096, METRICS_SIZE = 8 << 20 };
+enum { IDLE_SECONDS = 30, SCRAPE_MS = 1000, LEAVE_MS = 5000 };
+enum { MAX_CONNECTIONS = 1000, TEXT_SIZE = 4096, METRICS_SIZE = 8 << 20 };
 
 static gossip_pool_t *pool;
 static gossip_listener_t *listener;
@@ -130,6 +133,14 @@ static void *hand_over_connections(void *server)
     return NULL;
 }
 
+/* Clients may use half of the file descriptors. Without the others, the node couldn't talk to the other members. */
+static unsigned connection_limit(void)
+{
+    const long files = sysconf(_SC_OPEN_MAX);
+
+    return files > 0 && files / 2 < MAX_CONNECTIONS ? (unsigned)files / 2 : MAX_CONNECTIONS;
+}
+
 int main(int argc, char **argv)
 {
     /* With a thread for each connection, a handler may block, for example in gossip_pool_call. */
@@ -146,8 +157,10 @@ int main(int argc, char **argv)
 
     check(gossip_connect("shop", NULL, NULL, 0, &pool, &error)); /* it doesn't wait: /readyz says when it is ready */
     check(gossip_listen_tcp(gossip_pool_node(pool), &listener, &error));
-    struct MHD_Daemon *server = MHD_start_daemon(flags, 0, NULL, NULL, on_request, NULL, MHD_OPTION_CONNECTION_TIMEOUT,
-                                                 (unsigned)IDLE_SECONDS, MHD_OPTION_END);
+    struct MHD_Daemon *server = MHD_start_daemon(flags, 0, NULL, NULL, on_request, NULL,
+                                                 MHD_OPTION_CONNECTION_LIMIT, connection_limit(),
+                                                 MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS,
+                                                 MHD_OPTION_END);
     if (server == NULL)
         errx(1, "cannot start the HTTP server");
     if (pthread_create(&acceptor, NULL, hand_over_connections, server) != 0)

@@ -10,7 +10,7 @@ import signal
 import socket
 import struct
 import threading
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection
 
 import gossip
@@ -184,6 +184,25 @@ def test_a_probe_gets_in_when_stalled_clients_have_all_places(sandbox: Sandbox) 
             for _ in range(50):
                 stack.enter_context(send(b"GET /price/"))
             assert ask("/readyz").status == 200
+
+
+@with_both_examples
+def test_a_member_can_join_beside_more_clients_than_file_descriptors(sandbox: Sandbox, example: str) -> None:
+    start_with_prices(sandbox, example, files=256)
+
+    def price_at_a_new_member() -> bytes | None:
+        # Clients that the node has queued can use up the rest for a moment.
+        with suppress(OSError), gossip.connect("shop") as pool:
+            return pool.map.get("tea")
+        return None
+
+    with ExitStack() as stack:
+        for _ in range(400):
+            # It may close any of them at once.
+            with suppress(ConnectionError):
+                stack.enter_context(send(b"GET /price/"))
+
+        assert eventually("a new member has the price", price_at_a_new_member) == b"3.50"
 
 
 def test_a_probe_and_a_scrape_do_not_wait_behind_stalled_calls(sandbox: Sandbox) -> None:
