@@ -60,7 +60,7 @@ def references_to_the_source(page: Path, installed: set[str]) -> Iterator[str]:
 
 def problems(folder: Path) -> list[str]:
     """One line for each reference that leads nowhere."""
-    folder = folder.absolute()
+    folder = Path(os.path.abspath(folder))
     pages = sorted([*(folder / "manual").rglob("*.md"), *(folder / "examples").rglob("*.md")])
     # The Python package has no changelog, but the manual may say that the other packages do.
     installed = {"CHANGELOG.md", *(name for page in pages for name in (page.name, str(page.relative_to(folder))))}
