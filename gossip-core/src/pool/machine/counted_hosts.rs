@@ -17,6 +17,8 @@ pub(super) struct CountedHosts {
     counted: SmallMap<IpAddr, bool>,
     /// The listed nodes, including this one.
     places: BTreeMap<NodeName, Place>,
+    /// The version of the member list that `places` reflects.
+    version: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -33,6 +35,23 @@ fn advertised_by(record: &Record) -> IpAddr {
 impl CountedHosts {
     /// Finds the addresses that belong to one host.
     pub(super) fn follow_members(&mut self, context: &Context, rejoin: &Rejoin) {
+        let version = context.swim.version();
+        if self.version.replace(version) != Some(version) {
+            self.update_places(context);
+        }
+        // Workers that have started at different times may advertise different addresses of their host.
+        let neighbours = rejoin.joined_neighbours().map(|name| (name, context.own_host()));
+        for (name, ip) in neighbours.chain(rejoin.seed_port_holders(context)) {
+            let other = self.places.values().find(|place| place.advertised == ip);
+            if let Some((one, other)) = self.places.get(name).zip(other)
+                && one.host != other.host
+            {
+                self.unite(one.host, other.host);
+            }
+        }
+    }
+
+    fn update_places(&mut self, context: &Context) {
         let roster = context.swim.roster();
         self.places.retain(|name, _| roster.get(name.as_bytes()).is_some());
         for record in roster.iter() {
@@ -48,14 +67,6 @@ impl CountedHosts {
                 self.unite(former, ip);
             } else {
                 self.counted.remove(&former);
-            }
-        }
-        // Workers that have started at different times may advertise different addresses of their host.
-        let neighbours = rejoin.joined_neighbours().map(|name| (name, context.own_host()));
-        for (name, ip) in neighbours.chain(rejoin.seed_port_holders(context)) {
-            let other = self.places.values().find(|place| place.advertised == ip);
-            if let Some((one, other)) = self.places.get(name).zip(other) {
-                self.unite(one.host, other.host);
             }
         }
     }

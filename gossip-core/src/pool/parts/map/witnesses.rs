@@ -13,6 +13,7 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Timer};
 use crate::swim::node::Node;
+use crate::swim::roster::Record;
 
 /// The shortest pause after a member that was still loading, or didn't respond.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -46,7 +47,13 @@ impl SharedMap {
         self.joining.witnesses.get(name).is_some_and(|witness| witness.supplied >= Supplied::Map)
     }
 
-    /// Whether the member was also ready then.
+    /// The listed members for which [`Self::has_map_of`] is true. They are few, even in a large pool.
+    pub(crate) fn merged_members<'a>(&'a self, context: &'a Context) -> impl Iterator<Item = &'a Record> {
+        let merged = self.joining.witnesses.iter().filter(|(_, witness)| witness.supplied >= Supplied::Map);
+        merged.filter_map(|(name, _)| context.swim.roster().get(name.as_bytes()))
+    }
+
+    /// Whether the member was also ready when it supplied its map.
     pub(crate) fn has_complete_map_of(&self, name: &NodeName) -> bool {
         self.joining.witnesses.get(name).is_some_and(|witness| witness.supplied == Supplied::ReadyMap)
     }
