@@ -133,8 +133,9 @@ impl MapView {
         self.0.local.len()
     }
 
-    /// Whether the node has loaded the map from a member, or is its own only seed. Without seeds, it is true once the node
-    /// has written an entry, restored one, or taken part in a join. It is false before the
+    /// Whether the node has loaded the map from a member, or is its own only seed. A worker without seeds and without
+    /// other workers on its host has a complete map too. On any other node without seeds, it is true once the node has
+    /// written an entry, restored one, or taken part in a join. It is false before the
     /// first event, after a load that ended early, while only new nodes have responded and a seed may have more, and
     /// while the node drops entries because its `map_size` is too small.
     pub fn is_complete(&self) -> bool {

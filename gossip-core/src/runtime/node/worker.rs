@@ -57,7 +57,7 @@ pub(super) fn bind_free<T>(
 pub(crate) fn other_application(addr: SocketAddr) -> NetError {
     let port = other_port(addr.port());
     ports_in_use(format!(
-        "the worker at {addr} has other encryption keys, or belongs to another application; give this process the same GOSSIP_ variables as that worker, or give each application its own bind_port and worker_ports, as with GOSSIP_BIND=:{port}"
+        "the worker at {addr} has other encryption keys, or belongs to another application, unless it has run out of file descriptors; give this process the same GOSSIP_ variables as that worker, or give each application its own bind_port and worker_ports, as with GOSSIP_BIND=:{port}"
     ))
 }
 
