@@ -2,8 +2,11 @@
 //!
 //! To a slow node, the members look as if they had failed. The usual response, more pings and new connections, would make
 //! all of them slower still, until no attempt ends within its time limit. So such a node tries less, and waits longer.
+//! The slower it is, the longer it waits, because a fixed limit would only move the load at which the retries pile up.
 //!
 //! Only the node's own timers count as evidence. Late responses also follow a network partition.
+
+use std::time::Duration;
 
 use crate::base::time::Time;
 use crate::swim::swim::Swim;
@@ -11,32 +14,62 @@ use crate::swim::swim::Swim;
 /// One or two pauses aren't overload.
 const DELAYS_MIN: u32 = 3;
 
-/// The delays are forgotten after so many probe intervals without another.
+/// The delays are forgotten after so many probe intervals without another, and the extra wait.
 const KEPT_PROBES: u32 = 10;
+
+/// The extra wait is this multiple of the node's own delay. A response is delayed at both ends, and seeds are
+/// much busier than other members.
+const WAIT_FACTOR: u32 = 8;
+
+/// The longest extra wait, in probe intervals.
+const WAIT_PROBES_MAX: u32 = 60;
 
 #[derive(Debug, Default)]
 pub(super) struct Overload {
     delays: u32,
     last_delay: Time,
+    /// It follows from the longest recent delay, and shrinks by a quarter with each shorter one.
+    extra_wait: Duration,
 }
 
 impl Swim {
     /// Begins an input, and counts a delay if a timer is overdue by half of `probe_timeout`.
     pub(super) fn note_delay(&mut self, now: Time) {
-        if self.is_large_pool()
-            && let Some(due) = self.poll_timeout(false)
-            && now.since(due.max(self.overload.last_delay)) > self.tuning.probe_timeout / 2
-        {
-            let earlier = if self.remembers_delays(due) { self.overload.delays } else { 0 };
-            self.overload = Overload { delays: earlier.saturating_add(1), last_delay: now };
+        if !self.is_large_pool() {
+            return;
         }
+        let Some(due) = self.poll_timeout(false) else { return };
+        let delay = now.since(due.max(self.overload.last_delay));
+        if delay <= self.tuning.probe_timeout / 2 {
+            return;
+        }
+        if !self.remembers_delays(due) {
+            self.overload = Overload::default();
+        }
+        let wait = delay.saturating_mul(WAIT_FACTOR).min(self.tuning.probe_interval * WAIT_PROBES_MAX);
+        self.overload = Overload {
+            delays: self.overload.delays.saturating_add(1),
+            last_delay: now,
+            extra_wait: wait.max(self.overload.extra_wait * 3 / 4),
+        };
     }
 
     pub(crate) fn is_overloaded(&self, now: Time) -> bool {
         self.is_large_pool() && self.overload.delays >= DELAYS_MIN && self.remembers_delays(now)
     }
 
+    /// How much longer than usual this node waits for a response. It is zero unless the node is overloaded.
+    pub(crate) fn extra_wait(&self, now: Time) -> Duration {
+        if self.is_overloaded(now) { self.overload.extra_wait } else { Duration::ZERO }
+    }
+
+    /// How long this node waits for the ack of a ping.
+    pub(super) fn ack_timeout(&self, now: Time) -> Duration {
+        self.tuning.probe_timeout + self.extra_wait(now)
+    }
+
     fn remembers_delays(&self, time: Time) -> bool {
-        time < self.overload.last_delay + self.tuning.probe_interval * KEPT_PROBES
+        let Overload { last_delay, extra_wait, .. } = self.overload;
+        time < last_delay + self.tuning.probe_interval * KEPT_PROBES + extra_wait
     }
 }

@@ -177,6 +177,11 @@ impl Swim {
         if self.is_checking_leave(name) {
             return self.postpone(name, now + self.tuning.probe_timeout);
         }
+        // The suspicion has to reach the member, and the refutation has to come back.
+        let extra = self.extra_wait(now) * 2;
+        if let Some(record) = self.roster.get(name.as_bytes()).filter(|record| now < record.since + extra) {
+            return self.postpone(name, record.since + extra);
+        }
         if let Some(until) = self.suspicions.contact.lost_until {
             return if now < until { self.postpone(name, until) } else { self.declare_all_dead(now) };
         }

@@ -144,7 +144,7 @@ impl Swim {
         }
         let incarnation = report.dead.incarnation;
         self.post_to(&node, Body::PingSuspect { seq, node: name.clone(), incarnation });
-        self.pings.insert(seq, PingFor::Report(name.clone()), Some(now + self.tuning.probe_timeout / TRIES));
+        self.pings.insert(seq, PingFor::Report(name.clone()), Some(now + self.ack_timeout(now) / TRIES));
         self.suspicions.reports.insert(name.clone(), report);
     }
 

@@ -1,5 +1,8 @@
-//! Cold starts of workers that lack CPU time.
+//! Workers that lack CPU time.
 
+use std::time::Duration;
+
+use gossip_core::State;
 use gossip_core::sim::World;
 
 use super::fleet::{Fleet, SECOND};
@@ -30,4 +33,51 @@ fn workers_with_a_tenth_of_a_core_finish_their_cold_start() {
 #[ignore = "make test-release"]
 fn many_workers_with_half_a_core_finish_their_cold_start() {
     for_each_seed(1, |world| start(world, 15, 8, 0.5));
+}
+
+/// Their responses take longer than `tcp_timeout`.
+#[test]
+#[ignore = "make test-release"]
+fn many_workers_with_a_quarter_of_a_core_finish_their_cold_start() {
+    for_each_seed(1, |world| start(world, 15, 8, 0.25));
+}
+
+/// Pauses all workers for a second at a time, which makes them overloaded.
+fn stutter(fleet: &mut Fleet<'_>, times: u32) {
+    for _ in 0..times {
+        fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
+        fleet.run_for(SECOND);
+        fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
+        fleet.run_for(SECOND);
+    }
+}
+
+/// Freezes a worker for good, and calls `step` until all others have declared it dead. Returns how long that took.
+fn time_to_notice_a_frozen_worker(fleet: &mut Fleet<'_>, step: impl Fn(&mut Fleet<'_>)) -> Duration {
+    let (frozen, begun) = (fleet.workers.pop().unwrap().id, fleet.world.now());
+    fleet.world.pause(frozen);
+    let is_listed = |fleet: &Fleet<'_>| {
+        fleet.workers.iter().any(|it| fleet.world.state(it.id, frozen).is_some_and(State::is_live))
+    };
+    while is_listed(fleet) && fleet.world.now().since(begun) < 200 * SECOND {
+        step(fleet);
+    }
+    fleet.world.now().since(begun)
+}
+
+#[test]
+#[ignore = "slow"]
+fn overloaded_workers_still_notice_a_failure_and_are_quick_again_afterwards() {
+    for_each_seed(3, |world| {
+        let mut fleet = Fleet::new(world, 5, 4);
+        fleet.cold_start();
+        stutter(&mut fleet, 5);
+
+        let while_overloaded = time_to_notice_a_frozen_worker(&mut fleet, |fleet| stutter(fleet, 1));
+        fleet.run_for(30 * SECOND);
+        let afterwards = time_to_notice_a_frozen_worker(&mut fleet, |fleet| fleet.run_for(SECOND / 10));
+
+        assert!(while_overloaded < 60 * SECOND, "{while_overloaded:?}");
+        assert!(afterwards < 20 * SECOND, "{afterwards:?}");
+    });
 }

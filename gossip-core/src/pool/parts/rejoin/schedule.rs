@@ -212,7 +212,8 @@ impl Rejoin {
             true => Time::FAR,
             false => Time::ZERO,
         };
-        due.max(family_due).max(self.free_at(addr))
+        let rested = seed.own_attempt + context.swim.extra_wait(context.now());
+        due.max(family_due).max(self.free_at(addr)).max(rested)
     }
 
     /// When the attempts in progress allow another one at `addr`.
