@@ -133,7 +133,8 @@ pub unsafe extern "C-unwind" fn gossip_connect_config(
 ///
 /// `writes_may_be_lost` may be NULL. It becomes 0 if the shared entries of the map outlive this
 /// process: they are saved in the `map_file`, or a member that stays has confirmed that it has
-/// them, or there are none. Otherwise it becomes 1. It is also written after a failure.
+/// them, or there are none. Otherwise it becomes 1. A deletion counts as an entry here.
+/// It is also written after a failure.
 ///
 /// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
 /// to `timeout_ms` for the leave, and then until running handlers and callbacks return.

@@ -175,9 +175,9 @@ pub extern "C-unwind" fn gossip_pool_leave_confirmed(
 }
 
 /// Returns 1 if the map outlives the pool's latest leave, and otherwise 0: a member that stays has
-/// confirmed its shared entries, or they are saved in the `map_file`, or there are none. Unlike
-/// `gossip_pool_leave_confirmed`, it is 0 for the last member of a pool without a file. It is 0 before
-/// a leave, and again after a join. It also works after the shutdown.
+/// confirmed its shared entries, or they are saved in the `map_file`, or there are none. A deletion
+/// counts as an entry here. Unlike `gossip_pool_leave_confirmed`, it is 0 for the last member of a pool
+/// without a file. It is 0 before a leave, and again after a join. It also works after the shutdown.
 ///
 /// Memory: `kept` is written on success. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED.
