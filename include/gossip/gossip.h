@@ -188,7 +188,7 @@
 
 #define GOSSIP_VERSION_MAJOR 0
 #define GOSSIP_VERSION_MINOR 1
-#define GOSSIP_VERSION_PATCH 8
+#define GOSSIP_VERSION_PATCH 9
 
 /* Marks results that must be checked. */
 #if defined(__GNUC__)
@@ -1490,7 +1490,8 @@ gossip_status_t gossip_connect_config(const char *name,
 ///
 /// `writes_may_be_lost` may be NULL. It becomes 0 if the shared entries of the map outlive this
 /// process: they are saved in the `map_file`, or a member that stays has confirmed that it has
-/// them, or there are none. Otherwise it becomes 1. It is also written after a failure.
+/// them, or there are none. Otherwise it becomes 1. A deletion counts as an entry here.
+/// It is also written after a failure.
 ///
 /// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
 /// to `timeout_ms` for the leave, and then until running handlers and callbacks return.
@@ -1790,9 +1791,9 @@ gossip_status_t gossip_pool_leave_confirmed(const gossip_pool_t *pool,
                                             int32_t *confirmed);
 
 /// Returns 1 if the map outlives the pool's latest leave, and otherwise 0: a member that stays has
-/// confirmed its shared entries, or they are saved in the `map_file`, or there are none. Unlike
-/// `gossip_pool_leave_confirmed`, it is 0 for the last member of a pool without a file. It is 0 before
-/// a leave, and again after a join. It also works after the shutdown.
+/// confirmed its shared entries, or they are saved in the `map_file`, or there are none. A deletion
+/// counts as an entry here. Unlike `gossip_pool_leave_confirmed`, it is 0 for the last member of a pool
+/// without a file. It is 0 before a leave, and again after a join. It also works after the shutdown.
 ///
 /// Memory: `kept` is written on success. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED.
