@@ -25,7 +25,7 @@ if has "$ruff"; then
 fi
 
 if has shellcheck; then
-    git ls-files | xargs grep -d skip -lE '^#!.*\b(ba)?sh\b' | xargs shellcheck || failed=1
+    git ls-files -- ':!*.md' | xargs grep -d skip -lE '^#!.*\b(ba)?sh\b' | xargs shellcheck || failed=1
 fi
 
 if has gofmt && has go; then
