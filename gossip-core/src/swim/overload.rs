@@ -64,7 +64,7 @@ impl Swim {
     }
 
     /// How long this node waits for the ack of a ping.
-    pub(super) fn ack_timeout(&self, now: Time) -> Duration {
+    pub(crate) fn ack_timeout(&self, now: Time) -> Duration {
         self.tuning.probe_timeout + self.extra_wait(now)
     }
 

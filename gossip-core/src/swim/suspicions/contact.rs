@@ -142,7 +142,7 @@ impl Swim {
 
     /// A datagram of this pool came from `from`. While no member answers, that one is pinged.
     pub fn heard_datagram(&mut self, now: Time, from: SocketAddr) {
-        let pause = self.tuning.probe_timeout / 4;
+        let pause = self.tuning.probe_timeout / 4 + self.extra_wait(now);
         if self.suspicions.contact.lost_until.is_some() && now.since(self.suspicions.contact.asked) >= pause {
             let seq = self.expect_contact(now);
             self.post(from, false, Body::Ping { seq, node: "".into() });
@@ -154,7 +154,7 @@ impl Swim {
         let terms = self.suspicion_terms();
         // A little less than an unconfirmed suspicion, because the silence began before the probe that has failed.
         let patience = (terms.initial() * 9 / 10).max(terms.min).max(self.tuning.probe_interval * LOST_AFTER);
-        let until = self.suspicions.contact.lose(now, patience);
+        let until = self.suspicions.contact.lose(now, patience + self.extra_wait(now));
         let own = self.name.clone();
         let Some(record) = self.roster.get_mut(name.as_bytes()).filter(|record| record.state == State::Alive)
         else {
@@ -177,10 +177,11 @@ impl Swim {
         if self.is_checking_leave(name) {
             return self.postpone(name, now + self.tuning.probe_timeout);
         }
+        let extra = self.extra_wait(now);
         // The suspicion has to reach the member, and the refutation has to come back.
-        let extra = self.extra_wait(now) * 2;
-        if let Some(record) = self.roster.get(name.as_bytes()).filter(|record| now < record.since + extra) {
-            return self.postpone(name, record.since + extra);
+        let earliest = self.roster.get(name.as_bytes()).map_or(now, |record| record.since + extra * 2);
+        if now < earliest {
+            return self.postpone(name, earliest);
         }
         if let Some(until) = self.suspicions.contact.lost_until {
             return if now < until { self.postpone(name, until) } else { self.declare_all_dead(now) };
@@ -188,15 +189,15 @@ impl Swim {
         if self.suspicions.contact.silent.contains(name) {
             return self.suspect_and_gossip(now, name);
         }
-        let round = self.awareness.scale(self.tuning.probe_interval.max(self.tuning.probe_timeout));
+        let round = self.awareness.scale(self.tuning.probe_interval.max(self.tuning.probe_timeout)) + extra;
         let Contact { answered, asked, .. } = self.suspicions.contact;
         let ago = now.since(asked);
-        let patience = self.tuning.probe_timeout;
+        let patience = self.ack_timeout(now);
         if now.since(answered) <= round * 2 {
             self.suspicion_end(now, name);
         } else if asked > answered && ago >= patience && ago <= round * 2 {
             // The members that were pinged did not answer.
-            let until = self.suspicions.contact.lose(now, self.tuning.probe_interval * LOST_AFTER);
+            let until = self.suspicions.contact.lose(now, self.tuning.probe_interval * LOST_AFTER + extra);
             self.postpone(name, until);
         } else if self.ask_for_contact(now, name.as_bytes()) {
             self.postpone(name, now + patience);

@@ -147,7 +147,7 @@ impl KeptConnection {
 pub(super) fn say(context: &mut Context, id: ExchangeId, to: &NodeName, message: &MapMessage) -> usize {
     let now = context.now();
     let ticket = context.next_ticket();
-    let deadline = now + context.config.tcp_timeout;
+    let deadline = now + context.config.tcp_timeout + context.swim.extra_wait(now);
     let message = message.encode(now, to);
     let len = message.len();
     context.act(Action::Say { id, message, ticket, deadline });

@@ -124,7 +124,8 @@ impl Rejoin {
 
     pub(super) fn attempt(&mut self, context: &mut Context, target: Target) {
         let is_second = self.running.values().any(|(addr, _)| *addr == target.addr);
-        let timeout = if is_second { SILENCE } else { context.config.tcp_timeout.saturating_mul(3) };
+        let usual = if is_second { SILENCE } else { context.config.tcp_timeout.saturating_mul(3) };
+        let timeout = usual.saturating_add(context.swim.extra_wait(context.now()));
         context.stats.rejoins += 1;
         self.attempts.push(JoinAttempt { target, timeout });
     }
@@ -212,8 +213,11 @@ impl Rejoin {
             true => Time::FAR,
             false => Time::ZERO,
         };
-        let rested = seed.own_attempt + context.swim.extra_wait(context.now());
-        due.max(family_due).max(self.free_at(addr)).max(rested)
+        let free_at = self.free_at(addr);
+        let is_first = seed.contact == SeedContact::Untried && free_at == Time::ZERO;
+        let rested =
+            if is_first { Time::ZERO } else { seed.own_attempt + context.swim.extra_wait(context.now()) };
+        due.max(family_due).max(free_at).max(rested)
     }
 
     /// When the attempts in progress allow another one at `addr`.
