@@ -27,6 +27,8 @@ pub(crate) enum Timer {
     Services,
     Publications,
     Tunnels,
+    /// The next count for `min_members` and `min_hosts`, in a pool of hundreds.
+    Minimums,
 }
 
 /// Each timer has one deadline.
