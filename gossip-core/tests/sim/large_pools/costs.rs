@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use gossip_core::Time;
 use gossip_core::sim::World;
 
 use super::fleet::{Cost, Fleet, SECOND};
@@ -31,6 +32,12 @@ impl<'w> Meter<'w> {
         }
         fleet.agree();
         fleet.run_for(20 * SECOND);
+        // In a pool of a thousand, the gossip about the cold start lasts longer.
+        while fleet.workers.iter().any(|worker| fleet.world.machine(worker.id).stats().broadcasts_queued > 0)
+        {
+            assert!(fleet.world.now() < Time::ZERO + 600 * SECOND, "the gossip doesn't end");
+            fleet.run_for(5 * SECOND);
+        }
         let before = fleet.sent();
         fleet.run_for(15 * SECOND);
         Self { idle: fleet.sent().minus(before).times(1.0 / 15.0), fleet }
@@ -132,6 +139,7 @@ fn table() {
             // Periodic push/pulls make the idle traffic a little uneven.
             let (connections, bytes, most) =
                 (f64::max(connections, 0.0), f64::max(bytes, 0.0), fleet.take_most_connections());
+            eprintln!("{shape}: {event} has ended at {:?}", fleet.world.now());
             assert!(
                 most <= CONNECTIONS_MAX || std::env::var_os("GOSSIP_FLEET_TUNED").is_some(),
                 "{event}: {most}"
