@@ -204,6 +204,23 @@ fn a_seed_gossips_a_new_node_that_cannot_greet_the_members() {
     });
 }
 
+#[test]
+fn a_new_node_finds_the_only_running_one_of_many_seeds_at_once() {
+    for_each_seed(10, |world| {
+        world.set_quality(Quality::lan());
+        let seeds = world.spawn(2 * LARGE, &PoolConfig::lan(1));
+        world.set_dns("service", &seeds);
+        seeds[1..].iter().for_each(|&seed| world.crash(seed));
+
+        let new = world.spawn(1, &PoolConfig { seeds: vec!["service".into()], ..PoolConfig::lan(1) })[0];
+
+        world.run_until(100 * MILLISECOND, |world| {
+            world.state(seeds[0], new) == Some(State::Alive)
+                && world.state(new, seeds[0]) == Some(State::Alive)
+        });
+    });
+}
+
 /// Subscribes, and returns the links that the node has opened for that, and the time that it took.
 fn subscribe_and_publish(world: &mut World, subscriber: HostId, publisher: HostId) -> (u64, Duration) {
     world.publish(publisher, "news", b"earlier", SECOND).unwrap();

@@ -29,6 +29,9 @@ const SHARERS: f64 = 3.0;
 /// The most seeds that are tried together, and the most responses that a new node collects.
 pub(super) const SEEDS_AT_ONCE: usize = 16;
 
+/// Once so many seeds of a round have a closed port, a new node doesn't pause before it tries further ones.
+const MOSTLY_CLOSED: usize = SEEDS_AT_ONCE * 3 / 4;
+
 /// The most attempts in progress.
 const RUNNING_MAX: usize = 128;
 
@@ -105,7 +108,22 @@ impl Rejoin {
         }
     }
 
+    /// In a cold start, the few seeds that run may all be in a later round. Repeated attempts keep their pace.
+    pub(super) fn on_closed_port(&mut self, now: Time) {
+        self.closed_in_round = self.closed_in_round.saturating_add(1);
+        let table = &self.seeds.table;
+        let is_untried =
+            |addr: &SocketAddr| table.get(addr).is_some_and(|seed| seed.contact == SeedContact::Untried);
+        if self.closed_in_round == MOSTLY_CLOSED
+            && self.wants_responses()
+            && self.queue.iter().any(is_untried)
+        {
+            self.next_round = now;
+        }
+    }
+
     fn run_round(&mut self, context: &mut Context, urgency: &Urgency) {
+        self.closed_in_round = 0;
         let table = &self.seeds.table;
         self.queue.retain(|addr| {
             table.contains_key(addr) && (urgency.wants_members || context.peer_at(*addr).is_none())
