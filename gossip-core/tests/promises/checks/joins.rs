@@ -53,7 +53,7 @@ pub fn on_start_with_seeds(run: &mut Run, pid: Pid) {
 }
 
 pub fn on_seeds_added(run: &mut Run, pid: Pid) {
-    let addresses = run.seed_addresses();
+    let (seeds, addresses) = (run.seeds(), run.seed_addresses());
     let join = begin(run, pid, &addresses);
     let added = join.begun;
     expect_mutual_listing(run, &join);
@@ -62,6 +62,15 @@ pub fn on_seeds_added(run: &mut Run, pid: Pid) {
         if process.has_stayed_since(added) && !process.was_paused_since(added) {
             let results = run.world.seeds_tried(process.host);
             let is_complete = match results {
+                // lifecycle.md: the result for each seed. If the map is still loading at the timeout, a name stays one seed.
+                [result]
+                    if run.mix.has_map
+                        && result.reached.is_empty()
+                        && result.failed.iter().map(|it| &it.seed).eq(&seeds)
+                        && result.failed.iter().all(|it| it.reason == "timed out") =>
+                {
+                    true
+                }
                 // An attempt that fails doesn't count the node's own address as reached.
                 [result] if result.reached.is_empty() => result.failed.len() + 1 >= addresses.len(),
                 [result] => result.reached.len() + result.failed.len() == addresses.len(),

@@ -9,6 +9,9 @@ use crate::process::Pid;
 use crate::run::{Returned, Run, TIMEOUT};
 use crate::table::Promise;
 
+/// A leaving node offers its map to so many members.
+const OFFERS: usize = 16;
+
 /// The pool at the moment when `leave` was called.
 pub struct Leave {
     pub leaver: Pid,
@@ -19,6 +22,8 @@ pub struct Leave {
     all_respond: bool,
     /// Whether it had declared a member dead in the last three minutes, and some haven't returned.
     has_lost: bool,
+    /// Its last write, if it listed more members than get an offer of its map.
+    spreading_write: Option<Time>,
     /// The broadcasts in its queue.
     queued: usize,
     /// The processes that it had met, even if it had lost them since.
@@ -31,11 +36,13 @@ pub fn begin(run: &Run, leaver: Pid) -> Leave {
     let process = &run.processes[leaver];
     let mut members = run.staying();
     members.retain(|&other| process.is_with(&run.processes[other], run.now()));
+    let last_write = run.writes.all.iter().rfind(|write| write.writer == leaver);
     Leave {
         leaver,
         begun: run.now(),
         all_respond: process.listed.len() == members.len(),
         has_lost: !process.lost.is_empty() && process.last_death >= Some(run.now() - secs(180)),
+        spreading_write: last_write.map(|write| write.at).filter(|_| process.listed.len() > OFFERS),
         queued: run.world.machine(process.host).broadcasts_waiting(),
         known: process.met.iter().copied().collect(),
         held: if run.mix.has_map { run.read_all(leaver) } else { Vec::new() },
@@ -77,6 +84,10 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
     }
     // Rule 17: takes milliseconds on a healthy network
     let mut limit = run.limits.round_trips * 2;
+    // exemptions.md#leaving: with more than 16 other members, it waits until its last write is a second old
+    if let Some(written) = leave.spreading_write {
+        limit += (written + secs(1)).since(leave.begun);
+    }
     // Rule 17: if a member doesn't respond, `leave` retries for about a second
     if !is_healthy {
         limit += run.limits.about_a_second;
