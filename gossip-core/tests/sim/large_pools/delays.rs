@@ -76,7 +76,7 @@ fn watch(fleet: &mut Fleet<'_>, origin: HostId, knows: impl Fn(&World, HostId) -
 #[test]
 #[ignore = "a measurement: make capacity"]
 fn table() {
-    for (hosts, trials, loss) in [(12, 5, 0.0), (12, 40, 0.05), (12, 40, 0.2), (50, 5, 0.2)] {
+    for (hosts, trials, loss) in [(12, 5, 0.0), (12, 40, 0.05), (12, 40, 0.2), (30, 10, 0.2)] {
         let mut world = World::new(1);
         let mut fleet = Fleet::new(&mut world, hosts, 4);
         if std::env::var_os("GOSSIP_FLEET_TUNED").is_some() {
