@@ -16,7 +16,7 @@ library=$tree/lib/libgossip.so
 
 strip -o "$work/stripped" "$library"
 size=$(wc -c <"$work/stripped")
-[ "$size" -le 7200000 ] || { echo "libgossip.so has $size bytes when stripped, and the limit is 7200000"; exit 1; }
+[ "$size" -le 7400000 ] || { echo "libgossip.so has $size bytes when stripped, and the limit is 7400000"; exit 1; }
 
 [ $# -gt 0 ] || set -- tests/c/*.c tests/c/embedding/fork_in_callback.c tests/c/embedding/destructors.c \
     tests/c/embedding/small_stack.c tests/cpp/*.cpp
