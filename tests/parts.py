@@ -8,6 +8,7 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 from rig.paths import ROOT, TARGET
@@ -66,11 +67,38 @@ PORTABLE = {
 NOTES = ("CHANGELOG.md", "CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md")
 # The files that the simulations don't read. A pattern also matches in subfolders.
 BESIDE_THE_CORE = (
-    *NOTES,
     "README.md",
     *(f"{folder}/*" for folder in ("docs", "design", "examples", "include", "cmake", "packaging", "bench/results")),
     *(f"bindings/python/{folder}/*" for folder in ("src", "tests")),
+    *(f"tests/{folder}/*" for folder in ("c", "cpp", "demo", "ffi", "hosts", "traffic")),
 )
+_WITH_WORKERS = ("fresh-campaign", "fresh-shapes", "workers-full")
+_WITH_PAGES = ("newest", "free-threaded", "ctest", "platforms")
+# Files that only these jobs of the release tier read, besides those that copy the checkout. So mending one test doesn't
+# repeat the others. If another job begins to read such a file, add the job here.
+READERS = {
+    "README.md": _WITH_PAGES,
+    "docs/performance.md": _WITH_PAGES,
+    "bench/*.md": ("overload-table",),
+    "bench/overload/*": ("overload-table",),
+    "bench/results/*": ("overload-table",),
+    "bindings/python/tests/*": ("newest", "free-threaded", "killed-*", "fuzzers", "platforms"),
+    "gossip-core/fuzz/*": ("fuzzers",),
+    "gossip-core/tests/links/*": ("links-*", "planted", "platforms"),
+    "gossip-core/tests/promises/*": ("promises-*", "fresh-seeds", "planted", "platforms"),
+    "gossip-core/tests/promises/planted/*": ("planted",),
+    "gossip-core/tests/publications/*": ("publications-*", "fresh-publications", "planted", "platforms"),
+    "gossip-core/tests/sim/*": ("sim-*", "platforms"),
+    "packaging/*": ("free-threaded", "optimise", "ctest", "platforms", "extra"),
+    "tests/compat/*": (*_WITH_WORKERS, "hosts", "traffic-tools", "former", "upgrade"),
+    "tests/install/*": ("ctest", "former", "extra"),
+    # The digest of a job's inputs includes its definition.
+    "tests/parts.py": (),
+    "tests/platforms.py": ("platforms",),
+    "tests/rollout/*": ("former", "upgrade"),
+    "tests/runner/tests/*": (),
+    "tests/workers/*": _WITH_WORKERS,
+}
 
 
 def make(*words: str) -> list[str]:
@@ -257,9 +285,15 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
     """What `make test-release` adds to .ci/run. The packages come last, because mending a bug would make them stale."""
     first = [*_fresh_seeds(), *_cheap(programs)]
     for job in (*first, *(replace(job, alone=True) for job in _expensive(programs))):
-        copies_checkout = job.name in ("ordinary", "dist")
-        ignores = job.ignores or (() if copies_checkout else NOTES)
-        yield replace(job, after=[*ALL_PROGRAMS, *VENV], is_reusable=True, ignores=ignores)
+        yield replace(job, after=[*ALL_PROGRAMS, *VENV], is_reusable=True, ignores=_not_read_by(job))
+
+
+def _not_read_by(job: Job) -> Sequence[str]:
+    if job.name in ("ordinary", "dist"):
+        # They copy the checkout.
+        return ()
+    of_others = [files for files, jobs in READERS.items() if not any(fnmatchcase(job.name, name) for name in jobs)]
+    return (*NOTES, *job.ignores, *of_others)
 
 
 def _fresh_seeds() -> Iterator[Job]:

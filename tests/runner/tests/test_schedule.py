@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 import parts
@@ -82,6 +83,42 @@ def test_a_release_begins_with_the_fresh_seeds_and_ends_with_the_packages() -> N
     found = rounds([*parts.builds(is_quick=False), *parts.release(PROGRAMS)])
     assert {"fresh-seeds", "advisories"} <= set(found[found.index(["all-test-programs"]) + 1])
     assert found[-1] == ["dist"]
+
+
+def repeated_after_an_edit_of(file: str) -> set[str]:
+    simulations = [Program(name, Path("true"), ROOT / "gossip-core") for name in parts.CI_SEEDS]
+    jobs = parts.release([PROGRAMS[0], *simulations])
+    return {job.name for job in jobs if not any(fnmatchcase(file, pattern) for pattern in job.ignores)}
+
+
+def test_an_edit_of_the_library_repeats_every_job_of_a_release() -> None:
+    # A file that no table names counts for every job.
+    everything = repeated_after_an_edit_of("unknown")
+    assert {"fresh-seeds", "sim-all-seeds", "planted", "miri", "dist"} <= everything
+    for file in ("gossip-core/src/lib.rs", "gossip-os/src/lib.rs", "gossip-ffi/src/lib.rs", "Cargo.lock", "Makefile"):
+        assert repeated_after_an_edit_of(file) == everything
+
+
+@pytest.mark.parametrize(
+    ("file", "readers"),
+    [
+        ("CHANGELOG.md", set()),
+        ("tests/platforms.py", {"platforms"}),
+        ("tests/workers/lab.py", {"fresh-campaign", "fresh-shapes", "workers-full"}),
+        ("gossip-core/tests/promises/table.rs", {"promises-all-seeds", "fresh-seeds", "planted", "platforms"}),
+        ("gossip-core/tests/promises/planted/run.py", {"planted"}),
+    ],
+)
+def test_an_edit_of_a_test_repeats_only_the_jobs_that_read_it(file: str, readers: set[str]) -> None:
+    assert repeated_after_an_edit_of(file) == readers | {"ordinary", "dist"}
+
+
+def test_the_table_of_readers_names_only_files_and_jobs_that_exist() -> None:
+    jobs = repeated_after_an_edit_of("unknown")
+    for files, readers in parts.READERS.items():
+        assert any(ROOT.glob(files)), files
+        for reader in readers:
+            assert any(fnmatchcase(job, reader) for job in jobs), reader
 
 
 def test_only_the_release_tier_reuses_results() -> None:
