@@ -173,8 +173,20 @@ impl Swim {
             // That node has not received the refutation.
             self.post(from, false, Body::Alive);
         }
+        if self.is_leave_outranked_by(suspect) {
+            self.extend_leave(suspect.incarnation);
+        }
         self.confirm_if_unlisted(now, from, suspect);
         self.handle_suspect(now, suspect);
+    }
+
+    /// Whether this node has left, and the suspect is an earlier process with a higher incarnation.
+    fn is_leave_outranked_by(&mut self, suspect: &Suspect<'_>) -> bool {
+        self.has_announced_leave()
+            && self.tuning.guards.verify_reports
+            && *suspect.node == *self.name.as_bytes()
+            && suspect.incarnation > self.incarnation()
+            && self.is_possible_report(&suspect.node, suspect.incarnation, &suspect.from)
     }
 
     /// One record of another node's state (Go: `mergeState`), perhaps of a second node of a known name. A dead
@@ -201,6 +213,10 @@ impl Swim {
             Some(State::Left) => self.handle_gone(now, None, &Dead { incarnation, from: node.clone(), node }),
             Some(State::Suspect | State::Dead) if self.is_name_at_other_address(record) => {
                 debug!(member = %String::from_utf8_lossy(&node), "suspicion of a second node of that name ignored");
+            }
+            // A suspect is still listed, so this node's leave must cover its incarnation too.
+            Some(State::Suspect) if self.has_announced_leave() && *node == *self.name.as_bytes() => {
+                self.handle_alive(now, alive_from(record));
             }
             // A suspect is still a member, so this node lists it if it responds.
             Some(State::Suspect) if self.has_to_answer(now, &alive_from(record)) => {}

@@ -163,3 +163,61 @@ fn an_unnoticed_successor_leaves_without_udp() {
         assert_eq!(events(world, observer, subject), (vec![News::Left(State::Left)], 0, 0));
     });
 }
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Network {
+    WithUdp,
+    WithTunnels,
+    OnlyTcp,
+}
+
+/// The members ignore the leave at first, because they list the predecessor with a higher incarnation. The successor
+/// keeps running, and its acks would keep that record alive.
+fn a_successor_leaves_while_it_is_cut_off(network: Network) {
+    for (size, is_suspected) in [(2, false), (2, true), (5, false), (5, true)] {
+        for_each_seed(5, |world| {
+            let nodes = world.spawn(size, &PoolConfig::lan(1));
+            let (observer, subject) = (nodes[0], nodes[1]);
+            for &node in &nodes {
+                world.set_tunnels(node, network != Network::OnlyTcp);
+                world.restart(node);
+            }
+            world.acquaint(&nodes);
+            for meta in ["a", "b", "c"] {
+                world.update(subject, meta);
+                world.run_for(3 * SECOND);
+            }
+            let _firewall = (network != Network::WithUdp).then(|| world.block_datagrams(&nodes));
+            world.run_for(10 * SECOND);
+
+            let outage = world.isolate(subject);
+            world.restart(subject);
+            world.leave(subject);
+            world.run_for(SECOND / 10);
+            if is_suspected {
+                world.run_until(10 * SECOND, |world| world.state(observer, subject) == Some(State::Suspect));
+            }
+            drop(outage);
+
+            let is_listed = |world: &World, node| world.state(node, subject).is_some_and(State::is_live);
+            world.run_until(60 * SECOND, |world| {
+                nodes.iter().all(|&node| node == subject || !is_listed(world, node))
+            });
+        });
+    }
+}
+
+#[test]
+fn a_successor_that_left_during_an_outage_is_removed() {
+    a_successor_leaves_while_it_is_cut_off(Network::WithUdp);
+}
+
+#[test]
+fn a_successor_that_left_during_an_outage_is_removed_through_tunnels() {
+    a_successor_leaves_while_it_is_cut_off(Network::WithTunnels);
+}
+
+#[test]
+fn a_successor_that_left_during_an_outage_is_removed_without_udp_or_tunnels() {
+    a_successor_leaves_while_it_is_cut_off(Network::OnlyTcp);
+}
