@@ -43,6 +43,7 @@ impl Swim {
         if is_leave {
             self.withdraw_claim(now, dead);
             self.pending_left(now, dead);
+            self.question_outdated_leave(from, dead);
         } else if *dead.node == *self.name.as_bytes() {
             self.handle_own_death(now, dead.incarnation);
         }
@@ -163,9 +164,12 @@ impl Swim {
 
     /// A datagram of `from` says that a node is suspected.
     pub fn on_suspect_from(&mut self, now: Time, from: SocketAddr, suspect: &Suspect<'_>) {
+        let is_own = self.name.as_bytes() == &*suspect.node;
+        if is_own && self.has_announced_leave() {
+            return self.on_suspect_after_leave(suspect);
+        }
         let is_refuted = self.tuning.guards.verify_reports
-            && self.name.as_bytes() == &*suspect.node
-            && !self.has_announced_leave()
+            && is_own
             && suspect.incarnation < self.local().map_or(0, |record| record.incarnation);
         let is_announcement =
             |packet: &OutgoingPacket| packet.to == from && matches!(packet.body, Body::Alive);
@@ -173,20 +177,38 @@ impl Swim {
             // That node has not received the refutation.
             self.post(from, false, Body::Alive);
         }
-        if self.is_leave_outranked_by(suspect) {
-            self.extend_leave(suspect.incarnation);
-        }
         self.confirm_if_unlisted(now, from, suspect);
         self.handle_suspect(now, suspect);
     }
 
-    /// Whether this node has left, and the suspect is an earlier process with a higher incarnation.
-    fn is_leave_outranked_by(&mut self, suspect: &Suspect<'_>) -> bool {
-        self.has_announced_leave()
+    /// A node that has left doesn't refute. But a suspicion with a higher incarnation shows that a member ignores the leave.
+    fn on_suspect_after_leave(&mut self, suspect: &Suspect<'_>) {
+        if self.is_possible_report(&suspect.node, suspect.incarnation, &suspect.from)
             && self.tuning.guards.verify_reports
-            && *suspect.node == *self.name.as_bytes()
             && suspect.incarnation > self.incarnation()
-            && self.is_possible_report(&suspect.node, suspect.incarnation, &suspect.from)
+        {
+            self.extend_leave(suspect.incarnation);
+        }
+    }
+
+    /// A leave from a member's own address with a lower incarnation is either late, or that of a successor, whose acks
+    /// would keep the record alive. The suspicion makes a running member refute, and the successor extend its leave.
+    fn question_outdated_leave(&mut self, from: Option<SocketAddr>, leave: &Dead<'_>) {
+        let Some(record) = self.roster.get(&leave.node).filter(|record| record.state.is_live()) else {
+            return;
+        };
+        let (node, incarnation) = (record.node.clone(), record.incarnation);
+        let addr = node.addr.socket_addr();
+        let is_suspicion =
+            |packet: &OutgoingPacket| packet.to == addr && matches!(packet.body, Body::Suspect { .. });
+        if self.tuning.guards.verify_reports
+            && leave.incarnation < incarnation
+            && from == Some(addr)
+            && node.name != self.name
+            && !self.is_posted(is_suspicion)
+        {
+            self.post_to(&node, Body::Suspect { node: node.name.clone(), incarnation });
+        }
     }
 
     /// One record of another node's state (Go: `mergeState`), perhaps of a second node of a known name. A dead

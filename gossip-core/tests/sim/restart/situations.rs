@@ -1,5 +1,7 @@
 //! The events that `MEMBERSHIP.md` predicts for restarted, moved and paused members.
 
+use std::time::Duration;
+
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
@@ -164,6 +166,13 @@ fn an_unnoticed_successor_leaves_without_udp() {
     });
 }
 
+fn raise_incarnation(world: &mut World, host: HostId) {
+    for meta in ["a", "b", "c"] {
+        world.update(host, meta);
+        world.run_for(3 * SECOND);
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Network {
     WithUdp,
@@ -183,10 +192,7 @@ fn a_successor_leaves_while_it_is_cut_off(network: Network) {
                 world.restart(node);
             }
             world.acquaint(&nodes);
-            for meta in ["a", "b", "c"] {
-                world.update(subject, meta);
-                world.run_for(3 * SECOND);
-            }
+            raise_incarnation(world, subject);
             let _firewall = (network != Network::WithUdp).then(|| world.block_datagrams(&nodes));
             world.run_for(10 * SECOND);
 
@@ -205,6 +211,23 @@ fn a_successor_leaves_while_it_is_cut_off(network: Network) {
             });
         });
     }
+}
+
+/// The successor knows the member, so its acks have no boot id that would cause a push/pull.
+#[test]
+fn a_successor_that_left_unheard_is_removed_without_periodic_push_pulls() {
+    for_each_seed(5, |world| {
+        let config = PoolConfig { push_pull_interval: Duration::ZERO, ..PoolConfig::lan(1) };
+        let nodes = cluster(world, 2, &config);
+        let (observer, subject) = (nodes[0], nodes[1]);
+        raise_incarnation(world, subject);
+
+        world.restart(subject);
+        world.acquaint(&nodes);
+        world.leave(subject);
+
+        world.run_until(2 * SECOND, |world| world.state(observer, subject) == Some(State::Left));
+    });
 }
 
 #[test]
