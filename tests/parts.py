@@ -64,7 +64,7 @@ PORTABLE = {
 }
 
 # The pages that a maintainer edits while the release tier runs. Only the jobs that copy the checkout read them.
-NOTES = ("CHANGELOG.md", "CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md")
+NOTES = ("CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md")
 # The files that the simulations don't read. A pattern also matches in subfolders.
 BESIDE_THE_CORE = (
     "README.md",
@@ -77,6 +77,7 @@ _WITH_PAGES = ("newest", "free-threaded", "ctest", "platforms")
 # Files that only these jobs of the release tier read, besides those that copy the checkout. So mending one test doesn't
 # repeat the others. If another job begins to read such a file, add the job here.
 READERS = {
+    "CHANGELOG.md": ("ctest",),
     "README.md": _WITH_PAGES,
     "docs/performance.md": _WITH_PAGES,
     "bench/*.md": ("overload-table",),

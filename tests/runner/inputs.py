@@ -69,7 +69,8 @@ class Inputs:
         if not self._files:
             return ""
         files = [entry for entry in self._digests.items() if _is_input(entry[0], job)]
-        definition = (list(map(str, job.command)), str(job.folder), sorted(job.environment.items()), job.has_pauses)
+        command = (list(map(str, job.command)), str(job.folder), sorted(job.environment.items()))
+        definition = (*command, job.has_pauses, job.may_skip)
         return hashlib.sha256(ascii((files, definition, self._machine)).encode()).hexdigest()[:20]
 
     def changed(self, job: Job) -> list[str]:

@@ -102,7 +102,7 @@ def test_an_edit_of_the_library_repeats_every_job_of_a_release() -> None:
 @pytest.mark.parametrize(
     ("file", "readers"),
     [
-        ("CHANGELOG.md", set()),
+        ("design/RELIABILITY.md", set()),
         ("tests/platforms.py", {"platforms"}),
         ("tests/workers/lab.py", {"fresh-campaign", "fresh-shapes", "workers-full"}),
         ("gossip-core/tests/promises/table.rs", {"promises-all-seeds", "fresh-seeds", "planted", "platforms"}),
