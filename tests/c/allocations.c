@@ -4,6 +4,7 @@
 #include "queue.h"
 
 #include <arpa/inet.h>
+#include <sched.h>
 #include <sys/socket.h>
 
 enum { ID = 0x0101, CONNECTIONS = 50 };
@@ -153,6 +154,21 @@ static void a_publication_allocates_nothing_of_its_own(const gossip_pool_t *pool
     gossip_queue_free(queue);
 }
 
+/* The node takes the buffer of publications whenever it gets a CPU, and the next publication allocates a new one. So the
+ * node must not run between any two publications. Its threads inherit both settings, and with SCHED_BATCH a thread that
+ * wakes up doesn't preempt the running one (sched(7)). */
+static void let_threads_take_turns(void)
+{
+    const struct sched_param priority = {0};
+    cpu_set_t one;
+
+    CPU_ZERO(&one);
+    CPU_SET((size_t)sched_getcpu(), &one);
+    CHECK(sched_setaffinity(0, sizeof one, &one) == 0);
+    if (sched_getscheduler(0) == SCHED_OTHER)
+        CHECK(sched_setscheduler(0, SCHED_BATCH, &priority) == 0);
+}
+
 int main(void)
 {
     gossip_listener_t *listener;
@@ -160,6 +176,7 @@ int main(void)
     gossip_t *node;
     gossip_pool_t *pool;
 
+    let_threads_take_turns();
     start_watchdog();
     /* The counter counts. */
     free(malloc(1));

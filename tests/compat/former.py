@@ -32,6 +32,8 @@ FLAGS = {
     "microhttpd.c": ["-lmicrohttpd"],
     "plain.cpp": ["-fno-exceptions", "-fno-rtti"],
 }
+# allocations.c fails if the node's thread runs between too many of its publications. Today's copy prevents that itself.
+WITHOUT_PREEMPTION = ("allocations.c",)
 ADVICE = "A test that fails here shows a broken program. CONTRIBUTING.md, 'Compatibility', says what to do."
 
 
@@ -79,6 +81,13 @@ def run_python(tree: Path, excepted: list[str], options: argparse.Namespace) -> 
     return subprocess.call(command, cwd=tree / PACKAGE, env={**os.environ, "CARGO_TARGET_DIR": str(TARGET)})
 
 
+def prefix(source: Path) -> list[str]:
+    """The command that gives a released test the order of events which it assumes."""
+    if source.name not in WITHOUT_PREEMPTION:
+        return []
+    return ["chrt", "--batch", "0", "taskset", "--cpu-list", str(min(os.sched_getaffinity(0)))]
+
+
 def passes(source: Path, include: Path, library: list[str], *, is_test: bool) -> bool:
     """Compiles a program with the headers in `include`, and runs it if it is a test."""
     program = source.with_suffix("")
@@ -95,7 +104,7 @@ def passes(source: Path, include: Path, library: list[str], *, is_test: bool) ->
         commands.append(["cc", "-shared", "-fPIC", source.with_name("plugin.c"), "-o", *arguments])
     commands.append([*compiler, "-I", include, source, "-o", program, *library, "-ldl", *FLAGS.get(source.name, [])])
     if is_test:
-        commands.append([program, *arguments])
+        commands.append([*prefix(source), program, *arguments])
     for command in commands:
         ended = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=600, check=False)
         if ended.returncode:
