@@ -79,6 +79,7 @@ _WITH_PAGES = ("newest", "free-threaded", "ctest", "platforms")
 READERS = {
     "CHANGELOG.md": ("ctest",),
     "README.md": _WITH_PAGES,
+    "docs/limits.md": _WITH_PAGES,
     "docs/performance.md": _WITH_PAGES,
     "bench/*.md": ("overload-table",),
     "bench/overload/*": ("overload-table",),
