@@ -3,7 +3,7 @@
 Each patch in this folder replaces one line. The line is found by its text, so a patch survives other changes to its file.
 The copy is built once, with both versions of each line, and `GOSSIP_PLANTED` switches one bug on.
 The campaigns in `tests/links` and `tests/publications` must find the bugs whose names begin like theirs, and that in
-`tests/promises` the others.
+`tests/promises` the others. If few deployments can show a bug, a line such as `Seeds: 2000` in its patch gives it more seeds.
 """
 
 from __future__ import annotations
@@ -41,6 +41,7 @@ fn is_planted(name: &str) -> bool {
 
 # Fewer could be luck, which any change to the random numbers would remove.
 CATCHES = 3
+USUAL_SEEDS = 400
 
 
 @dataclass
@@ -50,12 +51,14 @@ class Bug:
     path: str
     old: str
     new: str
+    seeds: int
 
     @classmethod
     def read(cls, patch: Path) -> Bug:
         lines = patch.read_text().splitlines()
         path = next(line for line in lines if line.startswith("+++ b/")).removeprefix("+++ b/")
-        return cls(patch.stem, lines[0], path, old=lines[-2][1:], new=lines[-1][1:])
+        seeds = next((int(line.removeprefix("Seeds: ")) for line in lines if line.startswith("Seeds: ")), USUAL_SEEDS)
+        return cls(patch.stem, lines[0], path, old=lines[-2][1:], new=lines[-1][1:], seeds=seeds)
 
     @property
     def program(self) -> str:
@@ -196,7 +199,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", help="parts of the names of patches; by default all")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
-    parser.add_argument("--seeds", type=int, default=400, help="the most seeds for each bug")
+    parser.add_argument("--seeds", type=int, help=f"the most seeds for each bug; usually {USUAL_SEEDS}")
     arguments = parser.parse_args()
     all_bugs = [Bug.read(patch) for patch in sorted(HERE.glob("*.patch"))]
     bugs = [bug for bug in all_bugs if not arguments.names or any(name in bug.name for name in arguments.names)]
@@ -208,7 +211,7 @@ def main() -> None:
     print("| bug | seeds that catch it | broken promises |\n| --- | --- | --- |", flush=True)
     survivors = []
     for bug in bugs:
-        seeds, promises = catch(bug, range(arguments.first, arguments.first + arguments.seeds))
+        seeds, promises = catch(bug, range(arguments.first, arguments.first + (arguments.seeds or bug.seeds)))
         if len(seeds) < CATCHES:
             survivors.append(bug.name)
         print(f"| {bug.title} | {', '.join(map(str, seeds))} | {', '.join(promises)} |", flush=True)
