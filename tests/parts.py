@@ -73,12 +73,12 @@ BESIDE_THE_CORE = (
     *(f"tests/{folder}/*" for folder in ("c", "cpp", "demo", "ffi", "hosts", "traffic")),
 )
 _WITH_WORKERS = ("fresh-campaign", "fresh-shapes", "workers-full")
-_WITH_PAGES = ("newest", "free-threaded", "ctest", "platforms")
+_WITH_PAGES = ("newest", "free-threaded", "ctest")
 # Files that only these jobs of the release tier read, besides those that copy the checkout. So mending one test doesn't
 # repeat the others. If another job begins to read such a file, add the job here.
 READERS = {
     "CHANGELOG.md": ("ctest",),
-    "README.md": _WITH_PAGES,
+    "README.md": (*_WITH_PAGES, "platforms"),
     "docs/limits.md": _WITH_PAGES,
     "docs/performance.md": _WITH_PAGES,
     "bench/*.md": ("overload-table",),
