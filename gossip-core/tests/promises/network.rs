@@ -161,6 +161,13 @@ impl Network {
         self.periods.iter().any(|period| period.end >= since && period.scope.touches(hosts))
     }
 
+    /// Whether TCP has had to repeat a packet between these two hosts since `since`.
+    pub fn has_lost_on_stream(&self, hosts: &[HostId], since: Time) -> bool {
+        self.losses.lock().unwrap().iter().any(|(at, ends, carrier)| {
+            *at >= since && *carrier == Carrier::Stream && ends.iter().all(|end| hosts.contains(end))
+        })
+    }
+
     /// How long the packets that the hosts have really lost since `since` can delay them. TCP repeats a lost attempt to
     /// connect after 1, 3 and 7 s (RFC 6298). Its packets count only between two of the hosts, unless there is just one.
     /// Datagrams may travel through other members. They count once, however many are lost.
