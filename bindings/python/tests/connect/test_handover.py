@@ -33,7 +33,7 @@ def use_all_files():
             files.append(os.dup(2))
 
 logging.basicConfig()
-config, settings = gossip.connect_config("shop", bind_addr=sys.argv[2:], bind_port=18946)
+config, settings = gossip.connect_config("shop", bind_addr=sys.argv[3:], bind_port=18946, **json.loads(sys.argv[2]))
 node, files = gossip.Gossip(config), []
 pool = node.register_pool(settings)
 listener = sys.argv[1] == "server" and node.listen_tcp()
@@ -80,8 +80,8 @@ def start(tmp_path: Path) -> Iterator[Start]:
     environment = {name: value for name, value in os.environ.items() if not name.startswith("GOSSIP_")}
     environment["PYTHONPATH"] = str(PACKAGE / "src")
 
-    def start(role: str, *hosts: str, under: tuple[str, ...] = ()) -> Worker:
-        command = [*under, sys.executable, "-c", WORKER, role, *hosts]
+    def start(role: str, *hosts: str, under: tuple[str, ...] = (), **settings: object) -> Worker:
+        command = [*under, sys.executable, "-c", WORKER, role, json.dumps(settings), *hosts]
         with (log := tmp_path / os.urandom(4).hex()).open("w") as errors:
             process = subprocess.Popen(
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True, env=environment
@@ -126,8 +126,9 @@ def test_a_server_that_cannot_bind_an_address_only_waits_until_it_can(start: Sta
 
 @pytest.mark.parametrize("free", [0, 1])
 def test_a_server_that_lacks_file_descriptors_only_waits_until_it_has_them(start: Start, free: int) -> None:
-    holder = start("server", host := new_host())
-    server = start("server", host)
+    # A watch that opens late would keep the only free file descriptor, and the server needs that one to wait at a door.
+    holder = start("server", host := new_host(), crash_detection=False)
+    server = start("server", host, crash_detection=False)
     eventually(lambda: tickets(host, "ask") == 1)
     server(f"use_all_files(), [os.close(files.pop()) for _ in range({free})]")
 
