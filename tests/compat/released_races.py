@@ -6,6 +6,7 @@ import os
 import signal
 import sys
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,11 +15,15 @@ if TYPE_CHECKING:
     import pytest
 
 DEADLINE = 60.0
-# Stopped, stopped under a tracer, and ended (proc_pid_stat(5)).
-AT_REST = frozenset("TtZX")
+# The states of proc_pid_stat(5). A thread is also at rest if a signal or a tracer has stopped it.
+ENDED = frozenset("ZX")
+AT_REST = ENDED | frozenset("Tt")
 # In these tests, one thread sends SIGTERM while the main thread begins an endless wait. If it preempts the main thread
 # just after that has released the interpreter's lock, Python never runs the signal's handler.
 WITHOUT_PREEMPTION = ("test_after_sigterm_a_handler_can_rely_on_a_background_loop",)
+# These tests send a request as soon as a worker has left the pool. Its process may still accept the request, and end
+# before it has sent the whole response.
+WITH_RELOADS = ("test_a_reloader_has_no_node_in_its_parent",)
 
 _kill = os.kill
 
@@ -30,11 +35,31 @@ def kill(pid: int, number: int, /) -> None:
     """
     _kill(pid, number)
     if number == signal.SIGSTOP and pid != os.getpid():
-        deadline = time.monotonic() + DEADLINE
-        while not states(pid) <= AT_REST:
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"process {pid} has not stopped within {DEADLINE:.0f} s")
-            time.sleep(0.001)
+        wait_for_threads(pid, AT_REST, "stopped")
+
+
+def awaiting_ends(workers: Callable[[], set[int]]) -> Callable[[], set[int]]:
+    """Wraps a function that lists process ids. When an id is missing from the list, it waits until that process has ended."""
+    seen: set[int] = set()
+
+    def list_and_wait() -> set[int]:
+        listed = workers()
+        for pid in seen - listed:
+            wait_for_threads(pid, ENDED, "ended")
+        seen.clear()
+        seen.update(listed)
+        return listed
+
+    return list_and_wait
+
+
+def wait_for_threads(pid: int, wanted: frozenset[str], verb: str) -> None:
+    """Waits until each thread of a process is in one of these states."""
+    deadline = time.monotonic() + DEADLINE
+    while not states(pid) <= wanted:
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"process {pid} has not {verb} within {DEADLINE:.0f} s")
+        time.sleep(0.001)
 
 
 def states(pid: int) -> set[str]:
@@ -56,3 +81,10 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if sys.platform == "linux" and os.sched_getscheduler(0) in (os.SCHED_OTHER, os.SCHED_BATCH):
         policy = os.SCHED_BATCH if item.name.startswith(WITHOUT_PREEMPTION) else os.SCHED_OTHER
         os.sched_setscheduler(0, policy, os.sched_param(0))
+
+
+def pytest_runtest_call(item: pytest.Function) -> None:
+    if item.name.startswith(WITH_RELOADS):
+        module, workers = item.module, item.module.workers
+        module.workers = awaiting_ends(workers)
+        item.addfinalizer(lambda: setattr(module, "workers", workers))

@@ -116,6 +116,15 @@ class Stopping(unittest.TestCase):
             finally:
                 process.kill()
 
+    def test_the_end_of_a_worker_that_has_left_is_awaited(self) -> None:
+        with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
+            lists = iter([{process.pid}, set[int]()])
+            workers = released_races.awaiting_ends(lambda: next(lists))
+            self.assertEqual(workers(), {process.pid})
+            threading.Timer(0.05, process.kill).start()
+            self.assertEqual(workers(), set())
+            self.assertEqual(released_races.states(process.pid), {"Z"})
+
 
 class Comparing(unittest.TestCase):
     SOURCE = """namespace gossip { inline namespace v1 {

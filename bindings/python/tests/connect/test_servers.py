@@ -99,6 +99,14 @@ def workers() -> set[int]:
     return {int(member.name.split("-")[-2]) for member in pool} - {os.getpid()}
 
 
+def has_ended(pid: int) -> bool:
+    try:
+        os.kill(pid, 0)
+    except ProcessLookupError:
+        return True
+    return False
+
+
 def serving() -> set[int]:
     return {int(member.name.split("-")[-2]) for member in pool.servers("pid")}
 
@@ -152,6 +160,8 @@ def test_a_reloader_has_no_node_in_its_parent(host: Host, name: str) -> None:
         return old not in workers()
 
     eventually(has_reloaded)
+    # The old process still accepts clients after it has left the pool, and its end would cut the response short.
+    eventually(lambda: has_ended(old))
     assert request(port) == b"4" and pool.stats().members_left == 1
     server.end(signal.SIGINT)
     eventually(lambda: not workers())
