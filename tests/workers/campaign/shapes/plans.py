@@ -52,5 +52,6 @@ WRITTEN = [
     Shape("single-replica", "headless", 1, 1, "update 0; scale_up 0; wait 3; scale_to_one 0", "", record_delay=2),
     Shape("plain-seed", "plain", 3, 1, "", "crash 2"),
     Shape("command-on-a-dead-host", "addresses", 2, 1, "", "crash 1"),
+    Shape("command-on-the-only-seed-host", "first", 2, 1, "", "crash 0"),
     Shape("rotation-beside-a-cut", "addresses", 3, 1, "", "cut_off 2"),
 ]

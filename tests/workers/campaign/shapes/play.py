@@ -28,6 +28,8 @@ ATTEMPTS_EVERY = 32
 RISING_PERIODS = 4
 # Different hosts that are missing one after the other would add up to an alert. So the gauges must settle this often.
 BUSY_FOR = 20
+# The exit status of a command that finds no worker.
+UNREACHABLE = 3
 
 # The gauge on which each alert depends, and its healthy value.
 GAUGES = [
@@ -97,9 +99,7 @@ class Play:
         alerts = set(self._alerts_of(fault, victim, others))
         if fault in ("stop", "crash") and others and service.is_seed(victim):
             self._settle(alerts, may_be_unready=True)
-            _, text = service.run_command(victim, "members")
-            if f"no worker runs on the seed host {victim.address}" not in text:
-                self._timeline.fault("a command doesn't say that its host has no workers", text)
+            self._check_command_on_empty_host(victim, others)
         self._watch(alerts)
         # Whether a plain seed that is left alone counts as ready depends on whether it has ever joined a member.
         ignored = ["GossipNotReady"] if is_plain else []
@@ -108,6 +108,16 @@ class Play:
         self._execute(f"repair {number}")
         self._watch(set())
         self._prometheus.expect_firing("an alert outlasts its fault", [])
+
+    def _check_command_on_empty_host(self, victim: Host, others: list[Host]) -> None:
+        status, text = self._service.run_command(victim, "members")
+        names_host = f"no worker runs on the seed host {victim.address}" in text
+        finds_nobody = status == UNREACHABLE and "no process of 'shop' was found" in text
+        # lifecycle.md: while all listed hosts are down, a host that starts can't find the others. The command then
+        # meets them only if they happen to try their seed while it runs.
+        can_find_others = any(map(self._service.is_seed, others))
+        if not names_host and (can_find_others or not finds_nobody):
+            self._timeline.fault("a command doesn't say that its host has no workers", text)
 
     def _alerts_of(self, fault: str, victim: Host, others: list[Host]) -> Iterator[Alert]:
         def of_side(side: list[Host], gone: list[Host]) -> Iterator[Alert]:
