@@ -10,8 +10,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::Asks;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Asks;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::wire::encode::encode;
 use gossip_core::wire::layers::Wire;

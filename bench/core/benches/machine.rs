@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::{Action, Asks};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Action, Asks};
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::wire::encode::encode;
 use gossip_core::wire::layers::Wire;

@@ -7,9 +7,9 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::wire::encode::encode;
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::message::{Ack, Message};
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 use gossip_core::wire::stream::{FrameReader, frame};
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
 use gossip_core::wire::keyring::{Key, Keyring};

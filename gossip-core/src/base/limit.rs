@@ -58,24 +58,18 @@ impl Quota {
 /// out, and `hint` tells the operator what to do. Nothing is counted while warnings are disabled, so that the first
 /// one after that is logged.
 macro_rules! warn_limited {
-    (target: $target:expr, $limiter:expr, $now:expr, $message:literal, $($rest:tt)+) => {
-        $crate::base::limit::warn_limited!(target: $target, $limiter, $now, reason: $message, $message, $($rest)+)
+    ($limiter:expr, $now:expr, $message:literal, $($rest:tt)+) => {
+        $crate::base::limit::warn_limited!($limiter, $now, reason: $message, $message, $($rest)+)
     };
-    (
-        target: $target:expr, $limiter:expr, $now:expr, reason: $reason:expr, $message:literal,
-        hint: $hint:expr $(, $($fields:tt)+)?
-    ) => {
+    ($limiter:expr, $now:expr, reason: $reason:expr, $message:literal, hint: $hint:expr $(, $($fields:tt)+)?) => {
         // `enabled!` ignores a `log` logger that `tracing` itself feeds.
-        if tracing::enabled!(target: $target, tracing::Level::WARN) || tracing::if_log_enabled! { tracing::Level::WARN, { true } else { false } } {
+        if tracing::enabled!(tracing::Level::WARN) || tracing::if_log_enabled! { tracing::Level::WARN, { true } else { false } } {
             // If the limiter is locked, this statement releases the lock.
             let passed = $limiter.pass($now, $reason);
             if let Some(suppressed) = passed {
-                tracing::warn!(target: $target, $($($fields)+,)? suppressed, hint = $hint, $message);
+                tracing::warn!($($($fields)+,)? suppressed, hint = $hint, $message);
             }
         }
-    };
-    ($limiter:expr, $($rest:tt)+) => {
-        $crate::base::limit::warn_limited!(target: module_path!(), $limiter, $($rest)+)
     };
 }
 pub(crate) use warn_limited;

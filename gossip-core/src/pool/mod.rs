@@ -26,7 +26,3 @@ pub mod machine;
 mod parts;
 #[cfg_attr(doc, doc(hidden))]
 pub mod samples;
-
-// Released programs use these paths.
-pub use api::{action, config, diagnosis, error, joined, metric_label, migration, settings as keys, stats};
-pub use exchange::own_state;

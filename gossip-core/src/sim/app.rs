@@ -147,8 +147,6 @@ pub enum Connectivity {
     },
 }
 
-pub use Connectivity as Company;
-
 /// The events that a host has received since its last start, in order.
 #[derive(Debug, Default)]
 pub struct App {
@@ -277,5 +275,3 @@ pub struct Readable {
     /// The subscription.
     pub subscription: SubscriptionId,
 }
-
-pub use MemberEvent as Event;

@@ -17,7 +17,7 @@ use crate::pool::api::check::CheckedPool;
 use crate::pool::api::error::CommandError;
 use crate::pool::machine::Machine;
 use crate::sim::app::Script;
-pub use crate::sim::app::{GuestEvent, GuestEvent as Heard, Readable};
+pub use crate::sim::app::{GuestEvent, Readable};
 use crate::sim::network::event_queue::{HostInput, HostReply};
 use crate::sim::network::ports::HostId;
 pub use crate::sim::report::Failure;

@@ -4,7 +4,7 @@
 //!
 //! ```
 //! use std::time::Duration;
-//! use gossip_core::pool::config::PoolConfig;
+//! use gossip_core::pool::api::config::PoolConfig;
 //! use gossip_core::sim::seed::for_each_seed;
 //! use gossip_core::swim::node::State;
 //!

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::sim::network::fabric::Traffic;
+use crate::sim::network::fabric::HostTraffic;
 use crate::sim::network::ports::HostId;
 
 /// The statistics of a run.
@@ -29,7 +29,7 @@ pub struct Report {
     /// Nodes that were declared dead although they were running and not paused, counted once for each observer.
     pub false_alarms: u64,
     /// The total traffic of all hosts.
-    pub traffic: Traffic,
+    pub traffic: HostTraffic,
 }
 
 /// A crash, and how long the other hosts took to detect it.
@@ -111,7 +111,7 @@ pub struct Failure {
     pub what: String,
 }
 
-impl Traffic {
+impl HostTraffic {
     pub(crate) fn plus(self, other: &Self) -> Self {
         Self {
             datagrams: self.datagrams + other.datagrams,

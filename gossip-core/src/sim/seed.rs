@@ -27,15 +27,9 @@ pub fn seeds(count: u64) -> Range<u64> {
         return one..one.saturating_add(1);
     }
     let most = number("GOSSIP_SIM_SEEDS_AT_MOST").unwrap_or(u64::MAX);
-    let count = number("GOSSIP_SIM_SEEDS").or_else(alias_number).unwrap_or_else(|| count.min(most));
+    let count = number("GOSSIP_SIM_SEEDS").unwrap_or_else(|| count.min(most));
     let first = number("GOSSIP_SIM_FIRST").unwrap_or(0);
     first..first.saturating_add(count)
-}
-
-/// Reads `GOSSIP_SEEDS`, a second name of `GOSSIP_SIM_SEEDS`. The agent uses it for addresses, so other text is
-/// ignored.
-fn alias_number() -> Option<u64> {
-    std::env::var("GOSSIP_SEEDS").ok()?.trim().parse().ok()
 }
 
 fn number(variable: &str) -> Option<u64> {

@@ -87,7 +87,3 @@ pub mod stream;
 mod vaes;
 #[cfg_attr(doc, doc(hidden))]
 pub mod watch;
-
-// The benchmarks use this path, because they also build against released versions.
-#[doc(hidden)]
-pub use layers as onion;

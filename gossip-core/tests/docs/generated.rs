@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::fs;
 
-use gossip_core::base::keys::{Key, Kind};
-use gossip_core::pool::keys::KEYS as POOL_KEYS;
+use gossip_core::base::settings::{ConfigKey, Kind};
+use gossip_core::pool::api::settings::KEYS as POOL_KEYS;
 use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::runtime::metrics::table;
 use gossip_core::{Config, PoolConfig, Refusal};
@@ -57,7 +57,7 @@ fn with_unit(value: &str, units: &[(u64, &str)]) -> String {
     }
 }
 
-fn shown<C>(key: &Key<C>, value: &str) -> String {
+fn shown<C>(key: &ConfigKey<C>, value: &str) -> String {
     match key.kind {
         _ if value.is_empty() => "empty".to_owned(),
         Kind::Duration => with_unit(value, &[(3_600_000, "h"), (60_000, "min"), (1000, "s"), (1, "ms")]),
@@ -67,7 +67,7 @@ fn shown<C>(key: &Key<C>, value: &str) -> String {
 }
 
 /// The row of a key, with the values of other presets where they differ from the default.
-fn key_row<C>(key: &Key<C>, default: &C, presets: &[(&str, C)]) -> String {
+fn key_row<C>(key: &ConfigKey<C>, default: &C, presets: &[(&str, C)]) -> String {
     let usual = (key.get)(default);
     let mut defaults = shown(key, &usual);
     for (name, preset) in presets {

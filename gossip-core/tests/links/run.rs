@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gossip_core::pool::api::request::OutgoingRequest;
+use gossip_core::pool::api::stats::Stats;
 use gossip_core::pool::core::Task as Command;
-use gossip_core::pool::stats::Stats;
 use gossip_core::sim::app::{GuestEvent, Script};
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::link::{Latency, Quality};

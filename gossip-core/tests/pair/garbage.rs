@@ -1,8 +1,8 @@
 //! Garbage of every kind: each is counted under its own reason, and changes nothing else.
 
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::Asks;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Asks;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::wire::compress::Coder;
 use gossip_core::wire::keyring::{Key, Keyring};

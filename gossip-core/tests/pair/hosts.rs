@@ -7,11 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use gossip_core::base::ids::{AskId, ExchangeId, TaskId};
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::{Action, Asks, Notice, Outcome, Question};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Action, Asks, Notice, Outcome, Question};
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::exchange::own_state::OwnState;
 use gossip_core::pool::exchange::{Exchange, ExchangeError, ExchangeNews, Opening, Verdict};
 use gossip_core::pool::machine::{Identity, Machine, Received};
-use gossip_core::pool::own_state::OwnState;
 use gossip_core::swim::node::State;
 use gossip_core::wire::nonce::Nonces;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use gossip_core::base::ids::TaskId;
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::{Asks, Outcome, Question, Reply};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Asks, Outcome, Question, Reply};
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::swim::node::State;
 use gossip_core::wire::encode::encode_node_record;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::{Action, Asks, Notice};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Action, Asks, Notice};
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::swim::node::State;
 use gossip_core::wire::compound;

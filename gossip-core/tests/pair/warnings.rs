@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::Asks;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Asks;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::pool::machine::{Machine, Received};
 use gossip_core::sim::World;

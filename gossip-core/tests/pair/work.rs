@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::{Action, Notice, Outcome};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Action, Notice, Outcome};
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::exchange::{ExchangeNews, Opening};
 use gossip_core::pool::machine::Received;
 use gossip_core::wire::compound;

@@ -7,7 +7,7 @@ mod support;
 use std::net::UdpSocket;
 
 use gossip_core::mux::prefix::Framing;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::wire::encode::encode_ping;
 use gossip_core::wire::message::Ping;
 use gossip_testing::uninterrupted;

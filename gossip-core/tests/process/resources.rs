@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
-use gossip_core::pool::action::Asks;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Asks;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::runtime::config::Config;
 use gossip_core::runtime::events::Events;
 use gossip_core::runtime::gossip::Gossip;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use gossip_core::base::settings::{self, Key, Kind, Range};
-use gossip_core::pool::keys::KEYS as POOL_KEYS;
+use gossip_core::base::settings::{self, ConfigKey, Kind, Range};
+use gossip_core::pool::api::settings::KEYS as POOL_KEYS;
 use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::{Config, ConfigError, PoolConfig};
 
@@ -16,7 +16,7 @@ fn fields(of: &impl Debug) -> BTreeSet<String> {
     first_level.filter_map(|line| Some(line.trim().split_once(':')?.0.to_owned())).collect()
 }
 
-fn names<C>(keys: &[Key<C>]) -> BTreeSet<String> {
+fn names<C>(keys: &[ConfigKey<C>]) -> BTreeSet<String> {
     keys.iter().map(|key| key.name.to_owned()).collect()
 }
 
@@ -34,7 +34,7 @@ fn every_field_has_a_key_but_those_without_a_text_form() {
     assert_eq!(of_pool, names(POOL_KEYS));
 }
 
-fn survives_as_text<C: Clone + PartialEq + Debug>(keys: &'static [Key<C>], config: &C, base: &C) {
+fn survives_as_text<C: Clone + PartialEq + Debug>(keys: &'static [ConfigKey<C>], config: &C, base: &C) {
     let mut copy = base.clone();
     for key in keys {
         let text = settings::get(keys, config, key.name).unwrap();
@@ -73,7 +73,7 @@ fn edges(range: Range) -> (Vec<String>, Vec<String>) {
     }
 }
 
-fn bounds_hold<C: Clone + PartialEq + Debug>(keys: &'static [Key<C>], base: &C) -> usize {
+fn bounds_hold<C: Clone + PartialEq + Debug>(keys: &'static [ConfigKey<C>], base: &C) -> usize {
     let mut refused = 0;
     for key in keys {
         let (inside, outside) = edges(key.range);

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use gossip_core::base::time::Time;
-use gossip_core::pool::action::{Action, Asks, Notice};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Action, Asks, Notice};
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::migration::{MigrationKind, RemoteMigration, Step, StepRefusal};
 use gossip_core::pool::exchange::ExchangeNews;
 use gossip_core::pool::machine::{Identity, Machine};
-use gossip_core::pool::migration::{MigrationKind, RemoteMigration, Step, StepRefusal};
 use gossip_core::wire::keyring::{Key, Keyring};
 use gossip_core::wire::message::Ticket;
 use gossip_core::wire::nonce::Nonces;

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::pool::action::Delivery;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Delivery;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::exchange::ExchangeError;
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::gossip::Gossip;

@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
 use gossip_core::base::addr::Target;
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::error::CommandError;
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::error::CommandError;
 use gossip_core::runtime::config::{Config, KEYS};
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::gossip::Gossip;

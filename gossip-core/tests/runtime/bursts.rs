@@ -8,7 +8,7 @@ use std::thread;
 
 use bytes::Bytes;
 use gossip_core::base::ids::PoolId;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::runtime::call::{Call, Request};
 use gossip_core::runtime::gossip::Gossip;
 use gossip_core::runtime::pool::Pool;

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::base::addr::Target;
-use gossip_core::pool::action::Delivery;
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::error::CommandError;
+use gossip_core::pool::api::action::Delivery;
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::error::CommandError;
 use gossip_core::runtime::call::{Call, Request, Response};
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::pool::Pool;

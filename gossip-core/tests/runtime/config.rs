@@ -7,7 +7,7 @@ use bytes::Bytes;
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::net::tcp::listener::ListenOptions;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::runtime::config::{Config, KEYS};
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::gossip::Gossip;

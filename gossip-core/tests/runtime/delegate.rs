@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use gossip_core::pool::action::{Asks, UserMessage};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Asks, UserMessage};
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::exchange::{ExchangeError, Refusal};
 use gossip_core::runtime::call::Request;
 use gossip_core::runtime::delegate::Delegate;

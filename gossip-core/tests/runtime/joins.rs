@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::pool::action::UserMessage;
+use gossip_core::pool::api::action::UserMessage;
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::pool::Pool;
 

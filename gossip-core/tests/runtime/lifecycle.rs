@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::base::ids::PoolId;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::runtime::call::Request;
 use gossip_core::runtime::config::Config;
 use gossip_core::runtime::error::Error;

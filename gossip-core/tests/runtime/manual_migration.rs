@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_core::mux::prefix::Framing;
-use gossip_core::pool::action::Asks;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Asks;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::gossip::Gossip;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use gossip_core::base::addr::Target;
 use gossip_core::base::ids::PoolId;
-use gossip_core::pool::action::Asks;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Asks;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::error::Error;
 use gossip_core::swim::node::{Member, State};

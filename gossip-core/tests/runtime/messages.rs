@@ -7,9 +7,9 @@ use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
 
 use gossip_core::base::ids::PoolId;
-use gossip_core::pool::action::{Asks, Delivery};
-use gossip_core::pool::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::error::CommandError;
+use gossip_core::pool::api::action::{Asks, Delivery};
+use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::pool::api::error::CommandError;
 use gossip_core::pool::exchange::{ExchangeError, Refusal};
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::events::Events;

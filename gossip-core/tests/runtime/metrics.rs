@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use gossip_core::Asks;
 use gossip_core::base::ids::PoolId;
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::metric_label::RESERVED;
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::metric_label::RESERVED;
 use gossip_core::runtime::config::Config;
 use gossip_core::runtime::events::Events;
 use gossip_core::runtime::gossip::Gossip;

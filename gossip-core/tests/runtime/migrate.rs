@@ -7,9 +7,9 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::base::name::NodeName;
-use gossip_core::pool::action::{Delivery, UserMessage};
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::migration::{
+use gossip_core::pool::api::action::{Delivery, UserMessage};
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::migration::{
     Migrated, Migration, MigrationOptions, MigrationReport, RemoteMigration, Step, StepRefusal, Trouble,
 };
 use gossip_core::runtime::call::{Request, Response};

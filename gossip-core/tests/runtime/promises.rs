@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::pool::action::{Asks, Notice, UserMessage};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Asks, Notice, UserMessage};
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::pool::Pool;
 use gossip_core::swim::node::{Member, State};

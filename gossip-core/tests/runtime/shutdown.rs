@@ -186,7 +186,7 @@ fn a_running_callback_is_waited_for_and_none_comes_after() {
         }
     }
     impl Delegate for Slow {
-        fn notify_msg(&self, _: &gossip_core::pool::action::UserMessage) {
+        fn notify_msg(&self, _: &gossip_core::pool::api::action::UserMessage) {
             self.check();
             let _ = self.begun.lock().unwrap().send(());
             let _ = self.released.lock().unwrap().recv();

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::Sockets;
-use gossip_core::pool::action::{Asks, UserMessage};
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::{Asks, UserMessage};
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::runtime::call::Request;
 use gossip_core::runtime::config::Config;
 use gossip_core::runtime::delegate::Delegate;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::error::CommandError;
 use gossip_core::pool::api::labels::Labels;
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::error::CommandError;
-use gossip_core::pool::migration::{Migration, MigrationOptions, Step};
+use gossip_core::pool::api::migration::{Migration, MigrationOptions, Step};
 use gossip_core::sim::app::{Habit, Script};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Bursts, Quality};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::action::Outcome;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::app::News;
 use gossip_core::swim::node::State;
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use gossip_core::pool::action::Outcome;
-use gossip_core::pool::config::{BroadcastMode, PoolConfig};
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 
 use crate::{cluster, for_each_seed};
 
@@ -65,8 +65,8 @@ fn a_leave_that_runs_out_of_time_before_the_map_is_handed_over_says_so() {
     for_each_seed(1, |world| {
         let nodes = cluster(world, 2, &PoolConfig { map_size: 1000, ..PoolConfig::lan(1) });
         let _firewall = world.rule(|packet: &Packet<'_>| match packet.carrier {
-            Carrier::Datagram => Verdict::Pass,
-            Carrier::Stream => Verdict::Drop,
+            Carrier::Datagram => PacketFate::Pass,
+            Carrier::Stream => PacketFate::Drop,
         });
         world.put(nodes[0], "key", b"1", gossip_core::Put::default()).unwrap();
 

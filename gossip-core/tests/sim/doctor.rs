@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::base::addr::Target;
-use gossip_core::pool::action::Outcome;
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::diagnosis::{CheckKind, CheckResult, Diagnosis, Finding};
-use gossip_core::pool::error::CommandError;
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::diagnosis::{CheckKind, CheckResult, Diagnosis, Finding};
+use gossip_core::pool::api::error::CommandError;
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
@@ -82,8 +82,8 @@ fn datagram(packet: &Packet<'_>, from: Option<HostId>, to: Option<HostId>) -> bo
         && to.is_none_or(|to| to == packet.to)
 }
 
-fn drop_if(lost: bool) -> Verdict {
-    if lost { Verdict::Drop } else { Verdict::Pass }
+fn drop_if(lost: bool) -> PacketFate {
+    if lost { PacketFate::Drop } else { PacketFate::Pass }
 }
 
 #[track_caller]
@@ -538,9 +538,9 @@ fn a_path_that_is_too_slow_for_a_segment_is_not_blamed_on_the_mtu() {
         for millis_per_byte in 1..8 {
             let _rule = world.rule(move |packet: &Packet<'_>| match packet.carrier {
                 Carrier::Stream => {
-                    Verdict::Deliver(Duration::from_millis(millis_per_byte * packet.bytes.len() as u64))
+                    PacketFate::Deliver(Duration::from_millis(millis_per_byte * packet.bytes.len() as u64))
                 }
-                Carrier::Datagram => Verdict::Pass,
+                Carrier::Datagram => PacketFate::Pass,
             });
 
             found(&diagnose(world, nodes[0], nodes[1]), &[Finding::Healthy]);

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::bounds;
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::swim::diagnosis::evidence::{ProbeEnd, StreamPing};
@@ -25,12 +25,12 @@ fn block(
     carrier: Carrier,
     from: Option<HostId>,
     to: Option<HostId>,
-) -> impl FnMut(&Packet<'_>) -> Verdict + Send {
+) -> impl FnMut(&Packet<'_>) -> PacketFate + Send {
     move |packet: &Packet<'_>| {
         let hit = packet.carrier == carrier
             && from.is_none_or(|from| from == packet.from)
             && to.is_none_or(|to| to == packet.to);
-        if hit { Verdict::Drop } else { Verdict::Pass }
+        if hit { PacketFate::Drop } else { PacketFate::Pass }
     }
 }
 
@@ -213,9 +213,9 @@ fn a_node_does_not_list_itself_as_suspecting_itself() {
         let restarted = nodes[3];
         let firewall = world.rule(move |packet: &Packet<'_>| {
             if packet.carrier == Carrier::Datagram && packet.to == restarted {
-                Verdict::Drop
+                PacketFate::Drop
             } else {
-                Verdict::Pass
+                PacketFate::Pass
             }
         });
         world.restart(restarted);

@@ -5,7 +5,7 @@ mod together;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::bounds;
 use gossip_core::swim::node::State;
 

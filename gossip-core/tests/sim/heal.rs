@@ -5,9 +5,9 @@ mod crashed_workers;
 
 use std::time::Duration;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::app::{Connectivity, News};
-use gossip_core::sim::fabric::{Packet, Verdict};
+use gossip_core::sim::fabric::{Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
@@ -159,9 +159,9 @@ fn a_cut_in_one_direction_heals() {
 
         let cut = world.rule(move |packet: &Packet<'_>| {
             if left.contains(&packet.from) && right.contains(&packet.to) {
-                Verdict::Drop
+                PacketFate::Drop
             } else {
-                Verdict::Pass
+                PacketFate::Pass
             }
         });
         world.run_for(10 * MINUTE);

@@ -7,8 +7,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use gossip_core::mux::prefix::Framing;
-use gossip_core::pool::action::Outcome;
-use gossip_core::pool::config::{BroadcastMode, PoolConfig};
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
 use gossip_core::pool::exchange::ExchangeError;
 use gossip_core::sim::app::{Habit, Script};
 use gossip_core::sim::world::World;

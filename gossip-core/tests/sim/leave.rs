@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::action::Outcome;
-use gossip_core::pool::config::{BroadcastMode, PoolConfig};
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
 use gossip_core::sim::app::News;
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
@@ -101,8 +101,8 @@ fn a_member_that_only_tcp_reaches_is_notified_too() {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
         let stays = nodes[0];
         let _blocked = world.rule(move |packet: &Packet<'_>| match packet.carrier {
-            Carrier::Datagram if packet.to == stays => Verdict::Drop,
-            _ => Verdict::Pass,
+            Carrier::Datagram if packet.to == stays => PacketFate::Drop,
+            _ => PacketFate::Pass,
         });
 
         leave_together(world, &nodes[1..], 5 * SECOND);
@@ -226,8 +226,8 @@ fn a_leave_delivers_broadcasts_to_a_member_that_only_tcp_reaches() {
     for_each_seed(5, |world| {
         let nodes = cluster(world, 2, &PoolConfig::lan(1));
         let _blocked = world.rule(move |packet: &Packet<'_>| match packet.carrier {
-            Carrier::Datagram => Verdict::Drop,
-            _ => Verdict::Pass,
+            Carrier::Datagram => PacketFate::Drop,
+            _ => PacketFate::Pass,
         });
 
         let messages = broadcast_many(world, nodes[0], 50);

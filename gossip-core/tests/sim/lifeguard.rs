@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::app::News;
 use gossip_core::sim::bounds;
 use gossip_core::swim::node::State;
@@ -25,7 +25,7 @@ fn an_unconfirmed_suspicion_raises_the_health_score_and_lasts_long() {
 
         assert!(least + 14 * SECOND < most);
         assert!(world.machine(lonely).stats().members[State::Suspect as usize] > 0, "it accused no member");
-        let declared = |event: &&gossip_core::sim::app::Event| matches!(event.news, News::Left(_));
+        let declared = |event: &&gossip_core::sim::app::MemberEvent| matches!(event.news, News::Left(_));
         assert_eq!(world.app(lonely).events.iter().filter(declared).count(), 0, "it declared others dead");
         assert!(world.machine(lonely).health() >= 3);
         let probes = world.machine(lonely).stats().swim.probes - probes;

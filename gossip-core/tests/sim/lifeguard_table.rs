@@ -9,8 +9,8 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::sim::app::{Event, News};
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::sim::app::{MemberEvent, News};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::protection::Protection;
 use gossip_core::sim::world::World;
@@ -41,7 +41,7 @@ fn pool(world: &mut World, members: usize, by: Protection, slow: usize) -> (Vec<
 }
 
 /// The deaths that a member was notified of.
-fn deaths(world: &World, observer: HostId) -> impl Iterator<Item = &Event> {
+fn deaths(world: &World, observer: HostId) -> impl Iterator<Item = &MemberEvent> {
     world.app(observer).events.iter().filter(|event| event.news == News::Left(State::Dead))
 }
 

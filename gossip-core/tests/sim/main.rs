@@ -49,7 +49,7 @@ mod workers;
 
 use std::cell::Cell;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::seed;
 use gossip_core::sim::world::World;

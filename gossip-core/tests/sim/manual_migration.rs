@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::pool::action::Outcome;
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::error::CommandError;
 use gossip_core::pool::api::labels::Labels;
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::error::CommandError;
 use gossip_core::pool::machine::Machine;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;

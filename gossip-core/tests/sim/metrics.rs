@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::BroadcastMode;
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::stats::Stats;
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::stats::Stats;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;

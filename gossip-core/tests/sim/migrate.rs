@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use gossip_core::base::ids::TaskId;
 use gossip_core::base::name::NodeName;
-use gossip_core::pool::action::{Delivery, Outcome};
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::error::CommandError;
-use gossip_core::pool::exchange::ExchangeError;
-use gossip_core::pool::migration::{
+use gossip_core::pool::api::action::{Delivery, Outcome};
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::error::CommandError;
+use gossip_core::pool::api::migration::{
     Migration, MigrationKind, MigrationOptions, MigrationReport, Missing, RemoteMigration, Step, StepRefusal,
     Trouble,
 };
+use gossip_core::pool::exchange::ExchangeError;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use gossip_core::base::rng::Rng;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::bounds;
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Bursts, Latency, Quality};
 use gossip_core::swim::node::State;
@@ -79,7 +79,7 @@ fn streams_save_nodes_whose_datagrams_are_lost() {
 
         let _rule = world.rule(move |packet: &Packet<'_>| {
             let lost = packet.carrier == Carrier::Datagram && packet.to == deaf;
-            if lost { Verdict::Drop } else { Verdict::Pass }
+            if lost { PacketFate::Drop } else { PacketFate::Pass }
         });
         world.run_for(MINUTE);
 
@@ -163,7 +163,7 @@ fn packets_that_are_minutes_late_change_nothing() {
         let mut rng = Rng::from_seed(world.rng().child_seed());
         let late = world.rule(move |packet: &Packet<'_>| {
             let late = packet.carrier == Carrier::Datagram && rng.chance(0.1);
-            if late { Verdict::Deliver(rng.up_to(2 * MINUTE)) } else { Verdict::Pass }
+            if late { PacketFate::Deliver(rng.up_to(2 * MINUTE)) } else { PacketFate::Pass }
         });
         for (second, &node) in nodes[..5].iter().enumerate() {
             world.after(Duration::from_secs(5 * second as u64), move |world| {

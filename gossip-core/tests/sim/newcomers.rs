@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::{Habit, News, Script};
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
@@ -153,7 +153,7 @@ fn pings_do_not_bring_back_a_failed_member_that_cannot_be_reached() {
         let _firewall = world.rule(move |packet: &Packet<'_>| {
             let is_outgoing = packet.from == remote && packet.carrier == Carrier::Datagram;
             let is_between = ![packet.from, packet.to].contains(&seed);
-            if is_between && !is_outgoing { Verdict::Drop } else { Verdict::Pass }
+            if is_between && !is_outgoing { PacketFate::Drop } else { PacketFate::Pass }
         });
         world.join(remote, seed);
         world.run_for(SECOND);
@@ -387,7 +387,7 @@ fn a_node_without_udp_finds_all_members_over_tcp() {
         let _firewall = world.rule(move |packet: &Packet<'_>| {
             let is_blocked =
                 packet.carrier == Carrier::Datagram && [packet.from, packet.to].contains(&newcomer);
-            if is_blocked { Verdict::Drop } else { Verdict::Pass }
+            if is_blocked { PacketFate::Drop } else { PacketFate::Pass }
         });
 
         world.join(newcomer, nodes[0]);

@@ -5,12 +5,12 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use gossip_core::base::ids::TaskId;
-use gossip_core::pool::action::{Delivery, Outcome};
-use gossip_core::pool::config::{BroadcastMode, PoolConfig};
+use gossip_core::pool::api::action::{Delivery, Outcome};
+use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::pool::api::stats::Stats;
 use gossip_core::pool::exchange::{ExchangeError, IDLE_TIMEOUT, Refusal};
-use gossip_core::pool::stats::Stats;
 use gossip_core::sim::app::Script;
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
@@ -199,7 +199,7 @@ fn a_kept_connection_that_falls_silent_is_replaced_in_time() {
             let is_stream = packet.carrier == Carrier::Stream;
             // An attempt to connect is empty.
             is_new |= is_stream && packet.bytes.is_empty();
-            if is_stream && !is_new { Verdict::Drop } else { Verdict::Pass }
+            if is_stream && !is_new { PacketFate::Drop } else { PacketFate::Pass }
         });
 
         for message in ["second", "third"] {

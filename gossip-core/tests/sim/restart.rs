@@ -4,7 +4,7 @@ mod situations;
 
 use std::time::Duration;
 
-use gossip_core::pool::config::{BroadcastMode, PoolConfig};
+use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::{Habit, News, Script};
 use gossip_core::sim::host::HostId;

@@ -7,11 +7,11 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use gossip_core::base::name::NodeName;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::{Habit, News, Script};
 use gossip_core::sim::bounds;
-use gossip_core::sim::fabric::{Packet, Verdict};
+use gossip_core::sim::fabric::{Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
@@ -477,8 +477,8 @@ fn a_late_announcement_does_not_move_a_crashed_member_back() {
         let nodes = world.spawn(4, &PoolConfig::lan(1));
         let path = (nodes[1], nodes[3]);
         let slow = world.rule(move |packet: &Packet<'_>| match (packet.from, packet.to) == path {
-            true => Verdict::Deliver(SECOND * 2 / 5),
-            false => Verdict::Pass,
+            true => PacketFate::Deliver(SECOND * 2 / 5),
+            false => PacketFate::Pass,
         });
         for &node in nodes[1..].iter().rev() {
             world.join(node, nodes[0]);

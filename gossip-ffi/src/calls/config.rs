@@ -75,7 +75,7 @@ pub unsafe extern "C-unwind" fn gossip_config_set(
 /// # Safety
 /// `key` and `value` are C strings, or NULL.
 pub(crate) unsafe fn set<C: Clone>(
-    table: &'static [keys::Key<C>],
+    table: &'static [keys::ConfigKey<C>],
     config: &mut C,
     key: *const c_char,
     value: *const c_char,
@@ -94,7 +94,7 @@ pub(crate) unsafe fn set<C: Clone>(
 }
 
 /// Released programs expect the setters to refuse `5m`, which may be a mistyped `5ms`. Go prints `5m0s`.
-fn refuse_lone_minutes<C>(table: &[keys::Key<C>], key: &str, value: &str) -> Result<(), ConfigError> {
+fn refuse_lone_minutes<C>(table: &[keys::ConfigKey<C>], key: &str, value: &str) -> Result<(), ConfigError> {
     let minutes = keys::trim(value).strip_suffix('m').map(str::trim_end);
     let Some(minutes) = minutes.filter(|number| number.parse::<f64>().is_ok()) else { return Ok(()) };
     let name = key.strip_suffix("_ms").unwrap_or(key);
@@ -167,8 +167,8 @@ pub(crate) struct KeyText {
     about: CString,
 }
 
-pub(crate) fn describe<C>(keys: &[keys::Key<C>]) -> Vec<KeyText> {
-    let describe = |key: &keys::Key<C>| KeyText {
+pub(crate) fn describe<C>(keys: &[keys::ConfigKey<C>]) -> Vec<KeyText> {
+    let describe = |key: &keys::ConfigKey<C>| KeyText {
         name: c_text(key.text_name()),
         kind: match key.kind {
             keys::Kind::Flag => gossip_key_kind_t::GOSSIP_KEY_FLAG,

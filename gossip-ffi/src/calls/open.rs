@@ -94,7 +94,7 @@ impl<'a> Settings<'a> {
     /// Applies the settings that are in `table`.
     fn apply<C: Clone>(
         &self,
-        table: &'static [keys::Key<C>],
+        table: &'static [keys::ConfigKey<C>],
         mut config: C,
     ) -> Result<(C, Warnings), ConfigError> {
         let mut warnings = Warnings::default();
@@ -137,9 +137,10 @@ impl<'a> Settings<'a> {
 
 /// The name of `key` in the tables, where durations have no `_ms`.
 fn known_key(key: &str, own_keys: &[&'static str]) -> Option<&'static str> {
-    fn find<C>(table: &'static [keys::Key<C>], key: &str) -> Option<&'static str> {
-        let is_meant =
-            |row: &&keys::Key<C>| row.name == key || row.kind == Kind::Duration && row.text_name() == key;
+    fn find<C>(table: &'static [keys::ConfigKey<C>], key: &str) -> Option<&'static str> {
+        let is_meant = |row: &&keys::ConfigKey<C>| {
+            row.name == key || row.kind == Kind::Duration && row.text_name() == key
+        };
         table.iter().find(is_meant).map(|row| row.name)
     }
     let own = own_keys.iter().copied().find(|own| *own == key);

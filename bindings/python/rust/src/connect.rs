@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
-use gossip_core::config_keys::Key;
+use gossip_core::config_keys::ConfigKey;
 use gossip_core::runtime::connect::ConnectSettings;
 use gossip_core::{CONFIG_KEYS, Config, POOL_KEYS, PoolConfig};
 use pyo3::prelude::*;
@@ -35,7 +35,7 @@ pub(crate) fn connect_settings(
     Ok((of_node, of_pool, keys, settings.warnings.about_variables()))
 }
 
-fn changes<C>(keys: &[Key<C>], config: &C, defaults: &C) -> Values {
+fn changes<C>(keys: &[ConfigKey<C>], config: &C, defaults: &C) -> Values {
     let changed = keys.iter().filter(|key| (key.get)(config) != (key.get)(defaults));
     changed.map(|key| (key.name.to_owned(), (key.get)(config))).collect()
 }

@@ -107,8 +107,8 @@ fn keyring(keys: &[Vec<u8>]) -> Result<Keyring, KeyringError> {
     Keyring::new(keys, primary)
 }
 
-fn rows<C>(keys: &[keys::Key<C>], config: &C) -> Vec<Row> {
-    let row = |key: &keys::Key<C>| {
+fn rows<C>(keys: &[keys::ConfigKey<C>], config: &C) -> Vec<Row> {
+    let row = |key: &keys::ConfigKey<C>| {
         (key.name, key.kind.name(), key.range.to_string(), key.about, (key.get)(config), key.unit)
     };
     keys.iter().map(row).collect()

@@ -273,10 +273,6 @@ def test_a_broken_rule_is_a_violation_and_the_end(capfd: pytest.CaptureFixture[s
 
 def test_seeds_come_from_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     assert list(seeds(3)) == [0, 1, 2]
-    monkeypatch.setenv("GOSSIP_SEEDS", "10.0.0.1,10.0.0.2")
-    assert list(seeds(3)) == [0, 1, 2]
-    monkeypatch.setenv("GOSSIP_SEEDS", "5")
-    assert list(seeds(3)) == [0, 1, 2, 3, 4]
     monkeypatch.setenv("GOSSIP_SIM_SEEDS", "2")
     assert list(seeds(3)) == [0, 1]
     monkeypatch.setenv("GOSSIP_SEED", "42")

@@ -91,8 +91,6 @@ pub struct ConfigKey<C: 'static> {
     pub check: fn(&C) -> Result<(), String>,
 }
 
-pub use ConfigKey as Key;
-
 impl<C> ConfigKey<C> {
     /// The key's name in text form: durations carry their unit, `probe_interval_ms`.
     pub fn text_name(&self) -> String {

@@ -22,9 +22,6 @@ use crate::net::address::stagger::{
     is_unknown, unknown,
 };
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::net::dns";
-
 /// The addresses of a name, as far as they have arrived.
 #[derive(Default)]
 pub(super) struct Addresses {
@@ -88,7 +85,7 @@ async fn ask_servers<T: Send>(
             }
             let server = server?;
             ask(server, name.clone()).await.map_err(|error| {
-                debug!(target: LOG, server = %server.addr, host = name, %error, "name server");
+                debug!(server = %server.addr, host = name, %error, "name server");
                 let (kind, text) = (error.kind(), format!("name server {}: {error}", server.addr));
                 if is_absent(&error) {
                     let _ = denial.set(error);

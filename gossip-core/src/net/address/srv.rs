@@ -22,9 +22,6 @@ use crate::net::address::dns;
 use crate::net::address::name_server::{NameServer, parse};
 use crate::net::address::stagger::{Attempt, BETTER_ANSWER, absent, first_success};
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::net::srv";
-
 const NO_RECORD: &str = "the name has no SRV record";
 
 /// The most targets whose names are resolved. A join tries no more addresses of one seed.
@@ -69,7 +66,7 @@ pub(super) async fn search(
     let mut result = Ok(());
     while let Some(ended) = lookups.join_next().await {
         if let Err(error) = ended? {
-            debug!(target: LOG, service = endpoint.host, %error, "target of an SRV record has no address");
+            debug!(service = endpoint.host, %error, "target of an SRV record has no address");
             result = Err(io::Error::new(
                 error.kind(),
                 format!("no target of its SRV records has an address: {error}"),

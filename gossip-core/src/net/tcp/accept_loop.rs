@@ -28,9 +28,6 @@ use crate::net::tcp::parked::{self, KeptConnection};
 use crate::net::tcp::sniff::Sniffer;
 use crate::net::wait::readable::readable;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::net::accept_loop";
-
 /// `EMFILE` and `ENFILE`, which have these numbers on every Unix.
 const NO_DESCRIPTOR: [i32; 2] = [24, 23];
 
@@ -132,7 +129,6 @@ impl AcceptLoop {
                         let turned_away = self.spare.refuse_pending(&socket);
                         self.sniffer.counters.connections_no_descriptor.add(turned_away);
                         warn_limited!(
-                            target: LOG,
                             self.sniffer.limiter.lock(), self.sniffer.clock.now(), "no file descriptor left, connections are refused",
                             hint: "raise the limit of open files (ulimit -n, LimitNOFILE) or look for a leak",
                             %error, turned_away
@@ -184,7 +180,6 @@ impl AcceptLoop {
             Full::Everyone => {
                 counters.connections_over_limit.raise();
                 warn_limited!(
-                    target: LOG,
                     limiter.lock(), clock.now(), "too many silent connections, new ones are closed",
                     hint: "find out who opens them; raise max_sniffing if they are legitimate", %peer
                 );
@@ -192,7 +187,6 @@ impl AcceptLoop {
             Full::Source => {
                 counters.connections_over_source_limit.raise();
                 warn_limited!(
-                    target: LOG,
                     limiter.lock(), clock.now(), "too many silent connections from one address, some are closed",
                     hint: "check that host; raise max_sniffing if it is a proxy", %peer
                 );
@@ -202,10 +196,9 @@ impl AcceptLoop {
 
     /// Waits after an error, and warns if it persists.
     async fn back_off(&mut self, error: &io::Error, pause: Duration) {
-        debug!(target: LOG, %error, "accept");
+        debug!(%error, "accept");
         if pause == Backoff::LONGEST {
             warn_limited!(
-                target: LOG,
                 self.sniffer.limiter.lock(), self.sniffer.clock.now(), "accepting connections fails",
                 hint: "check the error; until it is fixed, no node can join through this one", %error
             );

@@ -34,9 +34,6 @@ use crate::net::tcp::backlog;
 use crate::net::wait::clock::TimeSource;
 use crate::net::wait::queue::{Queue, Refused};
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::net::sniff";
-
 /// The most that is ever needed to decide: a label header.
 const PEEK_MAX: usize = 2 + MAX_LABEL;
 
@@ -168,7 +165,6 @@ impl Sniffer {
             }
             if is_lone_prefix || is_false_prefix_stream(seen) {
                 warn_limited!(
-                    target: LOG,
                     self.limiter.lock(), self.clock.now(), "a connection that is not gossip begins with 0xfe, so it does not reach the listener",
                     hint: "give that protocol a port of its own, or another first byte: 0xfe is reserved for pools", %peer
                 );
@@ -184,7 +180,6 @@ impl Sniffer {
         if let Routing::Owned { owner: Owner::Pool(_), .. } | Routing::Stray(Stray::UnknownPool(_)) = routing
         {
             warn_limited!(
-                target: LOG,
                 self.limiter.lock(), self.clock.now(), "a gossip connection begins with a PROXY protocol header, so it does not reach its pool",
                 hint: "use the nodes' own addresses as seeds, or a load balancer port without the PROXY protocol", %peer
             );
@@ -204,14 +199,14 @@ impl Sniffer {
 
     fn note_broken(&self, settled: io::Result<()>, peer: SocketAddr) {
         if let Err(error) = settled {
-            trace!(target: LOG, %peer, %error, "connection ended before it was routed");
+            trace!(%peer, %error, "connection ended before it was routed");
             self.counters.connections_ended_early.raise();
         }
     }
 
     /// Remembers a silent connection, which may be gossip whose first bytes are late.
     fn note_silent(&self, peer: SocketAddr) {
-        debug!(target: LOG, %peer, after = ?self.sniff_timeout, "silent connection goes to the native listener");
+        debug!(%peer, after = ?self.sniff_timeout, "silent connection goes to the native listener");
         let (mut silent, now) = (self.silent.lock(), self.clock.now());
         silent.retain(|(_, at)| now.since(*at) < SILENT_WITHIN);
         if silent.len() > SILENT_MAX {
@@ -229,7 +224,6 @@ impl Sniffer {
         {
             silent.remove(place);
             warn_limited!(
-                target: LOG,
                 self.limiter.lock(), now, "a gossip connection may have been passed to the application, because its first bytes arrived late",
                 hint: "look for packet loss; raise sniff_timeout if no protocol on the port lets the server speak first",
                 %peer, sniff_timeout = ?self.sniff_timeout
@@ -265,7 +259,7 @@ impl Sniffer {
         let Some(connection) = self.port_routes.parked.keep(connection, None) else { return Ok(()) };
         match routing {
             Routing::Stray(Stray::UnknownPool(id)) => {
-                debug!(target: LOG, peer = %connection.peer, pool = %id, "connection for an unknown pool");
+                debug!(peer = %connection.peer, pool = %id, "connection for an unknown pool");
                 self.counters.connections_unknown_pool.raise();
             }
             _ if seen == 0 => self.counters.connections_silent.raise(),
@@ -334,7 +328,6 @@ impl Sniffer {
                 inbox.counters.streams_dropped.raise();
                 self.counters.connections_pool_full.raise();
                 warn_limited!(
-                    target: LOG,
                     inbox.limiter.lock(), self.clock.now(), "too many connections wait for the pool, new ones are closed",
                     hint: "give the process more cpu time, or find out who opens them", pool = %id, %peer
                 );
@@ -374,7 +367,6 @@ impl Sniffer {
 
     fn warn_of_full_backlog(&self, peer: SocketAddr, hint: &'static str) {
         warn_limited!(
-            target: LOG,
             self.limiter.lock(), self.clock.now(), "listener backlog full, connections are closed",
             hint: hint, %peer
         );

@@ -3,12 +3,8 @@
 use crate::base::limit::{Limiter, warn_limited};
 use crate::base::time::Time;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::swim::own::deaths";
-
 pub(super) fn warn(limiter: &mut Limiter, now: Time) {
     warn_limited!(
-        target: LOG,
         limiter, now, "other members had declared this node dead",
         hint: "check whether this process was paused or cut off; others may have taken over its work"
     );

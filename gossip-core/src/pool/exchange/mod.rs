@@ -44,5 +44,3 @@ pub use error::{Broken, ExchangeError, Refusal, Verdict};
 pub use exchange::Exchange;
 pub use news::{ExchangeInput, ExchangeNews, MapRequest, Opening, PaddingNews};
 pub use stage::IDLE_TIMEOUT;
-#[doc(hidden)]
-pub use stage::IDLE_TIMEOUT as REST;

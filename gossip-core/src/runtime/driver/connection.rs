@@ -38,9 +38,6 @@ use crate::runtime::driver::writing::{poll_write, try_write};
 use crate::runtime::node::resources::PoolResources;
 use crate::wire::link::WriteBuffer;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::runtime::stream";
-
 /// After this much work, a task yields to others.
 pub(crate) const LONG_TURN: Duration = Duration::from_micros(500);
 
@@ -159,7 +156,6 @@ impl ConnectionTask {
             }
             self.resources.scope.enter(|| {
                 info!(
-                    target: LOG,
                     %to,
                     hint = "look for packet loss, or raise sniff_timeout there",
                     "retrying a gossip connection whose first bytes may have arrived too late"

@@ -16,9 +16,6 @@ use crate::runtime::driver::{Driver, nonces};
 use crate::runtime::events::subscriber::PendingNotice;
 use crate::runtime::node::pool::PoolInner;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::runtime::driver";
-
 impl Driver {
     /// Performs the machine's pending sends and actions. Required after each input.
     pub(super) fn drain(&mut self, now: Time) {
@@ -44,9 +41,9 @@ impl Driver {
             &self.sender
         };
         let Err(error) = sender.try_send_from(source, &self.datagram, to) else {
-            return trace!(target: LOG, %to, bytes = self.datagram.len(), "datagram sent");
+            return trace!(%to, bytes = self.datagram.len(), "datagram sent");
         };
-        trace!(target: LOG, %to, %error, "datagram not sent");
+        trace!(%to, %error, "datagram not sent");
         self.core.machine.handle_unsent(to, || {
             let os_error = error.io_error().and_then(std::io::Error::raw_os_error);
             Broken { text: error.to_string(), os_error }
@@ -56,13 +53,11 @@ impl Driver {
             NetError::Closed => {}
             NetError::Send { reason, .. } if reason.kind() == std::io::ErrorKind::WouldBlock => {
                 warn_limited!(
-                    target: LOG,
                     self.limiter, now, "send buffer full, datagrams are dropped",
                     hint: "check the load on the network interface, or raise gossip_interval", %to
                 );
             }
             _ => warn_limited!(
-                target: LOG,
                 self.limiter, now, "datagrams cannot be sent",
                 hint: "check route, firewall and bind_addr of this host", %to, %error
             ),
@@ -84,7 +79,7 @@ impl Driver {
             Action::Relabel { labels } => {
                 let changed = self.relabel(labels);
                 if let Err(error) = &changed {
-                    debug!(target: LOG, %error, "the label of a migration was refused");
+                    debug!(%error, "the label of a migration was refused");
                 }
                 self.core.machine.handle_relabelled(now, changed.is_ok());
             }

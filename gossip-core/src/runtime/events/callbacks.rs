@@ -40,9 +40,6 @@ use crate::runtime::node::resources::PoolResources;
 use crate::runtime::threads::callers::within;
 use crate::runtime::threads::serial_queue::{SerialQueue, Then};
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::runtime::callbacks";
-
 /// The limit on queued questions, equal to the machine's. Further ones get the default answer.
 pub(crate) const QUESTIONS_MAX: usize = 4096;
 
@@ -150,7 +147,7 @@ impl Callbacks {
             self.resources.counters.messages_dropped.add(dropped);
             if let Some(suppressed) = self.may_warn(self.resources.clock.now(), "full") {
                 let hint = "make the handler faster or raise message_queue_depth";
-                warn!(target: LOG, suppressed, hint, "delegate queue full, messages are dropped");
+                warn!(suppressed, hint, "delegate queue full, messages are dropped");
             }
         }
         self.follow(then, Self::run_notices);
@@ -164,7 +161,7 @@ impl Callbacks {
             && let Some(suppressed) = self.may_warn(self.resources.clock.now(), "missed")
         {
             warn!(
-                target: LOG, suppressed,
+                suppressed,
                 hint = "read it faster, make it larger, or close it; the senders get no error, because another reader has room",
                 "a full subscription drops acknowledged messages"
             );
@@ -248,7 +245,7 @@ impl Callbacks {
                 && let Some(suppressed) = self.may_warn(now, "slow")
             {
                 let hint = "later events wait for it; do long work on another thread";
-                warn!(target: LOG, lane, ?running, suppressed, hint, "callback does not return");
+                warn!(lane, ?running, suppressed, hint, "callback does not return");
             }
         }
     }
@@ -377,7 +374,7 @@ impl Callbacks {
 
     /// If a warning for `reason` is due, returns how many were suppressed since the last one.
     fn may_warn(&self, now: Time, reason: &'static str) -> Option<u64> {
-        let is_wanted = enabled!(target: LOG, Level::WARN) || tracing_feeds_logger();
+        let is_wanted = enabled!(Level::WARN) || tracing_feeds_logger();
         is_wanted.then(|| self.limiter.lock().pass(now, reason)).flatten()
     }
 
@@ -387,15 +384,15 @@ impl Callbacks {
         let Some(CallbackFailed(why)) = failed else {
             if let Some(suppressed) = self.may_warn(now, "panic") {
                 let hint = "fix the delegate; the default answer was used, and the event is lost";
-                warn!(target: LOG, suppressed, hint, "callback panicked");
+                warn!(suppressed, hint, "callback panicked");
             }
             return;
         };
-        if enabled!(target: LOG, Level::ERROR) || tracing_feeds_logger() {
+        if enabled!(Level::ERROR) || tracing_feeds_logger() {
             // Not in the `if`, which would hold the lock while it is logged.
             let passed = self.limiter.lock().pass(now, "callback failed");
             if let Some(suppressed) = passed {
-                error!(target: LOG, why, suppressed, "callback failed");
+                error!(why, suppressed, "callback failed");
             }
         }
     }

@@ -26,9 +26,6 @@ use crate::pool::machine::Machine;
 use crate::runtime::config::Config;
 use crate::swim::node::Member;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::runtime::address";
-
 /// How often a pool checks that the host still has its address: while it is busy, and while it is idle.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
@@ -74,7 +71,6 @@ pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAdd
     let ip = addr.ip.ip();
     if !is_family_bound(ip, bound) {
         warn!(
-            target: LOG,
             %addr,
             hint = "add 0.0.0.0 or :: to bind_addr, unless this host is behind NAT64 or a proxy",
             "the port does not listen on the family of the advertised address"
@@ -85,14 +81,12 @@ pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAdd
     }
     if is_public(ip) {
         warn!(
-            target: LOG,
             %addr,
             hint = "anyone can read and join; give the pool a keyring or advertise a private address",
             "public address without encryption"
         );
     } else if let Some(addr) = public_ipv6(bound) {
         warn!(
-            target: LOG,
             %addr,
             hint = "a firewall for IPv4 doesn't protect it; give the pool a keyring, or set bind_addr to 0.0.0.0",
             "the port listens on a public ipv6 address without encryption"
@@ -290,7 +284,7 @@ impl OwnAddress {
             self.source_until = now + SOURCE_INTERVAL;
         }
         if is_back && mem::take(&mut self.is_loss_logged) {
-            info!(target: LOG, addr = %self.advertised, "this host has its advertised address again");
+            info!(addr = %self.advertised, "this host has its advertised address again");
         }
         machine.miss_address(self.is_here == Some(false));
         // Wait for a second check: an interface that restarts has no address for a moment.
@@ -304,7 +298,6 @@ impl OwnAddress {
                 false => "restore the address, or change advertise_addr and restart",
             };
             warn!(
-                target: LOG,
                 addr = %self.advertised, hint,
                 "this host no longer has its advertised address"
             );
@@ -384,7 +377,7 @@ impl OwnAddress {
         if addr == was || !machine.move_to(now, addr) {
             return;
         }
-        info!(target: LOG, %addr, %was, "advertised address changed");
+        info!(%addr, %was, "advertised address changed");
         warn_about(addr, machine.config(), &self.bound);
         let changed = Self::new(now, addr, self.is_chosen, &self.bound, Arc::clone(&self.latest));
         *self = Self {

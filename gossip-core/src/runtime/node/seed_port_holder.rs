@@ -17,9 +17,6 @@ use crate::runtime::error::Error;
 use crate::runtime::node::pool::{PoolInner, Pools};
 use crate::runtime::node::worker::other_port;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::net::seed_port";
-
 /// A holder opens its doors only when it has a pool, and an agent that starts needs a moment too.
 const GRACE: Duration = Duration::from_secs(3);
 
@@ -46,7 +43,7 @@ pub(super) async fn keep_checking(mut holder: Holder, pools: Weak<Pools>) {
             let hint = format!(
                 "clients and other hosts cannot reach this worker there; stop that program, which `ss -tuapn` shows, or give all hosts another bind_port, as with GOSSIP_BIND=:{port}"
             );
-            warn!(target: LOG, %addr, protocol, hint, "the seed port is in use by another program");
+            warn!(%addr, protocol, hint, "the seed port is in use by another program");
             is_gone(&mut holder).await;
         }
     }

@@ -18,9 +18,6 @@ use crate::runtime::node::{NodeInner, Phase};
 use crate::runtime::threads::callers::{CallbackOwner, ShutdownWait, in_callback};
 use crate::runtime::threads::wait_group::{GRACE, LONG};
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::runtime::node";
-
 /// How long dropping the last handle waits for the port to be free.
 const DROP_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -47,9 +44,7 @@ impl NodeInner {
     pub(crate) fn abandon(self: &Arc<Self>) {
         let phase = lock(&self.state).phase;
         if phase == Phase::Running {
-            self.log
-                .scope
-                .enter(|| info!(target: LOG, "last handle dropped, the node shuts down without leaving"));
+            self.log.scope.enter(|| info!("last handle dropped, the node shuts down without leaving"));
         }
         self.mark_abandoned();
         self.stop();
@@ -112,7 +107,6 @@ impl NodeInner {
         if soon < deadline && !self.workers.join(&self.log.thread, self.clock, soon) {
             self.log.scope.enter(|| {
                 warn!(
-                    target: LOG,
                     hint = "release any lock that the thread-local data of callbacks and handlers needs before you shut down",
                     "shutdown is waiting for a thread-local destructor"
                 );
@@ -148,7 +142,7 @@ impl NodeInner {
         self.port.wait_closed(GRACE);
         await_children(self.clock.until(deadline).max(GRACE));
         if self.log.is_open() {
-            self.log.scope.enter(|| info!(target: LOG, "node shut down"));
+            self.log.scope.enter(|| info!("node shut down"));
         }
         if !self.log.close(self.clock, deadline.max(self.clock.now() + GRACE)) {
             lock(&self.state).phase = Phase::Stopping;

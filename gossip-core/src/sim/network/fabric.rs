@@ -102,8 +102,6 @@ pub struct HostTraffic {
     pub stream_bytes: u64,
 }
 
-pub use {HostTraffic as Traffic, PacketFate as Verdict};
-
 /// Replaces the bytes that a host writes to a connection.
 pub(crate) type Interceptor = Box<dyn FnMut(StreamWrite) -> Bytes + Send>;
 

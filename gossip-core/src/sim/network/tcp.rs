@@ -335,7 +335,7 @@ const EPHEMERAL: u16 = 40_000;
 mod tests {
     use super::*;
     use crate::base::time::Time;
-    use crate::sim::network::fabric::Verdict;
+    use crate::sim::network::fabric::PacketFate;
 
     const DIALER: HostId = HostId::new(0);
 
@@ -371,7 +371,7 @@ mod tests {
         let mut unlucky = 0;
         let _loss = fabric.install(move |_: &Packet<'_>| {
             unlucky += 1;
-            if unlucky % 3 == 0 { Verdict::Drop } else { Verdict::Pass }
+            if unlucky % 3 == 0 { PacketFate::Drop } else { PacketFate::Pass }
         });
 
         fabric.write(id, Side::Dialer, sent.clone().into());
@@ -414,7 +414,7 @@ mod tests {
     #[test]
     fn a_connection_across_a_cut_times_out() {
         let (mut fabric, id) = connected();
-        let _cut = fabric.install(|_: &Packet<'_>| Verdict::Drop);
+        let _cut = fabric.install(|_: &Packet<'_>| PacketFate::Drop);
 
         fabric.write(id, Side::Dialer, Bytes::from_static(b"lost"));
         let (bytes, others) = arriving(&mut fabric);

@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use crate::pool::api::config::PoolConfig;
-use crate::sim::network::fabric::{Carrier, Packet, RuleGuard, Verdict};
+use crate::sim::network::fabric::{Carrier, Packet, PacketFate, RuleGuard};
 use crate::sim::network::ports::HostId;
 use crate::sim::report::Detection;
 use crate::sim::world::World;
@@ -25,7 +25,7 @@ impl World {
         let side: BTreeMap<_, _> = side.collect();
         self.rule(move |packet: &Packet<'_>| match (side.get(&packet.from), side.get(&packet.to)) {
             (Some(from), Some(to)) => drop_if(from != to),
-            _ => Verdict::Pass,
+            _ => PacketFate::Pass,
         })
     }
 
@@ -214,16 +214,16 @@ impl World {
             let is_held = hosts.contains(&packet.from) || hosts.contains(&packet.to);
             let into = packet.sent.since(since).as_nanos() % round;
             match stuck.as_nanos().checked_sub(into) {
-                Some(rest) if rest > 0 && is_lost => Verdict::Drop,
+                Some(rest) if rest > 0 && is_lost => PacketFate::Drop,
                 Some(rest) if rest > 0 && is_held && !is_opening => {
-                    Verdict::Deliver(Duration::from_nanos(u64::try_from(rest).unwrap_or(u64::MAX)))
+                    PacketFate::Deliver(Duration::from_nanos(u64::try_from(rest).unwrap_or(u64::MAX)))
                 }
-                _ => Verdict::Pass,
+                _ => PacketFate::Pass,
             }
         })
     }
 }
 
-fn drop_if(cut: bool) -> Verdict {
-    if cut { Verdict::Drop } else { Verdict::Pass }
+fn drop_if(cut: bool) -> PacketFate {
+    if cut { PacketFate::Drop } else { PacketFate::Pass }
 }

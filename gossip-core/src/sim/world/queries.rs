@@ -14,7 +14,7 @@ use crate::sim::app::App;
 use crate::sim::checks::members;
 use crate::sim::checks::summary::Summary;
 use crate::sim::host::Host;
-use crate::sim::network::fabric::Traffic;
+use crate::sim::network::fabric::HostTraffic;
 use crate::sim::network::ports::HostId;
 use crate::sim::report::Report;
 use crate::sim::world::World;
@@ -130,7 +130,7 @@ impl World {
     }
 
     /// The traffic that a host has sent.
-    pub fn traffic(&self, host: HostId) -> Traffic {
+    pub fn traffic(&self, host: HostId) -> HostTraffic {
         self.fabric.traffic[host.index()]
     }
 
@@ -150,7 +150,7 @@ impl World {
             uptime: self.report.uptime + running.map(|host| now.since(host.started)).sum::<Duration>(),
             events: self.fabric.events,
             fingerprint: self.fabric.fingerprint.value(),
-            traffic: self.fabric.traffic.iter().fold(Traffic::default(), Traffic::plus),
+            traffic: self.fabric.traffic.iter().fold(HostTraffic::default(), HostTraffic::plus),
             ..self.report.clone()
         }
     }

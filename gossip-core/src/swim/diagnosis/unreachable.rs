@@ -17,9 +17,6 @@ use crate::base::printable::Line;
 use crate::base::time::Time;
 use crate::swim::node::Node;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::swim::alarm";
-
 /// The most nodes that are observed. One name is enough for an operator to find the cause.
 const OBSERVED_MAX: usize = 64;
 
@@ -134,7 +131,6 @@ impl Observations {
         if observed.failures >= failures_to_warn {
             let (node, hint) = (&observed.node, observed.node.hint());
             warn_limited!(
-                target: LOG,
                 self.limiter, now, reason: hint, "a node is running, but its advertised address cannot be reached",
                 hint: hint, member = %node.name, advertised = %node.advertised,
                 seen_at = node.seen_at.map(tracing::field::display)

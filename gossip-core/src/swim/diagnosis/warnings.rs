@@ -8,9 +8,6 @@ use crate::swim::awareness::Awareness;
 use crate::swim::diagnosis::unreachable::Observations;
 use crate::swim::node::Node;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::swim::alarm";
-
 /// Failed probes in a row after which this node looks isolated, if no member answers anything meanwhile.
 const UNANSWERED: u32 = 3;
 
@@ -63,14 +60,12 @@ impl Alarms {
         // If the address works, it is more likely that the members don't list this node.
         if self.acks_at_own_address <= self.one_sided / 2 {
             warn_limited!(
-                target: LOG,
                 self.limiter, now, "no member reaches this node at its advertised address",
                 hint: "check advertise_addr and advertise_port, and that this port is published and open for udp and tcp",
                 addr = %own
             );
         } else {
             warn_limited!(
-                target: LOG,
                 self.limiter, now, "members answer this node, but none of them probes it",
                 hint: "check in their logs whether they admit this node as a member; if they list it, check that they can reach this address",
                 addr = %own
@@ -89,7 +84,6 @@ impl Alarms {
         // Acks go to the advertised address. If that is wrong, they are lost although UDP works.
         if self.is_reached && !self.address_lost {
             warn_limited!(
-                target: LOG,
                 self.limiter, now, "a member answers over tcp but not over udp",
                 hint: "check the firewalls of both hosts, and this node's advertised port: udp is blocked or lossy",
                 member = %node.name, addr = %node.addr
@@ -104,7 +98,6 @@ impl Alarms {
         let unanswered = self.unanswered;
         if self.is_isolated() && !self.address_lost {
             warn_limited!(
-                target: LOG,
                 self.limiter, now, "no member answers any more",
                 hint: "this node looks isolated; check its network, and whether udp and tcp to its port are blocked",
                 unanswered, last = %node.name
@@ -118,7 +111,6 @@ impl Alarms {
         let refuted = self.count_refutation(now);
         if refuted >= REFUTATIONS_TO_WARN && !self.address_lost {
             warn_limited!(
-                target: LOG,
                 self.limiter, now, "other members keep suspecting this node",
                 hint: "check this node's cpu and the udp path to it, or raise probe_timeout: its acks are late or lost",
                 refuted
@@ -141,7 +133,6 @@ impl Alarms {
     /// A node beyond `limit`, the pool's `max_members`, was ignored.
     pub(in crate::swim) fn on_overflow(&mut self, now: Time, addr: NodeAddr, limit: usize) {
         warn_limited!(
-            target: LOG,
             self.limiter, now, "member limit reached, new nodes are ignored",
             hint: "raise max_members on every node, or find out which host announces made-up names", limit, %addr
         );
@@ -153,7 +144,6 @@ impl Alarms {
         // With a maximum of 1, a single failed probe reaches it.
         if max > 1 && score * 2 > max {
             warn_limited!(
-                target: LOG,
                 self.limiter, now, "health score is high",
                 hint: "unless other hosts are down, check this node's cpu and network: its probes keep failing, so it probes less often",
                 score, max

@@ -30,9 +30,6 @@ use crate::swim::suspicions::timeout::Terms;
 use crate::swim::suspicions::{Sweep, SweepTarget};
 use crate::swim::swim::{Swim, SwimTimer};
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::swim::suspicions::roll_call";
-
 /// Members that are pinged for each silent one. A sweep ends by itself unless more than one in this many members is
 /// silent.
 const FANOUT: usize = 8;
@@ -297,7 +294,7 @@ impl Swim {
         let Some(record) = self.roster.get(name.as_bytes()) else { return };
         let could_refute = record.suspicion().is_some_and(|it| now.since(record.since) >= it.terms.min);
         if silent_for >= patience && could_refute {
-            debug!(target: LOG, member = %name, ?silent_for, "member is silent together with others");
+            debug!(member = %name, ?silent_for, "member is silent together with others");
             self.postpone(name, now);
         }
     }

@@ -17,9 +17,6 @@ use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::encode::{encode_dead, encode_suspect};
 use crate::wire::message::{Dead, Suspect};
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::swim::suspicions::decline";
-
 /// Records of the table by which the number of live members is estimated: to go through all of them for each suspicion
 /// would take seconds when many members of a large pool fail at once. The table is in random order.
 const SAMPLE: usize = 256;
@@ -79,7 +76,6 @@ impl Swim {
         let from = self.roster.name(&suspect.from);
         let Some(record) = self.roster.get_mut(&suspect.node) else { return };
         debug!(
-            target: LOG,
             member = %record.node.name, addr = %record.node.addr, by = %from, confirmations = terms.expected,
             "member suspected"
         );
@@ -129,7 +125,7 @@ impl Swim {
         if suspicion.is_degraded() {
             self.counters.timeouts_degraded += 1;
         }
-        debug!(target: LOG, member = %name, "suspicion ran out unrefuted");
+        debug!(member = %name, "suspicion ran out unrefuted");
         let own = self.name.clone();
         let dead = Dead {
             incarnation: record.incarnation,

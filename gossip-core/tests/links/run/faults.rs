@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gossip_core::Time;
 use gossip_core::base::rng::Rng;
-use gossip_core::pool::migration::Step as Stage;
+use gossip_core::pool::api::migration::Step as Stage;
 use gossip_core::sim::fabric::{Packet, PacketFate};
 
 use super::{Item, Run, Task};

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use gossip_core::base::addr::NodeAddr;
 use gossip_core::base::time::Time;
+use gossip_core::pool::exchange::own_state::{Known, OwnState};
 use gossip_core::pool::exchange::{Exchange, ExchangeNews};
-use gossip_core::pool::own_state::{Known, OwnState};
 use gossip_core::swim::node::{Meta, Node, State, Versions};
 use gossip_core::wire::encode::encode;
 use gossip_core::wire::message::{Ack, Message};

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::sim::app::News;
-use gossip_core::sim::fabric::{Packet, Verdict};
+use gossip_core::sim::fabric::{Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
@@ -194,7 +194,7 @@ fn one_failure_in_a_large_pool_causes_few_pings() {
             if packet.bytes.windows(10).any(|bytes| bytes == b"SourceNode") {
                 counted.fetch_add(1, Ordering::Relaxed);
             }
-            Verdict::Pass
+            PacketFate::Pass
         });
 
         world.crash(nodes[0]);

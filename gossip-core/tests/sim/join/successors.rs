@@ -1,6 +1,6 @@
 //! `join` waits for members that have restarted or moved.
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::machine::Received;
 use gossip_core::swim::node::State;
 use gossip_core::wire::encode::encode;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::base::rng::Rng;
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::{HostId, World};
 
 use super::fleet::{Fleet, MILLISECOND, SECOND};
@@ -19,9 +19,9 @@ impl Delays {
         let mut rng = Rng::from_seed(fleet.world.rng().child_seed());
         let _loss = fleet.world.rule(move |packet: &Packet<'_>| {
             if packet.carrier == Carrier::Datagram && rng.chance(loss) {
-                Verdict::Drop
+                PacketFate::Drop
             } else {
-                Verdict::Pass
+                PacketFate::Pass
             }
         });
         let mut delays = Self::default();

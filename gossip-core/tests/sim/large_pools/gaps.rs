@@ -254,7 +254,7 @@ fn a_first_subscription_asks_over_links_if_the_acks_are_lost() {
         let subscriber = nodes[0];
         let _loss = world.rule(move |packet: &sim::fabric::Packet<'_>| {
             let is_lost = packet.to == subscriber && packet.carrier == sim::fabric::Carrier::Datagram;
-            if is_lost { sim::fabric::Verdict::Drop } else { sim::fabric::Verdict::Pass }
+            if is_lost { sim::fabric::PacketFate::Drop } else { sim::fabric::PacketFate::Pass }
         });
 
         let (links, took) = subscribe_and_publish(world, subscriber, nodes[1]);

@@ -1,6 +1,6 @@
 //! Writes, deletions, times to live, own entries and limits.
 
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::{BroadcastMode, CommandError, MAP_VALUE_MAX, State};
 
 use super::*;
@@ -185,8 +185,8 @@ fn members_that_only_tcp_connects_share_the_map() {
     for_each_seed(5, |world| {
         let nodes = pool(world, 3, &config());
         let _firewall = world.rule(|packet: &Packet<'_>| match packet.carrier {
-            Carrier::Datagram => Verdict::Drop,
-            Carrier::Stream => Verdict::Pass,
+            Carrier::Datagram => PacketFate::Drop,
+            Carrier::Stream => PacketFate::Pass,
         });
 
         world.put(nodes[0], "key", b"1", SHARED).unwrap();

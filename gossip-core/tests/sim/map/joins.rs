@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
-use gossip_core::pool::action::{Action, Asks};
+use gossip_core::pool::api::action::{Action, Asks};
 use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::pool::machine::{Identity, Machine};
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::swim::node::State;
 use gossip_core::wire::nonce::Nonces;
@@ -329,8 +329,8 @@ fn a_join_through_another_address_of_the_seed_waits_for_the_map() {
         world.also_reach_at(seed, other);
         let until = world.now() + SECOND * 6 / 10;
         let _loss = world.rule(move |packet: &Packet<'_>| match packet.carrier {
-            Carrier::Datagram if packet.sent < until => Verdict::Drop,
-            _ => Verdict::Pass,
+            Carrier::Datagram if packet.sent < until => PacketFate::Drop,
+            _ => PacketFate::Pass,
         });
 
         let join = world.task(node, |machine, now| machine.join(now, vec![other.into()], None));
@@ -458,8 +458,8 @@ fn a_join_gets_the_map_that_a_leaving_member_has_handed_to_another_newcomer() {
         let [heir, node] = world.spawn(2, &config())[..] else { unreachable!() };
         let [to_heir, _to_node] = [heir, node].map(|newcomer| {
             world.rule(move |packet: &Packet<'_>| match packet.carrier {
-                Carrier::Stream if (packet.from, packet.to) == (holder, newcomer) => Verdict::Drop,
-                _ => Verdict::Pass,
+                Carrier::Stream if (packet.from, packet.to) == (holder, newcomer) => PacketFate::Drop,
+                _ => PacketFate::Pass,
             })
         });
         world.join(heir, seed);
@@ -468,8 +468,8 @@ fn a_join_gets_the_map_that_a_leaving_member_has_handed_to_another_newcomer() {
         drop(to_heir);
         // The heir's totals would show that it has the map.
         let _totals = world.rule(move |packet: &Packet<'_>| match packet.carrier {
-            Carrier::Datagram if (packet.from, packet.to) == (heir, node) => Verdict::Drop,
-            _ => Verdict::Pass,
+            Carrier::Datagram if (packet.from, packet.to) == (heir, node) => PacketFate::Drop,
+            _ => PacketFate::Pass,
         });
 
         let leave = world.leave(holder);
@@ -489,8 +489,8 @@ fn a_member_that_crashes_while_the_cluster_starts_does_not_slow_down_later_joins
             assert!(!world.run_some(world.now() + SECOND, 1));
         }
         let _streams = world.rule(move |packet: &Packet<'_>| match packet.carrier {
-            Carrier::Stream if packet.to == crashed => Verdict::Drop,
-            _ => Verdict::Pass,
+            Carrier::Stream if packet.to == crashed => PacketFate::Drop,
+            _ => PacketFate::Pass,
         });
         nodes[2..].iter().for_each(|&node| _ = world.join(node, seed));
         world.run_until(SECOND, |world| nodes[2..].iter().all(|&node| world.state(node, crashed).is_some()));
@@ -590,8 +590,8 @@ fn the_first_event_comes_although_the_node_is_cut_off_while_it_loads() {
         world.run_until(SECOND * 3, |world| world.machine(node).stats().map_comparisons > 0);
 
         let _firewall = world.rule(move |packet: &Packet<'_>| match packet.carrier {
-            Carrier::Stream if packet.from == node => Verdict::Drop,
-            _ => Verdict::Pass,
+            Carrier::Stream if packet.from == node => PacketFate::Drop,
+            _ => PacketFate::Pass,
         });
 
         world.run_until(config().tcp_timeout * 3, |world| map(world, node).is_first_event_sent());

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use gossip_core::sim::Balancing;
-use gossip_core::sim::fabric::{Packet, Verdict};
+use gossip_core::sim::fabric::{Packet, PacketFate};
 
 use super::*;
 
@@ -119,7 +119,7 @@ fn a_short_wait_behind_nat_does_not_need_the_further_joins() {
         for_each_seed(10, |world| {
             let old = holders(world, 1);
             world.set_balancer(BALANCER, Balancing::RoundRobin, &old);
-            let _far = world.rule(|_: &Packet<'_>| Verdict::Deliver(Duration::from_millis(75)));
+            let _far = world.rule(|_: &Packet<'_>| PacketFate::Deliver(Duration::from_millis(75)));
             let script = world.spawn(1, &PoolConfig { map_size, ..replica() })[0];
 
             assert_eq!(wait(world, script, timeout), Readiness::Joined);

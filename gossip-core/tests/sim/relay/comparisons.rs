@@ -18,7 +18,7 @@ fn is_informed(world: &World, node: HostId, message: &[u8]) -> bool {
 fn limit_datagrams(world: &mut World, longest: usize) -> RuleGuard {
     world.rule(move |packet: &Packet<'_>| {
         let is_lost = packet.carrier == Carrier::Datagram && packet.bytes.len() > longest;
-        if is_lost { Verdict::Drop } else { Verdict::Pass }
+        if is_lost { PacketFate::Drop } else { PacketFate::Pass }
     })
 }
 

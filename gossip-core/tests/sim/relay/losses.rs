@@ -127,7 +127,7 @@ fn a_loss_soon_after_a_repair_is_reported_although_no_broadcast_follows() {
 fn broadcast_in_vain(world: &mut World, node: HostId, during: impl FnOnce(&mut World)) {
     let lost = world.rule(move |packet: &Packet<'_>| {
         let is_lost = packet.carrier == Carrier::Stream || packet.bytes.len() > 1000;
-        if packet.from == node && is_lost { Verdict::Drop } else { Verdict::Pass }
+        if packet.from == node && is_lost { PacketFate::Drop } else { PacketFate::Pass }
     });
     during(world);
     world.run_for(70 * SECOND);

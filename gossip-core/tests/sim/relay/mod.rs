@@ -9,10 +9,10 @@ mod newcomers;
 
 use std::time::Duration;
 
-use gossip_core::pool::action::Outcome;
-use gossip_core::pool::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::stats::Stats;
-use gossip_core::sim::fabric::{Carrier, Packet, RuleGuard, Verdict};
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::pool::api::stats::Stats;
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, RuleGuard};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
@@ -132,7 +132,7 @@ fn push_pull_repairs_gaps_that_datagrams_cannot() {
         // Streams keep it alive, and are all that is left to it.
         let guard = world.rule(move |packet: &Packet<'_>| {
             let lost = packet.carrier == Carrier::Datagram && (packet.to == deaf || packet.from == deaf);
-            if lost { Verdict::Drop } else { Verdict::Pass }
+            if lost { PacketFate::Drop } else { PacketFate::Pass }
         });
 
         world.broadcast(nodes[0], b"by stream").unwrap();

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use gossip_core::pool::action::Outcome;
-use gossip_core::pool::config::PoolConfig;
-use gossip_core::pool::migration::{Migration, MigrationOptions};
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::pool::api::migration::{Migration, MigrationOptions};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::wire::keyring::{Key, Keyring};

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::config::PoolConfig;
 
 use super::{MINUTE, NOTICED, SECOND, block_all, pool_without_udp, spread_metadata, stats, sum};
 use crate::for_each_seed;

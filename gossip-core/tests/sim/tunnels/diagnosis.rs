@@ -1,7 +1,7 @@
 //! Tunnels don't hide the firewall from operators.
 
-use gossip_core::pool::action::Outcome;
-use gossip_core::pool::config::PoolConfig;
+use gossip_core::pool::api::action::Outcome;
+use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::swim::diagnosis::explanation::PathState;
 use gossip_core::swim::node::State;
 

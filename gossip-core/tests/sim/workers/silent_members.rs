@@ -1,7 +1,7 @@
 //! How long new workers wait beside silent hosts and frozen workers, and what their maps have then.
 
 use bytes::Bytes;
-use gossip_core::pool::action::Outcome;
+use gossip_core::pool::api::action::Outcome;
 use gossip_core::sim::fabric::Carrier;
 use gossip_core::sim::link::{Latency, Quality};
 
@@ -112,10 +112,10 @@ fn slow_link(world: &mut World, host: HostId) -> RuleGuard {
     let mut free_at = world.now();
     world.rule(move |packet: &Packet<'_>| {
         if packet.from != host || packet.carrier != Carrier::Stream {
-            return Verdict::Pass;
+            return PacketFate::Pass;
         }
         free_at = free_at.max(packet.sent) + Duration::from_micros(4 * packet.bytes.len() as u64);
-        Verdict::Deliver(free_at.since(packet.sent) + SECOND / 200)
+        PacketFate::Deliver(free_at.since(packet.sent) + SECOND / 200)
     })
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::sim::fabric::Traffic;
+use gossip_core::sim::fabric::HostTraffic;
 use gossip_core::sim::link::Bursts;
 use gossip_core::sim::link::Latency;
 use gossip_core::sim::link::Quality;
@@ -32,7 +32,7 @@ pub(crate) fn quality(row: QualityRow) -> Quality {
     Quality { latency, loss, bursts, duplication, corruption }
 }
 
-pub(crate) fn traffic(of: &Traffic) -> TrafficRow {
+pub(crate) fn traffic(of: &HostTraffic) -> TrafficRow {
     (
         of.datagrams,
         of.datagram_bytes,

@@ -64,9 +64,7 @@ def seeds(count: int = 1) -> range:
         return range(one, one + 1)
     if (many := _number("GOSSIP_SIM_SEEDS")) is not None:
         return range(many)
-    # If it isn't a number, it lists the seeds of `gossip agent`.
-    text = os.environ.get("GOSSIP_SEEDS", "").strip()
-    return range(int(text) if text.isascii() and text.isdigit() else count)
+    return range(count)
 
 
 def _number(variable: str) -> int | None:

@@ -7,9 +7,6 @@ use crate::pool::api::diagnosis::{Check, CheckKind, CheckResult};
 use crate::pool::context::Context;
 use crate::pool::parts::crashes::table::WatchTable;
 
-/// Programs filter by log target, so it does not follow the module path.
-const LOG: &str = "gossip_core::pool::parts::crashes::lack";
-
 /// The probe intervals before the warning. Other members may still be opening their watches to this node.
 const GRACE_INTERVALS: u32 = 2;
 
@@ -65,7 +62,7 @@ impl NoWatchWarning {
         if *self.warning.get_or_insert_with(|| context.now() + grace) <= context.now() {
             self.warning = Some(Time::FAR);
             if table.is_first_warning() {
-                warn!(target: LOG, hint = cause.describe(), "this node has no watch, so only probes find crashes");
+                warn!(hint = cause.describe(), "this node has no watch, so only probes find crashes");
             }
         }
     }

@@ -14,8 +14,6 @@ use crate::pool::exchange::ExchangeError;
 use crate::pool::parts::rejoin::seeds::Seeds;
 use crate::wire::push_pull::RemoteState;
 
-const LOG: &str = "gossip_core::pool::parts::rejoin::blocked_ports";
-
 /// A worker that leaves closes its port a moment before its last response.
 const GRACE: Duration = Duration::from_secs(3);
 
@@ -85,7 +83,7 @@ impl BlockedPorts {
         }
         if responded > Some(*failing_since + GRACE) {
             warn_limited!(
-                target: LOG, context.limiter, now, "a worker on another host is running, but its port cannot be reached",
+                context.limiter, now, "a worker on another host is running, but its port cannot be reached",
                 hint: "open all worker_ports between the hosts, for both TCP and UDP; the seed port alone is not enough",
                 addr = %peer, worker_ports = format!("{}-{}", worker.ports.start(), worker.ports.end()), %error
             );

@@ -28,8 +28,6 @@ use crate::swim::node::State;
 use crate::wire::message::feature;
 use crate::wire::push_pull::RemoteState;
 
-const LOG: &str = "gossip_core::pool::parts::rejoin::lost_hosts";
-
 /// A service manager restarts the workers within this time.
 const RESTART_WAIT: Duration = Duration::from_secs(10);
 
@@ -61,7 +59,7 @@ impl HostWarnings {
             if *due <= context.now() {
                 *due = Time::FAR;
                 warn!(
-                    target: LOG, %host, ?workers,
+                    %host, ?workers,
                     hint = "start its workers, or check its network; if it is gone for good, forget these workers and remove it from the seeds",
                     "a seed host is lost, because all its workers have died"
                 );
@@ -143,7 +141,6 @@ pub(crate) fn warn_of_missing(context: &Context, seeds: &Seeds) {
     let hosts = missing_elsewhere(context, seeds);
     if !hosts.is_empty() || context.is_worker() && seeds.has_unresolved() {
         warn!(
-            target: LOG,
             ?hosts,
             unresolved = seeds.unresolved,
             hint = "give them the new key file or label before their workers start",
