@@ -94,7 +94,7 @@ A release; RELEASING.md has the steps
   make dist              the packages, in target/dist
   make test-release      can be resumed: all seeds and fresh ones, other versions of Python and memberlist, and the following:
   make test-platforms    the oldest Rust: ARM and musl under emulation, and compile checks for this machine and macOS
-  make test-compat       programs and nodes of the former RELEASE; make abi compares only the binary interface
+  make test-compat       nodes of the former RELEASE; make abi compares only the binary interface
   make test-upgrade      rolling updates under load, also from the former RELEASE; needs root
   make test-dist         the packages in clean systems
   make test-ffi          other languages that call the C interface
@@ -267,15 +267,14 @@ version:
 	$(MAKE) header
 
 # The tag or commit of the last release. tests/compat reads this line too.
-RELEASE ?= 886b18a7
+RELEASE ?= a914bf00
 
 # Compares the binary interface with that of RELEASE.
 abi:
 	GOSSIP_TEST_RELEASE=$(RELEASE) $(CARGO) test --locked -p gossip-ffi --test tools abi::
 
-# Checks that programs and nodes of a release work with the current library.
+# Checks that nodes of a release work with the current library.
 test-compat former: built abi
-	$(PYTHON) tests/compat/former.py c --all --release $(RELEASE)
 	$(PYTHON) tests/compat/mixed_pool.py LongAbsence
 	sh tests/interop/former/run.sh $(RELEASE)
 

@@ -15,6 +15,7 @@ from rig.sandbox import Sandbox, current_logs, sandboxed
 
 sys.path.append(str(ROOT / "tests/compat"))
 
+from history import RELEASE, extract, require
 from release_build import built_release
 
 
@@ -94,3 +95,13 @@ def last_release() -> Path:
             return built_release()
         except SystemExit:
             skip("needs a git clone whose history has the last release")
+
+
+@pytest.fixture(scope="session")
+def released_files(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The folder of the last release's files, without a build."""
+    try:
+        require(RELEASE)
+    except SystemExit:
+        skip("needs a git clone whose history has the last release")
+    return extract(RELEASE, tmp_path_factory.mktemp("release"))

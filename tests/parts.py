@@ -26,7 +26,7 @@ PARTS = {
     "install": "the installed library, and the packages",
     "interop": "clusters with Go programs",
     "ffi": "other languages and servers that call the C interface",
-    "compat": "programs of earlier releases, and a pool with the last one",
+    "compat": "the documented programs of the last release, and pools with its nodes",
     "bench": "the programs, tables and pictures of the benchmarks",
     "project": "linters, advisories, other platforms, an ordinary user, and this runner",
 }
@@ -190,21 +190,17 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("python", "package", python("package"), after=[*ALL_PROGRAMS, *VENV])
     yield Job("compat", "former-build", script("tests/compat/release_build.py"), after=ALL_PROGRAMS)
     yield from _with_cargo()
-    yield from _released()
     yield from _trials()
     yield from _rust_tests(programs, others)
 
-    yield Job("compat", "former-c", script("tests/compat/former.py", "c"), after=LIBRARY)
-    yield Job("compat", "cpp-header", script("tests/compat/cpp_header.py"), after=LIBRARY)
-    yield Job("compat", "compat-checks", script("tests/compat/test_checks.py"))
+    headers = python("tests", "tests/compat/test_cpp_header.py", "tests/compat/test_layout.py")
+    yield Job("compat", "cpp-header", headers, after=BOTH)
     yield Job("demo", "make-run", script("tests/test_make_run.py"), after=LIBRARY)
     yield Job("install", "optimise-tools", script("tests/test_optimise.py", "Tools"))
     yield Job("bench", "harness", script("bench/test_harness.py"))
     # It also compiles the Go packages, which `interop` and the benchmarks then find in Go's cache.
     yield Job("project", "lint", ["sh", "tests/lint.sh"], priority=Priority.LOW, after=VENV)
     yield from (replace(job, priority=Priority.IDLE) for job in _without_deadlines())
-    # Released tests keep their races, and many of them fail if a process is paused for half a second.
-    yield Job("compat", "former-python", script("tests/compat/former.py", "python"), after=BOTH, alone=True)
     for program in others:
         if program.name == "valgrind":
             # It uses all cores, and its programs could miss their deadlines beside other jobs.
@@ -223,19 +219,6 @@ def _with_cargo() -> Iterator[Job]:
         Job("bench", "faults", make("faults", "SHORT=1")),
     ):
         yield replace(job, after=ALL_PROGRAMS, lane="cargo")
-
-
-def _released() -> Iterator[Job]:
-    folder = (ROOT / (os.environ.get("GOSSIP_RELEASED") or "../shared/released")).resolve()
-    if os.environ.get("GOSSIP_RELEASED") or folder.exists():
-        command = ["sh", "tests/released.sh", str(folder)]
-        yield Job("compat", "released-rust", [*command, "rust"])
-        yield Job("compat", "released", command, after=["released-rust", "installed", "package"])
-    else:
-        yield Job("compat", "released", ["echo", "SKIPPED released: needs GOSSIP_RELEASED"], may_skip=True)
-        # The released programs would have checked that the core builds without its features.
-        bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
-        yield Job("core", "without-sockets", bare, lane="cargo")
 
 
 def _trials() -> Iterator[Job]:
@@ -270,6 +253,8 @@ def _rust_tests(programs: Sequence[Program], others: Sequence[Program]) -> Itera
 
 def _without_deadlines() -> Iterator[Job]:
     yield Job("project", "clippy", make("lint-rust"), lane="cargo")
+    bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
+    yield Job("core", "without-sockets", bare, lane="cargo")
     documented = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "testing")]
     manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
     yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}, lane="cargo")

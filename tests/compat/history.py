@@ -36,12 +36,11 @@ def require(commit: str) -> None:
         sys.exit(int(os.environ.get("CI") == "true"))
 
 
-def extract(commit: str, name: str, *paths: str) -> Path:
-    """Returns a new folder in target/former with these paths of a commit, or with all of its files."""
-    folder = TARGET / "former" / name
+def extract(commit: str, folder: Path) -> Path:
+    """Replaces the folder's contents with the files of a commit, and returns the folder."""
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    subprocess.run(["tar", "-x", "-C", folder], input=git("archive", commit, *paths), check=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=git("archive", commit), check=True)
     return folder
 
 
@@ -52,7 +51,7 @@ def main(name: str, commit: str = RELEASE) -> None:
         sys.exit(f"the history lacks {commit}; in a shallow git clone, run: git fetch --unshallow")
     folder = TARGET / "former" / f"{name}-{digest}"
     if not folder.exists():
-        extract(commit, f"{folder.name}.part").rename(folder)
+        extract(commit, folder.with_suffix(".part")).rename(folder)
     print(folder)
 
 

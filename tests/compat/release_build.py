@@ -45,7 +45,7 @@ def built_release() -> Path:
     if (tree / MODULE).exists():
         return tree
 
-    build = extract(RELEASE, name) / "target"
+    build = extract(RELEASE, tree) / "target"
     copy_dependencies(build)
     # gossip-testing asks for the features with which the dependencies were built.
     packages = ["--lib", "--package=gossip-python", "--package=gossip-ffi", "--package=gossip-testing"]

@@ -1,0 +1,46 @@
+"""Files that were compiled with different versions of gossip.hpp can be parts of one program."""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+from pathlib import Path
+
+import pytest
+from history import RELEASE, git
+from layout import Layout, differences, layout
+from rig.commands import run
+from rig.compiling import compile_c, compiler, link_flags
+from rig.paths import ROOT
+
+HEADER = "include/gossip/gossip.hpp"
+
+
+@cache
+def layout_of(tree: Path, flag: str) -> Layout:
+    return layout("#include <gossip/gossip.hpp>", f"-I{tree}/include", flag)
+
+
+@pytest.mark.parametrize(
+    ("variant", "flag"), [("with_exceptions", "-fexceptions"), ("without_exceptions", "-fno-exceptions")]
+)
+def test_a_type_keeps_its_layout_or_gets_a_new_namespace(released_files: Path, variant: str, flag: str) -> None:
+    (namespace,) = re.findall(rf"#define GOSSIP_HPP_NAMESPACE ({variant}\w*)", (ROOT / HEADER).read_text())
+    if namespace not in (released_files / HEADER).read_text() or not git("diff", RELEASE, "--", "include"):
+        return
+    today = layout_of(ROOT, flag)
+    assert "virtual notify_msg" in "".join(today[f"gossip::{namespace}::delegate"])
+    found = differences(layout_of(released_files, flag), today)
+    assert not found, f"types have changed since {RELEASE}; raise the number of {namespace} in {HEADER}"
+
+
+def test_files_of_two_releases_run_in_one_program(released_files: Path, tmp_path: Path) -> None:
+    def compiled(tree: Path, part: str) -> Path:
+        flags = ["-std=c++17", f"-I{tree}/include", f"-DPART={part}", "-c"]
+        return compile_c(Path(__file__).with_name("mixed.cpp"), tmp_path / f"{part}.o", *flags, is_strict=False)
+
+    former, today = compiled(released_files, "former"), compiled(ROOT, "today")
+    # The linker keeps the first copy of each inline function.
+    for objects in ((former, today), (today, former)):
+        run(*compiler(".cpp"), *objects, *link_flags(tmp_path), "-o", tmp_path / "mixed", seconds=None)
+        run(tmp_path / "mixed")
