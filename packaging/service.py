@@ -55,7 +55,7 @@ class Host:
 
     def wait_for(self, state: str) -> None:
         """Waits until the service is in a state."""
-        until(f"the service is {state}", lambda: self.unit("SubState") == state)
+        until(lambda: self.unit("SubState") == state, f"the service is {state}")
 
     def members(self) -> set[str]:
         """The addresses of the live members of pool 1."""
@@ -99,7 +99,7 @@ def booted(root: Path) -> Iterator[Host]:
             return subprocess.getoutput(f"pgrep --parent {process.pid} --exact systemd")
 
         try:
-            host = Host(root, until("systemd starts", init))
+            host = Host(root, until(init, "systemd starts"))
             try:
                 yield host
             except BaseException:
@@ -122,7 +122,7 @@ def connect(ada: Host, bob: Host) -> None:
 
 def together(ada: Host, bob: Host) -> None:
     """Waits until the agents list each other, and sends a message."""
-    until("the agents list each other", lambda: ada.members() == bob.members() == {"10.0.0.1:7946", "10.0.0.2:7946"})
+    until(lambda: ada.members() == bob.members() == {"10.0.0.1:7946", "10.0.0.2:7946"}, "the agents list each other")
     bob.run("gossip send ada hello --reliable --pool 1")
 
 
@@ -130,17 +130,17 @@ def operate(system: System, ada: Host, bob: Host) -> None:
     """Rotation, reload, restart and crash."""
     old = ada.key()
     ada.run("gossip keys rotate --pool 1")
-    until("both key files have the new key", lambda: ada.key() == bob.key() != old)
+    until(lambda: ada.key() == bob.key() != old, "both key files have the new key")
     assert len(bob.key().split()) == 1 and bob.run(f"stat -c '%U %a' {KEY}") == "gossip 600"
     system.say("gossip keys rotate", "both key files have the new key")
 
     bob.run("sed -i s/role=web/role=db/ /etc/gossip/agent.toml; systemctl reload gossip-agent")
-    until("the new metadata arrives", lambda: "role=db" in ada.run("gossip members"))
+    until(lambda: "role=db" in ada.run("gossip members"), "the new metadata arrives")
     bob.run("systemctl restart gossip-agent")
     together(ada, bob)
     assert '"event":"leave"' in ada.run("journalctl --output cat --unit gossip-agent")
     bob.run("systemctl kill --signal KILL gossip-agent")
-    until("systemd restarts the agent", lambda: bob.unit("NRestarts") == "1")
+    until(lambda: bob.unit("NRestarts") == "1", "systemd restarts the agent")
     bob.wait_for("running")
     together(ada, bob)
     assert ada.unit("NRestarts") == "0" and ada.unit("WatchdogTimestampMonotonic") != "0"

@@ -2,21 +2,17 @@
 
 import fcntl
 import os
-import sys
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import NoReturn
 
 import pytest
-from rig import namespaces
-from rig.commands import missing
-from rig.paths import ROOT, TARGET
-from rig.sandbox import Sandbox, current_logs, sandboxed
-
-sys.path.append(str(ROOT / "tests/compat"))
-
 from history import RELEASE, extract, require
 from release_build import built_release
+from rig import namespaces
+from rig.commands import missing
+from rig.paths import TARGET
+from rig.sandbox import Sandbox, current_logs, sandboxed
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

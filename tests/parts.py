@@ -174,6 +174,7 @@ def quick(programs: Sequence[Program]) -> Iterator[Job]:
         yield replace(job, included_in=f"{job.name}-seeds") if seeds else job
     # These tests don't need the namespaces of tests/conftest.py.
     yield Job("project", "runner", python("tests", "--confcutdir=tests/runner", "tests/runner"), after=VENV)
+    yield Job("project", "rig", python("tests", "--confcutdir=tests/rig", "tests/rig"), after=VENV)
 
 
 def with_prefix(job: Job) -> Job:
@@ -296,7 +297,7 @@ def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
     today = {"TODAY": time.strftime("%Y-%m-%d")}
     yield Job("project", "advisories", make("advisories"), environment=today, needs=["cargo-deny"])
     yield Job("python", "newest", python("newest"))
-    package = {"PYTHONPATH": "bindings/python/src"}
+    package = {"PYTHONPATH": "bindings/python/src:tests"}
     kills = script("bindings/python/tests/process/killed_saves.py", "200")
     yield Job("python", "killed-saves", kills, environment=package)
     kills = script("bindings/python/tests/journal/killed_writers.py", "1000")

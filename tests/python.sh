@@ -138,7 +138,7 @@ types)
         # With one cache for all folders, mypy reads the standard library only once.
         export MYPY_CACHE_DIR="$target/mypy"
         "$venv/bin/python" -m mypy --strict src
-        MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
+        MYPYPATH=src:../../tests "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
         (cd ../../bench && MYPYPATH=../tests:../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         (cd ../../tests && MYPYPATH=compat:../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py rig runner compat/*.py)
         (cd ../../tests && MYPYPATH=.:demo "$venv/bin/python" -m mypy --strict ffi/ffi.py install/examples.py demo/readme.py demo/tutorial.py demo/programs.py)
@@ -152,7 +152,7 @@ types)
     # pyright is a program for Node, which its first run fetches.
     if have pyright; then
         if "$venv/bin/pyright" --version >/dev/null 2>&1; then
-            PYTHONPATH=$PWD/../../examples/python "$venv/bin/pyright" --pythonpath "$venv/bin/python" src tests ../../examples/python
+            PYTHONPATH=$PWD/../../examples/python:$PWD/../../tests "$venv/bin/pyright" --pythonpath "$venv/bin/python" src tests ../../examples/python
             # With --verifytypes, pyright finds packages through the first Python on the PATH.
             PATH=$venv/bin:$PATH PYTHONPATH=src "$venv/bin/pyright" --verifytypes gossip --ignoreexternal
         else

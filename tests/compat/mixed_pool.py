@@ -54,7 +54,7 @@ class Member(Process):
         """Repeats a command until it has this result."""
         what = f"{method} of {self.name} is {wanted!r:.500}"
         try:
-            eventually(what, lambda: self.ask(method, *arguments) == wanted, PATIENCE)
+            eventually(lambda: self.ask(method, *arguments) == wanted, what, PATIENCE)
         except AssertionError as error:
             error.add_note(f"its last result was {self.last_line():.500}")
             raise
@@ -108,7 +108,7 @@ class MixedPool(FourMembers):
             return choices.pop() if len(choices) == 1 else None
 
         # A call passes over an owner that is slow for a moment.
-        owners = eventually("the members choose the same owners", common_owners, PATIENCE)
+        owners = eventually(common_owners, "the members choose the same owners", PATIENCE)
         self.assertEqual(set(owners), {member.name for member in self.members})
 
     def expect_publications(self, *publishers: Member) -> None:

@@ -49,7 +49,7 @@ def call_until(caller: Terminal, server: Terminal, reply: str, *, may_be_late: b
             sys.exit(f"a copy prints {line!r} instead of {reply!r}")
         return bool(re.fullmatch(rf"ada-{server.pid}-\w+ replies: {reply}", line))
 
-    eventually(f"{server} replies {reply!r}", has_replied, PATIENCE, every=0.02)
+    eventually(has_replied, f"{server} replies {reply!r}", PATIENCE, every=0.02)
 
 
 def follow(first: list[str], second: list[str], stack: ExitStack) -> None:

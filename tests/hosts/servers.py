@@ -14,7 +14,8 @@ from typing import ClassVar
 from rig.commands import run
 from rig.namespaces import SCRATCH
 from rig.paths import LIBRARY, ROOT, TARGET
-from rig.process import Process, freeze
+from rig.pausing import freeze
+from rig.process import Process
 from rig.sandbox import Sandbox
 from rig.waiting import eventually
 
@@ -65,7 +66,7 @@ class Node(Member):
 
     def __init__(self, sandbox: Sandbox) -> None:
         self.process = start(sandbox.build(ROOT / "examples/c/event_loop.c"), self.name, "0")
-        eventually("the node knows itself", lambda: f"* {self.name} is here" in self.messages())
+        eventually(lambda: f"* {self.name} is here" in self.messages(), "the node knows itself")
         self.addr = self.messages().split(" at ")[1].split()[0]
 
     def messages(self) -> str:
@@ -110,9 +111,9 @@ class Redis(Host):
         settings = ["name", self.name, "bind_addr", "127.0.0.1", "bind_port", "0", "seeds", seed]
         options: Words = ["--port", "0", "--unixsocket", self.socket, "--dir", SCRATCH, "--save", ""]
         self.process = start("redis-server", *options, "--loadmodule", module, *settings)
-        eventually("Redis listens", self.socket.exists)
+        eventually(self.socket.exists, "Redis listens")
         self.subscriber = start("redis-cli", "-s", self.socket, "subscribe", "gossip:messages")
-        eventually("its client has subscribed", lambda: "subscribe" in self.messages())
+        eventually(lambda: "subscribe" in self.messages(), "its client has subscribed")
 
     def command(self, *words: str) -> str:
         return run("redis-cli", "-s", self.socket, *words)
@@ -140,15 +141,15 @@ class Redis(Host):
         writer = int(children[0])
 
         def holds_no_port() -> bool:
-            freeze(writer)
+            freeze(writer, may_end=True)
             held = ports(writer)
             os.kill(writer, signal.SIGCONT)
             return port not in held
 
         # It closes its copies before it runs any code of Redis, but redis-cli may return earlier.
-        eventually("the process of the snapshot has closed the port", holds_no_port)
+        eventually(holds_no_port, "the process of the snapshot has closed the port")
         assert port in ports(self.process.pid), "the port is nowhere"
-        eventually("the snapshot is written", lambda: "rdb_bgsave_in_progress:0" in self.command("info", "persistence"))
+        eventually(lambda: "rdb_bgsave_in_progress:0" in self.command("info", "persistence"), "the snapshot is written")
         assert "rdb_last_bgsave_status:ok" in self.command("info", "persistence")
 
     def stop(self) -> None:
@@ -179,7 +180,7 @@ class Nginx(Host):
         self.command: Words = ["nginx", "-p", folder, "-c", folder / "nginx.conf", "-e", "stderr"]
         run(*self.command, "-t")
         self.process = start(*self.command)
-        eventually("nginx listens", (folder / "nginx.sock").exists)
+        eventually((folder / "nginx.sock").exists, "nginx listens")
 
     @staticmethod
     def build() -> Path:
@@ -227,7 +228,7 @@ class Nginx(Host):
         config = SCRATCH / "nginx.conf"
         config.write_text(re.sub(r"gossip seeds [^;]+;", "", config.read_text()))
         run(*self.command, "-s", "reload")
-        eventually("the next worker has the node", lambda: self.worker() not in (0, before))
+        eventually(lambda: self.worker() not in (0, before), "the next worker has the node")
 
     def stop(self) -> None:
         run(*self.command, "-s", "quit")
@@ -265,7 +266,7 @@ class PostgreSQL(Host):
         with (self.data / "data/postgresql.conf").open("a") as file:
             file.writelines(f"{key} = '{value}'\n" for key, value in settings.items())
         self.process = start(*user, programs / "postgres", "-D", self.data / "data")
-        eventually("PostgreSQL has its tables", lambda: self.query("SELECT to_regclass('gossip.outbox')", check=False))
+        eventually(lambda: self.query("SELECT to_regclass('gossip.outbox')", check=False), "PostgreSQL has its tables")
 
     def query(self, statement: str, check: bool = True) -> str:
         return run("psql", "-h", self.data, "-U", "postgres", "-XAtc", statement, "postgres", check=check).strip()
@@ -282,17 +283,17 @@ class PostgreSQL(Host):
     def overdo(self) -> None:
         self.say("x" * 5000)
         eventually(
-            "PostgreSQL refuses a long message",
             lambda: "WARNING:  gossip: broadcast is 5000" in self.process.log(),
+            "PostgreSQL refuses a long message",
         )
         # More than it sends in one transaction.
         self.query("INSERT INTO gossip.outbox SELECT 'one of many' FROM generate_series(1, 200)")
-        eventually("PostgreSQL has sent them all", lambda: self.query("SELECT count(*) FROM gossip.outbox") == "0")
+        eventually(lambda: self.query("SELECT count(*) FROM gossip.outbox") == "0", "PostgreSQL has sent them all")
 
     def reload(self) -> None:
         self.query("ALTER SYSTEM SET gossip.meta = 'role=database'")
         self.query("SELECT pg_reload_conf()")
-        eventually("PostgreSQL announces its new metadata", lambda: "role=database" in self.members())
+        eventually(lambda: "role=database" in self.members(), "PostgreSQL announces its new metadata")
 
     def stop(self) -> None:
         self.process.signal(signal.SIGINT)  # the fast shutdown

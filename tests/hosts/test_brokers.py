@@ -34,7 +34,7 @@ class Broker:
         return self._log.read_text()
 
     def logs(self, text: str) -> None:
-        eventually(f"{self._log.name} has {text!r}", lambda: text in self.log())
+        eventually(lambda: text in self.log(), f"{self._log.name} has {text!r}")
 
     def gets(self, number: signal.Signals) -> None:
         os.kill(int(self._pid.read_text()), number)

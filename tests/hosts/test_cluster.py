@@ -25,7 +25,7 @@ class Cluster:
         self.everyone: list[Member] = [self.node, *self.hosts.values()]
 
     def await_members(self, host: Host) -> None:
-        eventually(f"{host.name} has all members", lambda: all(it.name in host.members() for it in self.everyone))
+        eventually(lambda: all(it.name in host.members() for it in self.everyone), f"{host.name} has all members")
 
     def expect_all_hear(self, speaker: Member) -> None:
         speaker.say(text := f"from {speaker.name} to all")
@@ -35,7 +35,7 @@ class Cluster:
 
 
 def await_message(member: Member, text: str) -> None:
-    eventually(f"{member.name} hears {text!r}", lambda: text in member.messages())
+    eventually(lambda: text in member.messages(), f"{member.name} hears {text!r}")
 
 
 def with_hosts(*kinds: type[Host]) -> pytest.MarkDecorator:
@@ -58,7 +58,7 @@ def test_a_host_has_all_members_and_receives_odd_bytes(cluster: Cluster, kind: t
     cluster.node.say(f"{kind.name} {ODD}")
     # PostgreSQL has it in hexadecimal digits.
     forms = (text := f"{kind.name} odd ", text.encode().hex())
-    eventually(f"{host.name} has the odd bytes", lambda: any(form in host.messages() for form in forms))
+    eventually(lambda: any(form in host.messages() for form in forms), f"{host.name} has the odd bytes")
 
 
 def test_all_hear_the_node(cluster: Cluster) -> None:

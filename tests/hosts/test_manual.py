@@ -76,7 +76,7 @@ def test_a_start_during_an_outage(sandbox: Sandbox, min_hosts: str, is_ready: in
         process.send("")
         return int(process.line())
 
-    eventually("it reports its readiness", lambda: reports() == is_ready)
+    eventually(lambda: reports() == is_ready, "it reports its readiness")
     process.finish()
 
 
@@ -117,7 +117,7 @@ def test_a_signal_cancels_a_call(sandbox: Sandbox) -> None:
         with open(f"/proc/{process.pid}/status") as status:
             return bool(int(re.findall(r"SigCgt:\t(\w+)", status.read())[0], 16) & 1 << signal.SIGINT - 1)
 
-    eventually("it has its handler", handles_sigint)
+    eventually(handles_sigint, "it has its handler")
     process.signal(signal.SIGINT)
 
     process.finish()

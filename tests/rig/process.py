@@ -5,22 +5,20 @@ from __future__ import annotations
 import os
 import re
 import select
-import signal
 import subprocess
 import tempfile
 import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from signal import SIGCONT, SIGKILL, SIGTERM
 from typing import IO, Literal, Self
 
-from .waiting import DEADLINE, eventually
+from .pausing import assert_quiet, freeze
+from .waiting import DEADLINE
 
-# A busy machine causes this warning.
-PAUSED = "the process was paused"
-
-# Where a stream goes: to the methods that read lines, to `Process.log`, or to a file.
-Sink = Literal["lines", "log"] | IO[str]
+# Where a stream goes: to the methods that read lines, to `Process.log`, or to a file or descriptor.
+Sink = Literal["lines", "log"] | IO[str] | int
 
 _supervised: list[list[Process]] = []
 
@@ -34,14 +32,17 @@ class Process:
         name: str = "",
         cwd: str | Path | None = None,
         env: Mapping[str, str] | None = None,
+        stdin: int = subprocess.PIPE,
         stdout: Sink = "lines",
         stderr: Sink = "log",
+        pass_fds: Collection[int] = (),
         own_session: bool = False,
         deadline: float = DEADLINE,
     ) -> None:
         """With `own_session`, `kill` also ends its children. A line, or its end, may take `deadline` seconds."""
-        self.name, self.deadline, self._own_session = name or Path(command[0]).name, deadline, own_session
+        self.name, self.deadline, self._has_group = name or Path(command[0]).name, deadline, own_session
         self._log, self._final_log = tempfile.TemporaryFile("a+b"), ""
+        self._logs_errors = stderr == "log"
         self._output, self._position, self._is_at_end = bytearray(), 0, False
         self._pipe, writer = os.pipe()
         sinks = {"lines": writer, "log": self._log.fileno()}
@@ -51,9 +52,10 @@ class Process:
                 command,
                 cwd=cwd,
                 env=env,
-                stdin=subprocess.PIPE,
+                stdin=stdin,
                 stdout=out,
                 stderr=errors,
+                pass_fds=pass_fds,
                 start_new_session=own_session,
             )
         except OSError:
@@ -81,17 +83,13 @@ class Process:
         self.popen.stdin.flush()
 
     def close_input(self) -> None:
-        assert self.popen.stdin
-        with suppress(BrokenPipeError):
-            self.popen.stdin.close()
+        if self.popen.stdin:
+            with suppress(BrokenPipeError):
+                self.popen.stdin.close()
 
     def has_line(self, within: float = 0) -> bool:
         """Whether `line` would return or fail at once."""
-        end = time.monotonic() + within
-        while self._output.find(b"\n", self._position) < 0 and not self._is_at_end:
-            if not self._read(end):
-                return False
-        return True
+        return any(self._is_at_end or self._output.find(b"\n", self._position) >= 0 for _ in self._reads(within))
 
     def line(self) -> str:
         """Waits for the next line."""
@@ -99,10 +97,10 @@ class Process:
 
     def says(self, pattern: str) -> str:
         """Waits for the next line that matches as a whole, and skips the others."""
-        end = time.monotonic() + self.deadline
-        while self.has_line(end - time.monotonic()) and (line := self._take_line()) is not None:
-            if re.fullmatch(pattern, line):
-                return line
+        for _ in self._reads(self.deadline):
+            while (line := self._take_line()) is not None:
+                if re.fullmatch(pattern, line):
+                    return line
         problem = "has ended without" if self._is_at_end else "doesn't print"
         raise AssertionError(f"{self} {problem} a line like {pattern!r}\n{self.output()[-2000:]}{self.log()}")
 
@@ -127,7 +125,9 @@ class Process:
         return os.pread(self._log.fileno(), os.fstat(self._log.fileno()).st_size, 0).decode(errors="replace")
 
     def assert_quiet(self, *allowed: str) -> None:
-        assert_quiet([self], *allowed)
+        """The log is empty, except for lines with these texts, and for the warning about a paused process."""
+        assert self._logs_errors, f"the standard error of {self} doesn't go to its log"
+        assert_quiet(self.log(), allowed=allowed, source=repr(self))
 
     def status(self) -> int | None:
         """The exit status, or the negative number of a signal. It is `None` while the process runs."""
@@ -135,9 +135,9 @@ class Process:
 
     def wait(self) -> int:
         """Reads the output to its end, and returns the status."""
-        end = time.monotonic() + self.deadline
-        while not self._is_at_end:
-            assert self._read(end), f"{self} doesn't end\n{self.log()}"
+        for _ in self._reads(self.deadline):
+            pass
+        assert self._is_at_end, f"{self} doesn't end\n{self.log()}"
         return self.popen.wait(self.deadline)
 
     def finish(self, status: int = 0) -> str:
@@ -151,18 +151,26 @@ class Process:
     def signal(self, number: int) -> None:
         self.popen.send_signal(number)
 
+    def stop(self, number: int = SIGTERM) -> int:
+        """Sends a signal, and returns the status with which the process ends."""
+        self.signal(number)
+        return self.wait()
+
     def freeze(self) -> None:
         if self.status() is None:
-            freeze(self.pid)
+            freeze(self.pid, may_end=True)
 
     def resume(self) -> None:
-        self.signal(signal.SIGCONT)
+        self.signal(SIGCONT)
 
     def kill(self) -> None:
         """Returns when the process has ended."""
-        if self._own_session and self.popen.returncode is None:
-            with suppress(ProcessLookupError):
-                os.killpg(self.pid, signal.SIGKILL)
+        if self._has_group:
+            # Only once, because the number is free for another group afterwards.
+            self._has_group = False
+            # On macOS, a group of zombies gives a PermissionError.
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(self.pid, SIGKILL)
         self.popen.kill()
         self.popen.wait()
 
@@ -175,15 +183,20 @@ class Process:
             self._log.close()
             os.close(self._pipe)
 
-    def _read(self, end: float) -> bool:
-        """Waits for more output, or for its end. Returns false if the time is over."""
+    def _reads(self, seconds: float) -> Iterator[None]:
+        """Yields at once, and after each read, until the output ends or the time is over."""
+        end, is_late = time.monotonic() + seconds, False
+        yield
         poll = select.poll()
         poll.register(self._pipe, select.POLLIN)
-        if not poll.poll(max(0, end - time.monotonic()) * 1000):
-            return False
-        self._output += (more := os.read(self._pipe, 1 << 16))
-        self._is_at_end = not more
-        return True
+        while not self._is_at_end and not is_late:
+            # The clock is read first, so that a test which was paused itself reads once more.
+            left = end - time.monotonic()
+            is_late = left <= 0
+            if poll.poll(max(0, left) * 1000):
+                self._output += (more := os.read(self._pipe, 1 << 16))
+                self._is_at_end = not more
+                yield
 
     def _take_line(self) -> str | None:
         if (end := self._output.find(b"\n", self._position)) < 0:
@@ -192,36 +205,13 @@ class Process:
         return line.decode(errors="replace")
 
 
-def is_frozen(pid: int) -> bool:
-    """Whether no thread of the process can run."""
-    for thread in Path(f"/proc/{pid}/task").glob("*"):
-        with suppress(FileNotFoundError, ProcessLookupError):
-            if not re.search(r"State:\t[TZX]", (thread / "status").read_text()):
-                return False
-    return True
-
-
-def freeze(*pids: int) -> None:
-    """Returns when the processes stand still. On a busy machine, their threads run for a while after the signal."""
-    for pid in pids:
-        os.kill(pid, signal.SIGSTOP)
-    eventually(f"the processes {pids} are frozen", lambda: all(map(is_frozen, pids)))
-
-
 def kill_together(processes: Collection[Process]) -> None:
     """All of them are frozen first, so that none reacts to the end of another."""
-    freeze(*(process.pid for process in processes if process.status() is None))
+    freeze(*(process.pid for process in processes if process.status() is None), may_end=True)
     for process in processes:
-        process.signal(signal.SIGKILL)
+        process.signal(SIGKILL)
     for process in processes:
         process.kill()
-
-
-def assert_quiet(processes: Collection[Process], *allowed: str) -> None:
-    """The logs are empty, except for lines with these texts, and for the warning about a paused process."""
-    for process in processes:
-        for line in process.log().splitlines():
-            assert any(text in line for text in (PAUSED, *allowed)), f"{process} has printed: {line}"
 
 
 @contextmanager
@@ -234,6 +224,6 @@ def supervised() -> Iterator[list[Process]]:
     finally:
         _supervised.pop()
         for process in processes:
-            process.signal(signal.SIGKILL)
+            process.signal(SIGKILL)
         for process in processes:
             process.close()

@@ -10,14 +10,14 @@ DEADLINE = 60
 T = TypeVar("T")
 
 
-def eventually(what: str, condition: Callable[[], T | None], seconds: float = DEADLINE, every: float = 0.2) -> T:
+def eventually(condition: Callable[[], T | None], what: str = "", seconds: float = DEADLINE, every: float = 0.2) -> T:
     """Returns the first true result of `condition`. The pause between two checks grows until it is `every`."""
-    end, pause = time.monotonic() + seconds, 0.005
+    start = time.monotonic()
     while True:
         # The clock is read first, so that a test which was paused itself checks once more.
-        is_late = time.monotonic() > end
+        waited = time.monotonic() - start
         if result := condition():
             return result
-        if is_late:
-            raise AssertionError(f"timed out waiting until {what}")
-        time.sleep(pause := min(2 * pause, every))
+        if waited > seconds:
+            raise AssertionError(f"timed out waiting until {what or condition}")
+        time.sleep(min(max(0.01, waited / 20), every))

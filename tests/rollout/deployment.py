@@ -102,7 +102,7 @@ class Deployment:
 
     def start(self, role: str, name: str) -> Node:
         node = self.spawn(role, name, self.callers)
-        eventually(f"{name} starts", lambda: node.port or node.status() is not None)
+        eventually(lambda: node.port or node.status() is not None, f"{name} starts")
         assert node.port, f"{name} has failed"
         return node
 
@@ -134,7 +134,7 @@ class Deployment:
             sender.join()
         calls = dict(itertools.islice(self.calls.items(), first, None))
         rate = len(calls) / (time.monotonic() - begun)
-        eventually("all calls have ended", lambda: all(call.outcome for call in calls.values()))
+        eventually(lambda: all(call.outcome for call in calls.values()), "all calls have ended")
         unanswered.update((call_id, call) for call_id, call in calls.items() if call.outcome != "replied")
         print(f"{title}: {dict(Counter(call.outcome for call in calls.values()))}, {rate:.0f} a second", flush=True)
 
@@ -144,7 +144,7 @@ class Deployment:
         for key, call_id in ids.items():
             self.callers[0].call(call_id, key)
         calls = [self.calls[call_id] for call_id in ids.values()]
-        eventually("each key has a reply", lambda: all(call.outcome == "replied" for call in calls))
+        eventually(lambda: all(call.outcome == "replied" for call in calls), "each key has a reply")
         return {call.key: call.text for call in calls}
 
     def expect_all_writes(self, servers: list[Node]) -> None:
@@ -162,4 +162,4 @@ class Deployment:
 
 def expect_calls(servers: list[Node], count: int = 30) -> None:
     goals = [(server, server.taken + count) for server in servers]
-    eventually("each server gets calls", lambda: all(server.taken >= goal for server, goal in goals))
+    eventually(lambda: all(server.taken >= goal for server, goal in goals), "each server gets calls")

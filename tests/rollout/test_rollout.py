@@ -102,7 +102,7 @@ def kill(deployment: Deployment, language: str, survivors: list[Node]) -> None:
     key = next(key for key, owner in deployment.owners().items() if owner == victim.name)
     for caller, call_id in zip(deployment.callers, held, strict=True):
         caller.call(call_id, key)
-    eventually("the victim has the calls", lambda: all(deployment.calls[it].taken_by == [victim.name] for it in held))
+    eventually(lambda: all(deployment.calls[it].taken_by == [victim.name] for it in held), "the victim has the calls")
 
     with deployment.traffic("it is killed") as unanswered:
         expect_calls([victim])

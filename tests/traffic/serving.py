@@ -102,5 +102,5 @@ def is_accept_queue_empty() -> bool:
 def background(port: int, *command: str) -> Iterator[None]:
     """Runs a program that listens on this port."""
     with Process(*command, stdout="log"):
-        eventually(f"{command[0]} listens", lambda: output("ss", "-Hnltu", f"sport = :{port}"))
+        eventually(lambda: output("ss", "-Hnltu", f"sport = :{port}"), f"{command[0]} listens")
         yield

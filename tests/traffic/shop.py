@@ -41,7 +41,7 @@ def start(sandbox: Sandbox, example: str, *arguments: str, files: int = 4096, **
 def start_with_prices(sandbox: Sandbox, example: str, *arguments: str, files: int = 4096, **constants: int) -> Process:
     """Returns when the example is ready, and has the price of tea."""
     process = start(sandbox, example, *arguments, files=files, **constants)
-    eventually("it is ready", lambda: status_of("/readyz") == 200)
+    eventually(lambda: status_of("/readyz") == 200, "it is ready")
     set_price("tea", b"3.50")
     return process
 
@@ -49,7 +49,7 @@ def start_with_prices(sandbox: Sandbox, example: str, *arguments: str, files: in
 def set_price(item: str, price: bytes) -> None:
     with gossip.connect("shop") as pool:
         pool.map[item] = price
-        eventually("it has the price", lambda: status_of(f"/price/{item.replace(' ', '%20')}") == 200)
+        eventually(lambda: status_of(f"/price/{item.replace(' ', '%20')}") == 200, "it has the price")
 
 
 @dataclass

@@ -55,7 +55,7 @@ def beside_a_member(node: gossip.Gossip) -> Iterator[gossip.Pool]:
     with node, gossip.Gossip(gossip.Config(name="bob", bind_addr=HERE, bind_port=0)) as bob:
         pool = node.register_pool(gossip.PoolConfig.lan(1))
         bob.register_pool(gossip.PoolConfig.lan(1)).join([(HERE, PORT)], timeout=DEADLINE)
-        eventually("bob is listed", lambda: len(pool) == 2)
+        eventually(lambda: len(pool) == 2, "bob is listed")
         yield pool
 
 
@@ -108,7 +108,7 @@ def expect_room(tcp: socket.socket, udp: socket.socket, room: int) -> None:
         pool = node.register_pool(gossip.PoolConfig.lan(1))
         assert fill(packets, 200) == room
         pool.send((HERE, 9), b"hello")
-        eventually("the pool has tried", lambda: node.stats().packets_sent > room or pool.stats().send_dropped)
+        eventually(lambda: node.stats().packets_sent > room or pool.stats().send_dropped, "the pool has tried")
         empty_the_buffer()
         assert fill(packets, 200) == room
     empty_the_buffer()
@@ -141,4 +141,4 @@ def test_the_reserve_ends_with_the_crowding() -> None:
             assert send_buffer(udp) > before
 
             empty_the_buffer()
-            eventually("the buffer shrinks", lambda: pool.ping("bob", timeout=DEADLINE) and send_buffer(udp) == before)
+            eventually(lambda: pool.ping("bob", timeout=DEADLINE) and send_buffer(udp) == before, "the buffer shrinks")

@@ -50,7 +50,7 @@ def probed() -> dict[str, int]:
 
 
 def own_port(daemon: Process) -> int:
-    return int(eventually("it has started", lambda: re.search(r"advertised=127.0.0.1:(\d+)", daemon.log()))[1])
+    return int(eventually(lambda: re.search(r"advertised=127.0.0.1:(\d+)", daemon.log()), "it has started")[1])
 
 
 def has_read_everything(client: socket.socket) -> bool:
@@ -67,7 +67,7 @@ def test_probes_succeed_until_it_stops(sandbox: Sandbox, example: str) -> None:
 
     process.signal(signal.SIGTERM)
 
-    eventually("the probe fails", lambda: status_of("/readyz") == 503)
+    eventually(lambda: status_of("/readyz") == 503, "the probe fails")
     assert probed() == dict.fromkeys(PROBES, 503)
     assert ask("/readyz").body == b"stopping"
     assert ask("/price/tea").body == b"3.50"
@@ -78,7 +78,7 @@ def test_probes_fail_while_a_host_is_missing(sandbox: Sandbox, example: str) -> 
     os.environ.update(GOSSIP_SEEDS="127.0.0.1,127.0.0.2", GOSSIP_BIND="127.0.0.1")
     os.environ.update(GOSSIP_MIN_HOSTS="2", GOSSIP_MAP_FILE="shop.map")
     process = start(sandbox, example, "0")
-    eventually("it listens", lambda: status_of("/readyz"))
+    eventually(lambda: status_of("/readyz"), "it listens")
 
     assert probed() == dict.fromkeys(PROBES, 503)
     assert ask("/readyz").body
@@ -148,7 +148,7 @@ def test_a_request_may_arrive_in_pieces(sandbox: Sandbox) -> None:
     client = send(b"GET ")
 
     for byte in b"/price/tea HTTP/1.1\r\nHost: shop\r\n\r\n":
-        eventually("it has read the piece", lambda: has_read_everything(client))
+        eventually(lambda: has_read_everything(client), "it has read the piece")
         client.sendall(bytes([byte]))
 
     assert read_response(client).body == b"3.50"
@@ -202,7 +202,7 @@ def test_a_member_can_join_beside_more_clients_than_file_descriptors(sandbox: Sa
             with suppress(ConnectionError):
                 stack.enter_context(send(b"GET /price/"))
 
-        assert eventually("a new member has the price", price_at_a_new_member) == b"3.50"
+        assert eventually(price_at_a_new_member, "a new member has the price") == b"3.50"
 
 
 def test_a_probe_and_a_scrape_do_not_wait_behind_stalled_calls(sandbox: Sandbox) -> None:
@@ -217,7 +217,7 @@ def test_a_probe_and_a_scrape_do_not_wait_behind_stalled_calls(sandbox: Sandbox)
     def is_stalled(item: str) -> bool:
         set_price(item, b"1.00")
         client = stack.enter_context(send(request(f"/view/{item}")))
-        eventually("the call has reached an owner", lambda: has_call.is_set() or select.select([client], [], [], 0)[0])
+        eventually(lambda: has_call.is_set() or select.select([client], [], [], 0)[0], "the call has reached an owner")
         return has_call.is_set()
 
     config, first = gossip.connect_config("shop")
@@ -251,7 +251,7 @@ def test_a_scrape_has_both_pools_of_each_copy(sandbox: Sandbox) -> None:
     ports = [own_port(first), own_port(start(sandbox, "daemon"))]
     series = [f'gossip_pool_ready{{pool="{pool}",worker="{port}"}} 1' for pool in (1, 2) for port in ports]
 
-    eventually("a scrape has all series", lambda: {*series} <= {*ask("/metrics").body.decode().splitlines()})
+    eventually(lambda: {*series} <= {*ask("/metrics").body.decode().splitlines()}, "a scrape has all series")
 
 
 @pytest.mark.needs("/usr/include/microhttpd.h")

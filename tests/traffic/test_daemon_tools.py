@@ -34,10 +34,10 @@ def test_haproxy_follows_the_readiness(sandbox: Sandbox, example: str) -> None:
     Path("/run/haproxy.cfg").write_text("\n".join(lines))
 
     with background(8000, "haproxy", "-f", "/run/haproxy.cfg"):
-        eventually("HAProxy has its socket", Path("/run/haproxy.sock").exists)
-        eventually("HAProxy uses it", lambda: haproxy_reports() == "UP 200")
+        eventually(Path("/run/haproxy.sock").exists, "HAProxy has its socket")
+        eventually(lambda: haproxy_reports() == "UP 200", "HAProxy uses it")
         process.signal(signal.SIGTERM)
-        eventually("HAProxy has stopped using it", lambda: haproxy_reports() == "DOWN 503")
+        eventually(lambda: haproxy_reports() == "DOWN 503", "HAProxy has stopped using it")
 
 
 @with_both_examples

@@ -11,7 +11,6 @@ from pathlib import Path
 
 import gossip
 import pytest
-from rig.process import assert_quiet
 from rig.waiting import eventually
 from serving import (
     HOSTS,
@@ -55,12 +54,12 @@ def test_the_next_server_has_the_port_within_50_ms_of_a_kill() -> None:
     while len(times) < 5 or max(times[-5:]) > 0.05:
         assert len(times) < 100, times
         successor = Server("worker")
-        eventually("both wait", lambda: (tickets("ask"), tickets("wait")) == (1, 1))
+        eventually(lambda: (tickets("ask"), tickets("wait")) == (1, 1), "both wait")
         holder.kill()
         begun = time.monotonic()
-        eventually("the port is open", is_open, every=0.01)
+        eventually(is_open, "the port is open", every=0.01)
         times.append(time.monotonic() - begun)
-        eventually("the successor serves", partial(serves, successor))
+        eventually(partial(serves, successor), "the successor serves")
         holder = successor
     script.finish()
 
@@ -68,31 +67,32 @@ def test_the_next_server_has_the_port_within_50_ms_of_a_kill() -> None:
 def test_a_restarted_server_gets_the_port_from_scripts() -> None:
     scripts = [Server("worker", "nothing") for _ in range(3)]
     for _ in range(3):
-        eventually("a script has the port", lambda: any(script.holds_port() for script in scripts))
+        eventually(lambda: any(script.holds_port() for script in scripts), "a script has the port")
         server = Server("worker")
-        eventually("the server serves", partial(serves, server))
+        eventually(partial(serves, server), "the server serves")
         server.finish()
-    assert_quiet(scripts)
+    for script in scripts:
+        script.assert_quiet()
 
 
 def test_only_the_same_user_and_root_make_a_holder_give_way() -> None:
     holder = Server("worker", "nothing", prefix=as_user(1001))
     stranger = Server("worker", prefix=as_user(1002))
 
-    eventually("the holder refuses", lambda: REFUSAL in holder.log())
+    eventually(lambda: REFUSAL in holder.log(), "the holder refuses")
     assert holder.holds_port() and "user=1002" in holder.log()
 
     stranger.finish()
     for user in (1001, 0):
         server = Server("worker", prefix=as_user(user))
-        eventually(f"user {user} serves", partial(serves, server))
+        eventually(partial(serves, server), f"user {user} serves")
         server.finish()
-        eventually("the port returns", holder.holds_port)
+        eventually(holder.holds_port, "the port returns")
 
 
 def test_another_user_cannot_take_all_places_at_the_holder() -> None:
     holder = Server("worker", "nothing")
-    eventually("it has a door", lambda: "-ask" in Path("/proc/net/unix").read_text())
+    eventually(lambda: "-ask" in Path("/proc/net/unix").read_text(), "it has a door")
     door = re.findall(r"@(gossip-seed-.*-ask)", Path("/proc/net/unix").read_text())[0]
     with ExitStack() as stack:
         os.seteuid(1002)
@@ -101,10 +101,10 @@ def test_another_user_cannot_take_all_places_at_the_holder() -> None:
                 stack.enter_context(socket.socket(socket.AF_UNIX)).connect("\0" + door)
         finally:
             os.seteuid(0)
-        eventually("it keeps only a few", lambda: tickets("ask") == 16)
+        eventually(lambda: tickets("ask") == 16, "it keeps only a few")
         assert holder.holds_port()
 
-        eventually("a server of root serves", partial(serves, Server("worker")))
+        eventually(partial(serves, Server("worker")), "a server of root serves")
 
 
 def test_a_server_that_cannot_bind_the_port_stops_asking(caplog: pytest.LogCaptureFixture) -> None:
@@ -118,18 +118,18 @@ def test_a_server_that_cannot_bind_the_port_stops_asking(caplog: pytest.LogCaptu
     with socket.create_server((HOSTS[1], PORT), family=socket.AF_INET6) as other, gossip.Gossip(config) as script:
         script.register_pool(pool)
         server = Server("worker")
-        eventually("the server warns", lambda: "cannot open the seed port" in server.log())
-        eventually("it only waits", lambda: (tickets("ask"), tickets("wait")) == (0, 1))
+        eventually(lambda: "cannot open the seed port" in server.log(), "the server warns")
+        eventually(lambda: (tickets("ask"), tickets("wait")) == (0, 1), "it only waits")
         assert is_open() and times_given_way() >= 8
         assert server.log().count("cannot open the seed port") == 1 and f"[{HOSTS[1]}]:{PORT}" in server.log()
         other.close()
 
-    eventually("the server serves after the holder has ended", lambda: serves(server))
+    eventually(lambda: serves(server), "the server serves after the holder has ended")
 
 
 def test_the_seed_port_has_the_configured_receive_buffer() -> None:
     server = Server("worker")
-    eventually("it has the port", server.holds_port)
+    eventually(server.holds_port, "it has the port")
 
     sizes = re.findall(r"\brb(\d+)", output("ss", "-Hnlum"))
 
@@ -138,35 +138,36 @@ def test_the_seed_port_has_the_configured_receive_buffer() -> None:
 
 def test_a_holder_that_serves_has_no_complaint_about_another_user() -> None:
     holder, other = Server("worker"), Server("worker", prefix=as_user(1002))
-    eventually("the other one asks", lambda: tickets("ask") == 1)
+    eventually(lambda: tickets("ask") == 1, "the other one asks")
     assert serves(holder)
 
     holder.finish()
 
-    eventually("the other one serves", lambda: serves(other))
+    eventually(lambda: serves(other), "the other one serves")
     holder.assert_quiet()
 
 
 def test_a_frozen_server_keeps_the_port_closed_only_briefly() -> None:
     first, frozen = Server("worker"), Server("worker")
     script = Server("worker", "nothing")
-    eventually("both wait", lambda: (tickets("ask"), tickets("wait")) == (1, 1))
+    eventually(lambda: (tickets("ask"), tickets("wait")) == (1, 1), "both wait")
     frozen.freeze()
 
     first.kill()
 
-    eventually("the script has the port", script.holds_port)
+    eventually(script.holds_port, "the script has the port")
     frozen.resume()
-    eventually("the server serves", lambda: serves(frozen))
+    eventually(lambda: serves(frozen), "the server serves")
 
 
 def test_workers_without_unix_sockets_only_poll() -> None:
     script = Server("worker", "nothing", prefix=WITHOUT_UNIX_SOCKETS)
     server = Server("worker", prefix=WITHOUT_UNIX_SOCKETS)
-    eventually("they have met", lambda: output("ss", "-Hnt", "state", "established"))
+    eventually(lambda: output("ss", "-Hnt", "state", "established"), "they have met")
     assert script.holds_port() and "gossip-seed" not in Path("/proc/net/unix").read_text()
 
     script.finish()
 
-    eventually("the server serves", lambda: serves(server))
-    assert_quiet([script, server])
+    eventually(lambda: serves(server), "the server serves")
+    script.assert_quiet()
+    server.assert_quiet()

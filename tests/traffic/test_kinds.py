@@ -25,12 +25,12 @@ def burst_during_pause(target: Target, count: int) -> list[socket.socket]:
             clients.append(target.connect(REQUEST))
             # A client that finds the kernel's backlog full would wait for a second.
             if not target.is_plain and (number % 500 == 499 or number == count - 1):
-                eventually("the port has taken the clients", is_accept_queue_empty)
+                eventually(is_accept_queue_empty, "the port has taken the clients")
     return clients
 
 
 def expect_lost_client(target: Target) -> None:
-    eventually("it is logged", lambda: target.is_plain or "that is not gossip begins with 0xfe" in target.server.log())
+    eventually(lambda: target.is_plain or "that is not gossip begins with 0xfe" in target.server.log(), "it is logged")
 
 
 def test_bursts_of_400_clients() -> None:

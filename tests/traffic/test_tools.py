@@ -45,7 +45,7 @@ def result_of_check() -> str:
         table = output("socat", "-", "UNIX:/run/haproxy.sock", stdin="show stat\n")
         return re.findall(r"^front,one,.*,(L[47][A-Z]+),", table, re.MULTILINE)
 
-    return eventually("haproxy has checked the server", status)[0]
+    return eventually(status, "haproxy has checked the server")[0]
 
 
 @pytest.mark.needs("curl")

@@ -13,6 +13,7 @@ from typing import Any
 
 from rig import network, process
 from rig.namespaces import SCRATCH
+from rig.pausing import PAUSED
 from rig.waiting import eventually
 
 KEY = base64.b64encode(bytes(range(32))).decode()
@@ -101,11 +102,11 @@ class Host:
             pids = re.findall(r"pid=(\d+)", self.run("ss", "-Hnlup", "sport = :7946"))
             return [worker for worker in self.workers if str(worker.pid) in pids]
 
-        return eventually("a worker has the seed port", holders)[0]
+        return eventually(holders, "a worker has the seed port")[0]
 
     def await_saved(self, text: str) -> None:
         file = self.folder / "shop.map"
-        eventually(f"{file} has {text}", lambda: text.encode() in file.read_bytes())
+        eventually(lambda: text.encode() in file.read_bytes(), f"{file} has {text}")
 
 
 class Lab:
@@ -144,18 +145,19 @@ class Lab:
         def is_met() -> bool:
             return all(wanted.items() <= worker.state().items() for worker in self.workers)
 
-        eventually(f"all workers have {wanted}", is_met)
+        eventually(is_met, f"all workers have {wanted}")
 
     def expect_one_pool(self, **wanted: object) -> None:
         self.expect(members=len(self.workers), own=len(self.workers), members_lost=0, **wanted)
 
     def assert_quiet(self, *allowed: str) -> None:
         for worker in self.processes:
-            if process.PAUSED in worker.log():
+            if PAUSED in worker.log():
                 # It has answered probes late. If it was leaving, it has also refused the calls that had arrived meanwhile.
                 name = f"{socket.gethostname()}-{worker.pid}-"
                 allowed += ("swim::alarm", f"calls to a member keep failing pool=1 member={name}")
-        process.assert_quiet(self.processes, *allowed)
+        for worker in self.processes:
+            worker.assert_quiet(*allowed)
 
 
 def use_key_files(lab: Lab) -> None:
@@ -174,7 +176,7 @@ def shorten_ready_timeout(lab: Lab) -> int:
 
 
 def assert_waiting(workers: list[Process]) -> None:
-    eventually("the log names min_hosts", lambda: all("min_hosts" in it.log() or it.has_line() for it in workers))
+    eventually(lambda: all("min_hosts" in it.log() or it.has_line() for it in workers), "the log names min_hosts")
     assert not [worker.report() for worker in workers if worker.has_line()]
 
 

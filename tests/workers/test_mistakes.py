@@ -128,7 +128,7 @@ def lines_of(workers: list[Process]) -> list[str]:
 
 
 def await_line(mistake: Mistake, workers: list[Process]) -> None:
-    eventually(f"a line explains: {mistake.name}", lambda: any(mistake.line in line for line in lines_of(workers)))
+    eventually(lambda: any(mistake.line in line for line in lines_of(workers)), f"a line explains: {mistake.name}")
     assert not any(KEY[:20] in line for line in lines_of(workers)), mistake.name
 
 

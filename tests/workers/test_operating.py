@@ -99,7 +99,7 @@ def test_nodes_and_commands_of_the_last_release(lab: Lab, released_package: str)
     other.spawn(*command, "doctor", "--as", pool, "--key-file", "keys", f"{hosts[0].address}:7946").finish()
     agent = other.spawn(*command, "agent", "--pool", pool, "--control", str(control))
     lab.expect(members=len(lab.workers) + 1)
-    eventually("the agent has its control socket", control.exists)
+    eventually(control.exists, "the agent has its control socket")
     assert other.spawn(*command, "call", "--agent", str(control), "price", "tea").finish().strip() == "3.50"
     agent.signal(signal.SIGTERM)
     agent.finish()
@@ -131,7 +131,7 @@ def test_the_program_of_the_manual(lab: Lab, sandbox: Sandbox) -> None:
             copy.send("")
         return all(f"-{server.pid}-" in caller.log() for caller, server in (copies, copies[::-1]))
 
-    eventually("each copy has answered the other", have_called_each_other)
+    eventually(have_called_each_other, "each copy has answered the other")
     for copy in copies:
         copy.finish()
     lab.assert_quiet("answered by")

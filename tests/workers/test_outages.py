@@ -22,7 +22,7 @@ BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 def await_mark(host: Host) -> None:
-    eventually("the host has its mark", lambda: BOOT_ID.read_bytes() in (host.folder / "shop.map.last").read_bytes())
+    eventually(lambda: BOOT_ID.read_bytes() in (host.folder / "shop.map.last").read_bytes(), "the host has its mark")
 
 
 def test_the_last_host_reloads(lab: Lab) -> None:
@@ -48,7 +48,7 @@ def test_the_mark_of_the_last_host_ends(lab: Lab) -> None:
         resource.prlimit(worker.pid, resource.RLIMIT_FSIZE, (file.stat().st_size + 100,) * 2)
         worker.do(f"put large {'x' * 120}")
         eventually(
-            "the mark has ended", lambda: BOOT_ID.read_bytes() not in file.with_name("shop.map.last").read_bytes()
+            lambda: BOOT_ID.read_bytes() not in file.with_name("shop.map.last").read_bytes(), "the mark has ended"
         )
         kill([worker])
 
@@ -101,7 +101,7 @@ def test_a_seed_host_crashes(lab: Lab) -> None:
     lab.expect_one_pool()
     kill(crashed.workers)
     old = list(first.workers)
-    eventually("the host is named", lambda: all(f"host={crashed.address} " in worker.log() for worker in old))
+    eventually(lambda: all(f"host={crashed.address} " in worker.log() for worker in old), "the host is named")
     ready(lab.start(first), {})
     stop(old)
     lab.expect(members_lost=lab.size)

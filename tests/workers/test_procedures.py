@@ -46,7 +46,7 @@ def reload(lab: Lab, *hosts: Host) -> None:
     for host in hosts:
         stop(host.workers)
         ready(lab.start(host), MAP)
-    eventually("all have met", lambda: all(each.state()["members"] == len(lab.workers) for each in lab.workers))
+    eventually(lambda: all(each.state()["members"] == len(lab.workers) for each in lab.workers), "all have met")
 
 
 def keys(host: Host) -> list[str]:
@@ -108,7 +108,7 @@ def test_the_procedures_for_keys(lab: Lab) -> None:
 
     stop(third.workers)
     rotation = first.spawn("sh", "-ec", COMMAND + rotate)
-    eventually("the rotation has begun", lambda: len(keys(second)) == 2)
+    eventually(lambda: len(keys(second)) == 2, "the rotation has begun")
     ready(lab.start(third), MAP)
     assert third.address not in rotation.finish() and keys(first) == keys(second) == keys(third) != old
 

@@ -41,7 +41,7 @@ class Traffic:
         ready(workers, MAP)
         first = self.rounds + 1
         self.owed |= dict.fromkeys(workers, first)
-        eventually("the client continues", lambda: self.rounds > first)
+        eventually(lambda: self.rounds > first, "the client continues")
 
     def errors(self) -> list[str]:
         return [error for error in self.calls if error]
@@ -136,6 +136,6 @@ def test_a_clean_stop_after_kills(lab: Lab) -> None:
     lab.expect_one_pool()
     [last] = lab.workers
     attempts = last.state()["rejoins_failed"]
-    eventually("it has tried its seeds again", lambda: last.state()["rejoins_failed"] >= attempts + 4)
+    eventually(lambda: last.state()["rejoins_failed"] >= attempts + 4, "it has tried its seeds again")
     stop([last])
     lab.assert_quiet(HOST_HAS_STOPPED)

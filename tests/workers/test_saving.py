@@ -11,7 +11,7 @@ from lab import (
     ready,
     stop,
 )
-from rig.process import is_frozen
+from rig.pausing import is_frozen
 from rig.waiting import eventually
 
 
@@ -35,14 +35,14 @@ def test_a_saver_is_killed_during_a_save(lab: Lab) -> None:
     host, saver = interrupt_save(lab, signal.SIGKILL)
     assert saver.wait() == -signal.SIGKILL
     host.await_saved("second")
-    eventually("its temporary file is removed", lambda: not temporary_files(host))
+    eventually(lambda: not temporary_files(host), "its temporary file is removed")
     kill(lab.workers)
     ready(lab.start(host), {"flag": "second", "old": "x"})
 
 
 def test_all_are_killed_during_a_save(lab: Lab) -> None:
     host, saver = interrupt_save(lab, signal.SIGSTOP)
-    eventually("the saver is frozen", lambda: temporary_files(host) and is_frozen(saver.pid))
+    eventually(lambda: temporary_files(host) and is_frozen(saver.pid), "the saver is frozen")
     kill(lab.workers)
     assert temporary_files(host)
     ready(lab.start(host), {"flag": "second", "old": "x"})[0].do("put flag third")
@@ -54,11 +54,11 @@ def test_all_are_killed_during_a_save(lab: Lab) -> None:
 def test_a_saver_is_frozen_during_a_save(lab: Lab) -> None:
     """When it continues, only the file has the later changes. Its old snapshot must not replace them."""
     host, saver = interrupt_save(lab, signal.SIGSTOP)
-    eventually("the saver is frozen", lambda: temporary_files(host) and is_frozen(saver.pid))
+    eventually(lambda: temporary_files(host) and is_frozen(saver.pid), "the saver is frozen")
     begun = time.monotonic()
     # Members send no changes to a dead one, so the saver will find none in its sockets.
     others = host.workers[1:]
-    eventually("it is declared dead", lambda: all(worker.state()["deaths"] for worker in others))
+    eventually(lambda: all(worker.state()["deaths"] for worker in others), "it is declared dead")
     others[0].do("delete old")
     others[0].do("put flag third")
     host.await_saved("third")

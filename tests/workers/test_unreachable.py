@@ -40,7 +40,7 @@ def members_warnings(host: Host, text: str) -> str:
         command.wait()
         return command.log() if text in command.log() else ""
 
-    return eventually(f"gossip members says {text!r}", warnings)
+    return eventually(warnings, f"gossip members says {text!r}")
 
 
 def diagnose(doctor: Process | Host, target: str, finding: str) -> str:
@@ -55,7 +55,7 @@ def diagnose(doctor: Process | Host, target: str, finding: str) -> str:
         print(texts[-1])
         return re.findall(r"(?m)^([a-z_]+): ", texts[-1]) == [finding]
 
-    eventually(f"the doctor finds only {finding}", is_found)
+    eventually(is_found, f"the doctor finds only {finding}")
     return texts[-1]
 
 
@@ -63,7 +63,7 @@ def await_warning(worker: Process, *texts: str) -> None:
     def has_warned() -> bool:
         return any(all(text in line for text in (WARNING, *texts)) for line in worker.log().splitlines())
 
-    eventually(f"the log names {texts}", has_warned)
+    eventually(has_warned, f"the log names {texts}")
 
 
 def publish_ports(container: Host, address: str) -> None:
@@ -159,7 +159,7 @@ def test_a_doctor_outside_of_the_pool_only_names_the_address(lab: Lab) -> None:
         command = gossip(outside, "doctor", there.address, "--as", "1,label=shop", "--key-file", "keys")
         return command.finish() if command.wait() == 0 else ""
 
-    text = eventually("the doctor exits with 0", healthy_report)
+    text = eventually(healthy_report, "the doctor exits with 0")
 
     assert re.search(rf"unknown +address .* advertises 172.17.0.2:7947.*{SETTING}", text), text
 

@@ -10,8 +10,6 @@ from typing import Any
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))
-
 if (package := find_spec("gossip")) is None or not any(Path(package.origin or "").parent.glob("_core*.so")):
     # Any other exception would come with a traceback.
     sys.exit(f"gossip._core is not built; first run: python3 {Path(__file__).parents[1] / 'dev_build.py'}")

@@ -1,4 +1,4 @@
-"""What the tests share: fast pools, waiting for conditions, a delegate that remembers."""
+"""What the tests share: fast pools, free ports, a delegate that remembers."""
 
 import importlib
 import os
@@ -11,14 +11,16 @@ from typing import Any
 
 import gossip
 import pytest
+from rig.paths import ROOT as ROOT
+from rig.waiting import DEADLINE as DEADLINE
+from rig.waiting import eventually as eventually
 from tiers import defer
 
 TESTS = Path(__file__).parent
 PACKAGE = TESTS.parent
-ROOT = PACKAGE.parents[1]
 
-DEADLINE = 60.0
-"""How long a condition may take before a test fails; nothing waits this long when all is well."""
+# For a program that imports the package, this module or the rig.
+PYTHONPATH = os.pathsep.join(map(str, [PACKAGE / "src", TESTS, ROOT / "tests"]))
 
 FAST = {
     "probe_interval": 0.2,
@@ -92,16 +94,6 @@ def reserved_port() -> Iterator[int]:
             udp.close()
             yield tcp.getsockname()[1]
             return
-
-
-def eventually(condition: Callable[[], object], what: str = "") -> None:
-    """Waits until the condition holds, or fails."""
-    pause = threading.Event()
-    for _ in range(int(DEADLINE / 0.01)):
-        if condition():
-            return
-        pause.wait(0.01)
-    raise AssertionError(f"did not become true in {DEADLINE} s: {what or condition}")
 
 
 class Recorder(gossip.Delegate):

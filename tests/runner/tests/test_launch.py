@@ -77,11 +77,11 @@ def test_a_killed_runner_leaves_the_log_of_its_job_but_no_process(tmp_path: Path
     with subprocess.Popen(command, cwd=ROOT / "tests", stdout=subprocess.PIPE, process_group=0) as runner:
         assert runner.stdout and runner.stdout.readline()
         (log,) = (tmp_path / "failed").iterdir()
-        eventually("the job has started its child", lambda: log.read_text().endswith("\n"))
+        eventually(lambda: log.read_text().endswith("\n"), "the job has started its child")
         groups = list(map(int, log.read_text().split()))
         assert all(map(processes.family, groups))
 
         os.killpg(runner.pid, signal.SIGKILL)
 
-    eventually("the job has ended", lambda: not any(map(processes.family, groups)))
+    eventually(lambda: not any(map(processes.family, groups)), "the job has ended")
     assert log.exists()

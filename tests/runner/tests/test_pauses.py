@@ -56,20 +56,20 @@ def test_a_descendant_of_the_job_is_paused_and_continued(launcher: Launcher) -> 
 
 
 def test_a_process_runs_again_after_its_pause(process: Task) -> None:
-    assert pause(process, During(lambda: eventually("it has stopped", lambda: is_stopped(process))))
+    assert pause(process, During(lambda: eventually(lambda: is_stopped(process), "it has stopped")))
     assert not is_stopped(process)
 
 
 def test_a_process_that_its_test_has_stopped_stays_so(process: Task) -> None:
     processes.send(signal.SIGSTOP, [process])
-    eventually("it has stopped", lambda: is_stopped(process))
+    eventually(lambda: is_stopped(process), "it has stopped")
     assert not pause(process, During(lambda: None))
     assert is_stopped(process)
 
 
 def test_a_process_that_its_test_stops_during_the_pause_stays_so(process: Task) -> None:
     def stop_again() -> None:
-        eventually("it has stopped", lambda: is_stopped(process))
+        eventually(lambda: is_stopped(process), "it has stopped")
         processes.send(signal.SIGSTOP, [process])
 
     assert pause(process, During(stop_again))

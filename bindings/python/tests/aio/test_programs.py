@@ -10,7 +10,7 @@ import sys
 import gossip
 import pytest
 from gossip import aio
-from support import DEADLINE
+from support import DEADLINE, PYTHONPATH
 
 LOOSE_ENDS = """
 import asyncio, gossip
@@ -38,7 +38,7 @@ print("the loop is gone")
 @pytest.mark.slow
 def test_a_program_may_end_with_everything_left_open(silent: socket.socket) -> None:
     """The loop ends before the node, and the interpreter with both, every time without a crash."""
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    environment = {**os.environ, "PYTHONPATH": PYTHONPATH}
     program = LOOSE_ENDS.replace("{port}", str(silent.getsockname()[1]))
     for _ in range(5):
         ended = subprocess.run(
@@ -71,7 +71,7 @@ except KeyboardInterrupt:
 
 
 def test_ctrl_c_ends_a_wait_and_closes_the_node(silent: socket.socket) -> None:
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    environment = {**os.environ, "PYTHONPATH": PYTHONPATH}
     program = INTERRUPTED.replace("{port}", str(silent.getsockname()[1]))
     with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE, text=True, env=environment) as run:
         assert run.stdout and run.stdout.readline() == "joining\n"
@@ -82,7 +82,7 @@ def test_ctrl_c_ends_a_wait_and_closes_the_node(silent: socket.socket) -> None:
 
 def test_importing_gossip_does_not_import_asyncio() -> None:
     code = "import gossip, sys; assert 'asyncio' not in sys.modules; assert 'ssl' not in sys.modules"
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    environment = {**os.environ, "PYTHONPATH": PYTHONPATH}
     subprocess.run([sys.executable, "-c", code], check=True, env=environment, timeout=60)
 
 

@@ -12,7 +12,7 @@ from unittest import mock
 import pytest
 from conftest import MakeNode
 from gossip import _logging
-from support import DEADLINE, PACKAGE, TESTS, eventually, pool_config
+from support import DEADLINE, PYTHONPATH, eventually, pool_config
 
 
 class Kept(logging.Handler):
@@ -117,7 +117,7 @@ def test_a_handler_that_calls_and_one_that_raises_harm_nobody(kept: Kept, make_n
 def run(script: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, "-c", textwrap.dedent(script)], capture_output=True, text=True, timeout=60,
-        env={**os.environ, "PYTHONPATH": f"{PACKAGE / 'src'}:{TESTS}"}, check=False,
+        env={**os.environ, "PYTHONPATH": PYTHONPATH}, check=False,
     )  # fmt: skip
 
 

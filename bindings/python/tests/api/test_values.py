@@ -16,7 +16,7 @@ import pytest
 from gossip import Member, MemberState
 from gossip._address import seconds, split
 from gossip._record import record
-from support import DEADLINE, need, pool_config
+from support import DEADLINE, PYTHONPATH, need, pool_config
 
 
 @pytest.mark.parametrize(
@@ -191,7 +191,7 @@ else:
 def _environment() -> dict[str, str]:
     import os
 
-    return {**os.environ, "PYTHONPATH": ":".join(sys.path)}
+    return {**os.environ, "PYTHONPATH": PYTHONPATH}
 
 
 def test_what_the_library_returns_can_be_passed_on(node: gossip.Gossip) -> None:

@@ -12,7 +12,7 @@ import gossip
 import pytest
 from gossip import aio
 from gossip.testing import Simulation
-from pausing import freeze
+from rig.pausing import freeze
 from support import DEADLINE, eventually
 
 from .hosts import Host

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import gossip
 import pytest
-from pausing import assert_quiet, without_pauses
+from rig.pausing import assert_quiet, without_pauses
 from support import DEADLINE
 
 from connect.hosts import Host

@@ -2,7 +2,7 @@
 
 import gossip
 import pytest
-from pausing import assert_quiet
+from rig.pausing import assert_quiet
 
 from connect.hosts import Host
 from connect.hosts import host as host

@@ -1,7 +1,7 @@
 """Forks that skip Python's hooks, as those of uWSGI do."""
 
 import pytest
-from pausing import assert_quiet, without_pauses
+from rig.pausing import assert_quiet, without_pauses
 
 from connect.hosts import Host, never_ready
 from connect.hosts import host as host

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import gossip
 import pytest
-from pausing import without_pauses
+from rig.pausing import without_pauses
 from support import ROOT
 
 from connect.hosts import Host

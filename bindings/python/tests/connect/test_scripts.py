@@ -5,7 +5,7 @@ from time import monotonic
 
 import gossip
 import pytest
-from pausing import assert_quiet, freeze
+from rig.pausing import assert_quiet, freeze
 from support import DEADLINE
 
 from connect.hosts import Host, never_ready

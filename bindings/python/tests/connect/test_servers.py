@@ -10,7 +10,7 @@ from time import time
 
 import gossip
 import pytest
-from pausing import assert_quiet, without_pauses
+from rig.pausing import assert_quiet, without_pauses
 from support import DEADLINE, ROOT, eventually, need, reserved_port
 
 from connect.hosts import Host, Program, never_ready

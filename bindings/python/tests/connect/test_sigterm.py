@@ -7,7 +7,7 @@ from http.client import HTTPConnection
 
 import gossip
 import pytest
-from pausing import assert_quiet, without_pauses
+from rig.pausing import assert_quiet, without_pauses
 from support import DEADLINE, need
 
 from connect.hosts import Host

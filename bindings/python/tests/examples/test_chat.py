@@ -20,7 +20,7 @@ from dashboard.test_browser import HOSTILE, WAIT
 from dashboard.test_browser import browser as browser_of_module
 from gossip._app_settings import ISOLATED, resolve
 from loops import until
-from pausing import freeze
+from rig.pausing import freeze
 from support import DEADLINE, ROOT, need, reserved_port
 
 from examples.test_examples import EXAMPLES, Process

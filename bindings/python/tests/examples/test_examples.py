@@ -14,10 +14,10 @@ from typing import Any
 import gossip
 import pytest
 from conftest import MakeNode
-from support import DEADLINE, PACKAGE, ROOT, Recorder, eventually, reserved_port
+from support import DEADLINE, PYTHONPATH, ROOT, Recorder, eventually, reserved_port
 
 EXAMPLES = ROOT / "examples" / "python"
-ENVIRONMENT = {**os.environ, "PYTHONPATH": str(PACKAGE / "src"), "PYTHONUNBUFFERED": "1"}
+ENVIRONMENT = {**os.environ, "PYTHONPATH": PYTHONPATH, "PYTHONUNBUFFERED": "1"}
 
 
 class Process:

@@ -13,7 +13,7 @@ from pathlib import Path
 import gossip
 import pytest
 from connect.hosts import never_ready
-from pausing import await_stop
+from rig.pausing import await_stop
 from support import DEADLINE, eventually, need, reserved_port
 
 from examples.test_examples import ENVIRONMENT, EXAMPLES

@@ -6,7 +6,7 @@ import sys
 from functools import partial
 
 import pytest
-from pausing import assert_quiet
+from rig.pausing import assert_quiet
 from support import eventually
 
 from .host import ENVIRONMENT, HERE, Host, host, own_address

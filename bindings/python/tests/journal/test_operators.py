@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from cli import run
-from pausing import assert_quiet
+from rig.pausing import assert_quiet
 from support import PACKAGE, eventually
 
 from .host import Host, host

@@ -9,7 +9,7 @@ from pathlib import Path
 import gossip
 import pytest
 from machine import code_path
-from pausing import assert_quiet
+from rig.pausing import assert_quiet
 from support import DEADLINE, config, eventually
 
 from .host import ENVIRONMENT, HERE, Host, host, own_address

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from support import DEADLINE, PACKAGE, TESTS
+from support import DEADLINE, PYTHONPATH
 
 INNER_TESTS = """
 import gc, socket, threading
@@ -36,10 +36,9 @@ def test_closes_in_another_thread():
 @pytest.mark.slow
 def test_a_leak_fails_its_own_test(tmp_path: Path) -> None:
     (tmp_path / "test_inner.py").write_text(INNER_TESTS)
-    path = os.pathsep.join([str(TESTS), str(PACKAGE / "src")])
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "-W", "error", "-p", "leaks"], cwd=tmp_path,
-        env={**os.environ, "PYTHONPATH": path, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
+        env={**os.environ, "PYTHONPATH": PYTHONPATH, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
         capture_output=True, text=True, timeout=2 * DEADLINE, check=False,
     )  # fmt: skip
 

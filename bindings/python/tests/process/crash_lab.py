@@ -12,7 +12,7 @@ import threading
 from pathlib import Path
 from typing import Any
 
-from support import DEADLINE, eventually
+from support import DEADLINE, PYTHONPATH, eventually
 
 PORT = 7946
 
@@ -124,7 +124,7 @@ class Lab:
 
     def spawn(self, command: list[str]) -> subprocess.Popen[str]:
         pipe, kept = subprocess.PIPE, self._end_of_test[:1]
-        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))}
+        environment = {**os.environ, "PYTHONPATH": PYTHONPATH}
         process = subprocess.Popen(
             command, stdin=pipe, stdout=pipe, text=True, cwd=self._folder, pass_fds=kept, env=environment
         )

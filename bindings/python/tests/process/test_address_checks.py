@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 import pytest
-from support import DEADLINE, PACKAGE, TESTS
+from support import DEADLINE, PYTHONPATH
 
 NETWORK = """
 ip link set lo up
@@ -19,7 +19,7 @@ exec "$0" -c "$2" $1
 WORKER = """
 import gossip, os, resource, subprocess, sys
 from contextlib import suppress
-from support import eventually
+from support import PYTHONPATH, eventually
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
 with gossip.connect("shop", seeds=["10.0.0.1"], keys=[bytes(32)], ready_timeout=0.1, tcp_timeout=0.2) as pool:
@@ -50,7 +50,7 @@ def test_a_worker_without_file_descriptors_keeps_its_address_and_follows_a_later
     if os.getuid() or not shutil.which("ip") or subprocess.run(["unshare", "-n", "true"], check=False).returncode:
         pytest.skip("needs root and iproute2")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("GOSSIP_")}
-    environment["PYTHONPATH"] = f"{PACKAGE / 'src'}:{TESTS}"
+    environment["PYTHONPATH"] = PYTHONPATH
 
     command = ["unshare", "-n", "sh", "-ec", NETWORK, sys.executable, nonlocal_bind, WORKER]
     subprocess.run(command, env=environment, timeout=3 * DEADLINE, check=True)

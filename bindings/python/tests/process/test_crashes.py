@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pausing import freeze
+from rig.pausing import freeze
 from support import eventually
 
 from process.crash_lab import Lab, Member

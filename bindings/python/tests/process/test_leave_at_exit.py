@@ -15,9 +15,9 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip._signal_mask import with_signals_blocked
-from support import DEADLINE, PACKAGE, TESTS, Recorder, eventually, need, pool_config
+from support import DEADLINE, PYTHONPATH, Recorder, eventually, need, pool_config
 
-ENVIRONMENT = {**os.environ, "PYTHONPATH": f"{PACKAGE / 'src'}:{TESTS}"}
+ENVIRONMENT = {**os.environ, "PYTHONPATH": PYTHONPATH}
 
 BOOT = """
     import os, signal, sys, threading

@@ -15,9 +15,9 @@ from contextlib import suppress
 import gossip
 import pytest
 from conftest import MakeNode
-from support import DEADLINE, PACKAGE, TESTS, config, eventually, pool_config
+from support import DEADLINE, PYTHONPATH, config, eventually, pool_config
 
-ENVIRONMENT = {**os.environ, "PYTHONPATH": f"{PACKAGE / 'src'}:{TESTS}", "PYTHONFAULTHANDLER": "1"}
+ENVIRONMENT = {**os.environ, "PYTHONPATH": PYTHONPATH, "PYTHONFAULTHANDLER": "1"}
 
 
 def run(script: str, *options: str) -> subprocess.CompletedProcess[str]:

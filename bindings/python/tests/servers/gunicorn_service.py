@@ -5,9 +5,6 @@ A brief one closes its listener as soon as it has a member `end`.
 
 import sys
 import threading
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).parents[1]))
 
 import gossip
 from gossip.contrib import gunicorn

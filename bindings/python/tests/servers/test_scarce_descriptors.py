@@ -6,7 +6,7 @@ import sys
 import textwrap
 
 import pytest
-from support import DEADLINE, PACKAGE, TESTS
+from support import DEADLINE, PYTHONPATH
 
 pytestmark = pytest.mark.slow
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.slow
 START = """
 import gossip, os, resource, socket
 from contextlib import suppress
-from support import config, eventually
+from support import PYTHONPATH, config, eventually
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (1024, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
 node = gossip.Gossip(config("server"))
@@ -46,7 +46,7 @@ def fall_behind(count):
 
 
 def run(code: str) -> None:
-    environment = {**os.environ, "PYTHONPATH": f"{PACKAGE / 'src'}:{TESTS}"}
+    environment = {**os.environ, "PYTHONPATH": PYTHONPATH}
     command = [sys.executable, "-c", START + textwrap.dedent(code)]
     subprocess.run(command, env=environment, timeout=2 * DEADLINE, check=True)
 

@@ -18,7 +18,7 @@ import gossip
 import pytest
 from examples.test_examples import ENVIRONMENT
 from gossip import aio
-from support import DEADLINE, bound, config, eventually, need
+from support import DEADLINE, PYTHONPATH, bound, config, eventually, need
 
 from servers.test_servers import asgi, get, wsgi
 
@@ -69,8 +69,7 @@ def start(node: gossip.Gossip, tmp_path: Path) -> Iterator[Start]:
             need(server.split()[0])
         command = [sys.executable, program, server, pool.local_node.endpoint, str(limit)]
         # The service imports `support` too.
-        path = os.pathsep.join([ENVIRONMENT["PYTHONPATH"], str(Path(__file__).parents[1])])
-        process = subprocess.Popen(command, env={**ENVIRONMENT, "PYTHONPATH": path}, cwd=tmp_path)
+        process = subprocess.Popen(command, env={**ENVIRONMENT, "PYTHONPATH": PYTHONPATH}, cwd=tmp_path)
         stack.callback(end, process)
         return Service(pool, tmp_path, process)
 

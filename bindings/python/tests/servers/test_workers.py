@@ -19,7 +19,7 @@ from typing import Any
 import gossip
 import pytest
 from conftest import MakeNode
-from support import DEADLINE, eventually, need, pool_config
+from support import DEADLINE, PYTHONPATH, eventually, need, pool_config
 
 from servers import workers
 from servers.test_servers import get_many, thread
@@ -135,7 +135,7 @@ def test_a_descriptor_can_be_passed_on(node: gossip.Gossip) -> None:
         child = subprocess.Popen(
             [sys.executable, "-c", code, str(shared.fileno())],
             pass_fds=[shared.fileno()],
-            env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
+            env={**os.environ, "PYTHONPATH": PYTHONPATH},
         )
         with gossip.dial(node.address, 0x0101, timeout=DEADLINE) as connection:
             connection.settimeout(DEADLINE)
@@ -150,7 +150,7 @@ def test_gunicorn_workers_serve_and_the_arbiter_gossips(make_node: MakeNode) -> 
     pool = other.register_pool(pool_config())
     server = subprocess.Popen(
         [sys.executable, str(Path(__file__).parent / "gunicorn_service.py"), "{}:{}".format(*other.address)],
-        stdout=subprocess.PIPE, text=True, env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
+        stdout=subprocess.PIPE, text=True, env={**os.environ, "PYTHONPATH": PYTHONPATH},
     )  # fmt: skip
     try:
         eventually(lambda: len(pool) == 2)

@@ -12,9 +12,9 @@ import pytest
 from gossip import MemberState
 from gossip.testing import Bursts, Node, Quality, Simulation, Tail, seeds
 from simulated import LOCAL, joined
-from support import PACKAGE, TESTS
+from support import PYTHONPATH
 
-ENVIRONMENT = {**os.environ, "PYTHONPATH": str(PACKAGE / "src")}
+ENVIRONMENT = {**os.environ, "PYTHONPATH": PYTHONPATH}
 PATIENT = gossip.PoolConfig.lan(1, gossip_to_the_dead_time=300)
 """Does not forget the dead before they are back."""
 
@@ -88,10 +88,7 @@ def test_the_same_seed_gives_the_same_trace() -> None:
 
 @pytest.mark.slow
 def test_the_trace_is_the_same_in_another_process() -> None:
-    program = (
-        f"import sys; sys.path.insert(0, {str(TESTS)!r})\n"
-        "from simulation.test_simulation import story; print(story(7)[0].fingerprint)"
-    )
+    program = "from simulation.test_simulation import story; print(story(7)[0].fingerprint)"
     found = subprocess.run(
         [sys.executable, "-c", program], env={**ENVIRONMENT, "PYTHONHASHSEED": "123"},
         capture_output=True, text=True, check=True,
