@@ -14,7 +14,7 @@ from cli import COMMAND, KEYS, AgentProcess, environment, get, key_file, run, ru
 from gossip_agent.cli.parser import parse
 from gossip_agent.config.settings import load
 from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
-from pausing import assert_quiet, without_pauses
+from rig.pausing import assert_quiet, without_pauses
 from support import DEADLINE
 
 

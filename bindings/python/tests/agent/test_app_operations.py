@@ -15,7 +15,7 @@ from connect.hosts import Host, never_ready, new_address
 from connect.hosts import host as host
 from gossip_agent.config.keys import fingerprint, read_keys
 from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
-from pausing import assert_quiet
+from rig.pausing import assert_quiet
 from support import DEADLINE, eventually
 
 pytestmark = pytest.mark.slow

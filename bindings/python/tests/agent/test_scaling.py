@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from cli import environment
-from support import DEADLINE, TESTS
+from support import DEADLINE, PYTHONPATH, TESTS
 
 pytestmark = pytest.mark.slow
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 def cost(folder: Path, kind: str, size: int) -> tuple[float, float]:
     done = subprocess.run(
         [sys.executable, TESTS / "scaling.py", kind, str(size)],
-        capture_output=True, text=True, timeout=2 * DEADLINE, env=environment(folder), check=False,
+        capture_output=True, text=True, timeout=2 * DEADLINE, env=environment(folder, PYTHONPATH=PYTHONPATH), check=False,
     )  # fmt: skip
     assert done.returncode == 0, done.stderr
     told = json.loads(done.stdout)

@@ -18,7 +18,7 @@ from gossip_agent.daemon.requests import RUNNING, Requests
 from gossip_agent.dashboard.http import HttpError
 from gossip_agent.output.table import fit
 from gossip_agent.state import topics
-from pausing import await_stop
+from rig.pausing import await_stop
 from support import DEADLINE, eventually
 
 POOL = "1,suspicion_mult=100"

@@ -19,7 +19,7 @@ from conftest import MakeNode
 from gossip_agent.daemon.control import diagnosed
 from gossip_agent.dashboard import Access
 from gossip_agent.output.lines import render
-from pausing import freeze
+from rig.pausing import freeze
 from support import DEADLINE, ROOT, eventually, pool_config
 
 pytestmark = pytest.mark.slow

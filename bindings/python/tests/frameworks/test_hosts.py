@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 from gossip.contrib._worker_settings import WorkerSettings
-from pausing import assert_quiet
 from process.crash_lab import Lab
 from process.test_crashes import MakeLab
 from process.test_crashes import make_lab as make_lab
+from rig.pausing import assert_quiet
 
 from frameworks.sites import Site, recipe
 from frameworks.sites import site as site

@@ -1,6 +1,6 @@
 """Django's `override_settings` makes Channels forget its layers."""
 
-from pausing import without_pauses
+from rig.pausing import without_pauses
 
 from frameworks.sites import Site
 from frameworks.sites import site as site

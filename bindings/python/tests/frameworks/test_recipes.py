@@ -5,7 +5,7 @@ from http.client import HTTPConnection
 
 import gossip
 import pytest
-from pausing import assert_quiet
+from rig.pausing import assert_quiet
 from support import DEADLINE, need
 
 from frameworks.sites import Site

@@ -5,7 +5,7 @@ import logging
 import gossip
 import pytest
 from gossip.contrib import _absent_seeds, _mailboxes
-from pausing import without_pauses
+from rig.pausing import without_pauses
 from support import eventually, need
 
 from frameworks.deployment import Deployment
