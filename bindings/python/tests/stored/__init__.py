@@ -1,0 +1,1 @@
+"""Tests that open what releases have stored."""
