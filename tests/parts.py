@@ -195,6 +195,8 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield from _rust_tests(programs, others)
 
     headers = python("tests", "tests/compat/test_cpp_header.py", "tests/compat/test_layout.py")
+    documented = python("tests", "tests/compat/test_documented_names.py", "tests/compat/test_documented_programs.py")
+    yield Job("compat", "documented", documented, after=[*BOTH, "former-build"])
     yield Job("compat", "cpp-header", headers, after=BOTH)
     yield Job("demo", "make-run", script("tests/test_make_run.py"), after=LIBRARY)
     yield Job("install", "optimise-tools", script("tests/test_optimise.py", "Tools"))

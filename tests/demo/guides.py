@@ -44,18 +44,21 @@ def run(block: str) -> list[str]:
         return printed.getvalue().splitlines()
 
 
+def check(block: str) -> None:
+    printed, promised = run(block), PROMISED.findall(block)
+    assert not promised or printed == promised, f"the manual promises {promised}, but its code prints {printed}"
+
+
 def main() -> None:
     # Some blocks read the variables of `connect`, which could lead to a real pool.
     for name in [name for name in os.environ if name.startswith("GOSSIP_")]:
         del os.environ[name]
     pages = sorted(DOCS.glob("*.md"))
-    blocks = [(page.name, block) for page in pages for block in BLOCK.findall(page.read_text())]
+    blocks = [block for page in pages for block in BLOCK.findall(page.read_text())]
     if not blocks:
         sys.exit("the manual has no marked block")
-    for page, block in blocks:
-        printed, promised = run(block), PROMISED.findall(block)
-        if promised and printed != promised:
-            sys.exit(f"{page} promises {promised}, but its code prints {printed}")
+    for block in blocks:
+        check(block)
     print(f"guides: {len(blocks)} blocks run as the manual says")
 
 

@@ -4,6 +4,7 @@ import base64
 import gzip
 import json
 import shutil
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import datetime
@@ -44,13 +45,13 @@ def worker(file: Path, **settings: Any) -> gossip.ConnectedPool:
 
 
 def assert_whole(pool: gossip.Pool, entries: dict[str, bytes]) -> None:
-    # If the clock is before the save, a time to live goes on from now.
     eventually(lambda: "expired" not in pool.map)
     assert pool.map.copy() == entries
     assert not pool.map.each("load")
     for entry in pool.map.entries():
         if entry.key == "lease":
-            assert entry.expires_at and -600 < LEASE_END - entry.expires_at < entry.written_at
+            # If the clock is before the save, a time to live goes on from now.
+            assert entry.expires_at == pytest.approx(LEASE_END - max(0, entry.written_at - time.time()), abs=600)
         else:
             assert entry.expires_at is None
 

@@ -1,0 +1,28 @@
+"""Reads the list of intended breaks."""
+
+import tomllib
+from pathlib import Path
+
+from rig.paths import ROOT
+
+# Each listed item, and the words of its upgrade step.
+STEPS: dict[str, str] = {
+    item: entry["step"]
+    for entry in tomllib.loads(Path(__file__).with_name("breaks.toml").read_text("utf-8")).get("break", [])
+    for item in entry["items"]
+}
+
+
+def has_upgrade_step(item: str) -> bool:
+    """Whether the item is listed, and the changelog's newest section has its step."""
+    newest = (ROOT / "CHANGELOG.md").read_text("utf-8").split("\n## ")[1]
+    steps = newest.partition("\n### Before you upgrade\n")[2].partition("\n### ")[0]
+    words = " ".join(STEPS.get(item, "").split())
+    return bool(words) and words in " ".join(steps.split())
+
+
+def assert_intended(failures: dict[str, object]) -> None:
+    """Fails unless each of these items has its upgrade step."""
+    found = [f"{item}: {problem}" for item, problem in failures.items() if not has_upgrade_step(item)]
+    advice = "Mend this, or list each item in tests/compat/breaks.toml, with its upgrade step in CHANGELOG.md."
+    assert not found, "\n\n".join([*found, advice])
