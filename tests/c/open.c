@@ -43,7 +43,7 @@ static void white_space_and_the_order_do_not_matter(void)
     int32_t id;
 
     OK(gossip_open(SETTINGS("\xef\xbb\xbfname", " ada\r\n", "probe_timeout_ms ", " 250", "preset", "WAN\n", "id", " 7", "log_level",
-                            "Off ", "enable_compression", "false\n", "meta", " m ", "key_file", "", "ready_timeout_ms", "0", LOOPBACK),
+                            "Off ", "enable_compression", "false\n", "meta", " m ", "ready_timeout_ms", "0", LOOPBACK),
                    NULL, &node, &pool, &err));
 
     EXPECT(GOSSIP_OK, gossip_node_name(node, name, sizeof name, NULL));
@@ -98,7 +98,7 @@ static void a_bad_setting_is_named(void)
     is_refused(SETTINGS(LOOPBACK, "sedes", secret), GOSSIP_ERR_CONFIG, "key", "unknown setting \"sedes\"");
     is_refused(SETTINGS(LOOPBACK, "meta", "name", secret), GOSSIP_ERR_CONFIG, "key",
                "unknown setting (24 bytes long); it follows the value of meta");
-    is_refused(SETTINGS(LOOPBACK, "tcp_timeout", "1", "tcp_timeout_ms", "2"), GOSSIP_ERR_CONFIG, "tcp_timeout", "twice");
+    is_refused(SETTINGS(LOOPBACK, "tcp_timeout", "1s", "tcp_timeout_ms", "2"), GOSSIP_ERR_CONFIG, "tcp_timeout", "twice");
     is_refused(SETTINGS(LOOPBACK, "name", "\xff"), GOSSIP_ERR_INVALID_UTF8, "name", "name");
     is_refused(SETTINGS(LOOPBACK, "threads", ""), GOSSIP_ERR_CONFIG, "threads", "whole number");
     is_refused(SETTINGS(LOOPBACK, "id", "256"), GOSSIP_ERR_CONFIG, "id", "0 to 255");

@@ -149,7 +149,7 @@ static int gets_servers(uint64_t mask)
 
 static void only_a_queue_that_asks_gets_the_event(void)
 {
-    CHECK(!gets_servers(0) && !gets_servers(UINT64_MAX) && !gets_servers(UINT32_MAX));
+    CHECK(!gets_servers(0) && gets_servers(UINT64_MAX) && gets_servers(UINT32_MAX));
     CHECK(gets_servers(UINT64_C(1) << GOSSIP_EVENT_SERVERS));
     CHECK(gets_servers((UINT64_C(2) << GOSSIP_EVENT_SERVERS) - 1));
 }

@@ -1,4 +1,4 @@
-/* Values with units, and the warnings about an empty key_file and a duration without a unit. */
+/* Values with units, and what an empty path or a duration without a unit causes. */
 #include "check.h"
 
 #define SETTINGS(...) ((const char *[]){"bind_addr", "127.0.0.1", "bind_port", "0", __VA_ARGS__, NULL})
@@ -39,18 +39,28 @@ static int times_logged(const char *text)
     return times;
 }
 
-static void open_warns_only_about_unclear_values(void)
+static void open_refuses(const char *key, const char *value, const char *advice)
+{
+    gossip_error_t *why;
+    gossip_t *node;
+    gossip_pool_t *pool;
+
+    EXPECT(GOSSIP_ERR_CONFIG, gossip_open(SETTINGS(key, value), NULL, &node, &pool, &why));
+    CHECK(strstr(gossip_error_message(why), advice) != NULL);
+    gossip_error_free(why);
+}
+
+static void open_refuses_only_unclear_values(void)
 {
     opens_with(SETTINGS("probe_interval", "5s", "map_size", "64MiB", "log_level", "warning", "tcp_timeout_ms", "900", "ready_timeout", "0"),
                "probe_interval_ms", "5000");
     CHECK(logged[0] == 0);
+    opens_with(SETTINGS("key_file", "(none)"), "key_file", "(none)");
 
-    opens_with(SETTINGS(" ready_timeout", "30\r\n", "sniff_timeout", "3", "key_file", ""), "ready_timeout_ms", "30");
-    CHECK(times_logged("ready_timeout_ms") == 1 && times_logged("30s") == 1);
-    CHECK(times_logged("sniff_timeout_ms") == 1 && times_logged("key_file is empty") == 1);
-
-    opens_with(SETTINGS("ready_timeout", "30", "log_level", "off"), "ready_timeout_ms", "30");
-    CHECK(logged[0] == 0);
+    open_refuses(" ready_timeout", "30\r\n", "write 30s for seconds");
+    open_refuses("sniff_timeout", "3", "must have a unit");
+    open_refuses("key_file", "", "must not be empty");
+    open_refuses("key_file", " \r\n", "must not be empty");
 }
 
 static void every_log_level_has_an_effect(void)
@@ -58,8 +68,8 @@ static void every_log_level_has_an_effect(void)
     const char *const levels[] = {"off", "error", "warn", "info", "debug", "trace"};
 
     for (int level = GOSSIP_LOG_OFF; level <= GOSSIP_LOG_TRACE; level++) {
-        opens_with(SETTINGS("log_level", levels[level], "key_file", ""), "key_file", "");
-        CHECK(times_logged("key_file is empty") == (level >= GOSSIP_LOG_WARN));
+        opens_with(SETTINGS("log_level", levels[level], "map_file", ""), "map_file", "");
+        CHECK(times_logged("map_file is empty") == (level >= GOSSIP_LOG_WARN));
         CHECK(times_logged("node started") == (level >= GOSSIP_LOG_INFO));
     }
 }
@@ -67,17 +77,16 @@ static void every_log_level_has_an_effect(void)
 static void durations_are_read_as_in_go(void)
 {
     gossip_pool_config_t *config = fast_pool(1);
-    gossip_error_t *why;
     char value[16];
 
-    opens_with(SETTINGS("push_pull_interval", "1m"), "push_pull_interval", "60000");
+    opens_with(SETTINGS("push_pull_interval", "1m"), "push_pull_interval", "60000ms");
     EXPECT(GOSSIP_OK, gossip_pool_config_set(config, "tcp_timeout", "1h0m1.5s", NULL));
     EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "tcp_timeout", value, sizeof value, NULL));
-    CHECK(strcmp(value, "3601500") == 0);
-    EXPECT(GOSSIP_OK, gossip_pool_config_set(config, "name", "5m", NULL));
-    EXPECT(GOSSIP_ERR_CONFIG, gossip_pool_config_set(config, "tcp_timeout", "5m", &why));
-    CHECK(strstr(gossip_error_message(why), "5min or 5m0s") != NULL);
-    gossip_error_free(why);
+    CHECK(strcmp(value, "3601500ms") == 0);
+    EXPECT(GOSSIP_OK, gossip_pool_config_set(config, "tcp_timeout", "5m", NULL));
+    EXPECT(GOSSIP_ERR_CONFIG, gossip_pool_config_set(config, "tcp_timeout", "5", NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "tcp_timeout_ms", value, sizeof value, NULL));
+    CHECK(strcmp(value, "300000") == 0);
     gossip_pool_config_free(config);
 }
 
@@ -98,12 +107,8 @@ static void the_warnings_of_setters_reach_a_log_that_is_set_later(void)
     EXPECT(GOSSIP_OK, gossip_config_new(&config));
     OK(gossip_config_set(config, "bind_addr", "127.0.0.1", &err));
     OK(gossip_config_set(config, "bind_port", "0", &err));
-    OK(gossip_config_set(config, "sniff_timeout", "3", &err));
-    OK(gossip_pool_config_set(early, "key_file", "", &err));
-    OK(gossip_pool_config_set(early, "tcp_timeout", "10", &err));
-    OK(gossip_pool_config_set(early, "tcp_timeout", "10s", &err));
-    OK(gossip_pool_config_set(late, "ready_timeout", "30", &err));
-    EXPECT(GOSSIP_ERR_CONFIG, gossip_pool_config_set(late, "ready_timeout", "soon", NULL));
+    OK(gossip_pool_config_set(early, "map_file", "", &err));
+    OK(gossip_pool_config_set(late, "map_file", "", &err));
 
     logged[0] = 0;
     OK(gossip_new(config, &node, &err));
@@ -113,8 +118,7 @@ static void the_warnings_of_setters_reach_a_log_that_is_set_later(void)
     OK(gossip_register_pool(node, late, NULL, NULL, &err));
     gossip_free(node);
 
-    CHECK(times_logged("sniff_timeout_ms") == 1 && times_logged("key_file is empty") == 1);
-    CHECK(times_logged("ready_timeout_ms") == 1 && times_logged("tcp_timeout") == 0);
+    CHECK(times_logged("map_file is empty") == 2);
     gossip_config_free(config);
     gossip_pool_config_free(early);
     gossip_pool_config_free(late);
@@ -123,7 +127,7 @@ static void the_warnings_of_setters_reach_a_log_that_is_set_later(void)
 int main(void)
 {
     start_watchdog();
-    open_warns_only_about_unclear_values();
+    open_refuses_only_unclear_values();
     every_log_level_has_an_effect();
     durations_are_read_as_in_go();
     the_warnings_of_setters_reach_a_log_that_is_set_later();

@@ -16,6 +16,7 @@ pub(super) struct Accepted {
 
 /// One datagram, without the prefix that named its pool.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Datagram {
     /// The sender's address.
     pub from: SocketAddr,

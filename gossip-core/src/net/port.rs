@@ -27,7 +27,6 @@ use crate::net::scope::Scope;
 use crate::net::seed_port::SeedPort;
 use crate::net::seed_role::SeedRole;
 use crate::net::stats::{Counters, PoolCounters, PoolPortStats, PortStats};
-use crate::net::tcp::backlog;
 use crate::net::tcp::connection_limit::ConnectionLimit;
 use crate::net::tcp::listener::{ListenOptions, Listener};
 use crate::net::tcp::sniff::Sniffer;
@@ -52,7 +51,7 @@ pub struct PortConfig {
     pub max_sniffing: usize,
     /// The same limit for one source address.
     pub max_sniffing_per_source: usize,
-    /// The default limit on the pending connections of a listener.
+    /// The default limit on the pending connections of a listener. With 0, it follows the free file descriptors.
     pub listener_backlog: usize,
     /// The limit on queued datagrams of the application.
     pub packet_queue: usize,
@@ -71,7 +70,7 @@ impl Default for PortConfig {
             sniff_timeout: Duration::from_secs(3),
             max_sniffing: 1024,
             max_sniffing_per_source: 64,
-            listener_backlog: backlog::DEFAULT,
+            listener_backlog: 0,
             packet_queue: 4096,
             udp_recv_buffer: 2 << 20,
             pool_inbox: 1024,
@@ -332,7 +331,7 @@ impl Port {
             ListenerName::Id(id) => foreign::known_protocol(*id),
             ListenerName::Native | ListenerName::Prefix(_) => None,
         };
-        let configured = Some(self.config.listener_backlog).filter(|limit| *limit != backlog::DEFAULT);
+        let configured = Some(self.config.listener_backlog).filter(|limit| *limit > 0);
         let listener = Listener::register(&self.port_routes, name, options.backlog.or(configured))?;
         if let Some(protocol) = native_protocol {
             self.scope.enter(|| {

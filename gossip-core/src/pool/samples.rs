@@ -42,8 +42,7 @@ pub fn notices() -> Vec<Notice> {
         Notice::Suspected(_) => Notice::Suspected(member()),
         Notice::Conflict { .. } => Notice::Conflict { existing: member(), other: node() },
         Notice::Message(_) => Notice::Message(message()),
-        Notice::RemoteState { .. } => Notice::RemoteState { join: true, state: bytes() },
-        Notice::RemoteStateFrom(_) => Notice::RemoteStateFrom(peer_state()),
+        Notice::RemoteState(_) => Notice::RemoteState(peer_state()),
         Notice::Pinged { .. } => Notice::Pinged { member: member(), rtt: Duration::ZERO, payload: bytes() },
         Notice::Isolated => Notice::Isolated,
         Notice::DeclaredDead => Notice::DeclaredDead,
@@ -85,7 +84,8 @@ fn member() -> Member {
     Member { node: Arc::new(node()), state: State::Alive, incarnation: 1 }
 }
 
-fn message() -> UserMessage {
+/// An unreliable message.
+pub fn message() -> UserMessage {
     UserMessage {
         pool: PoolId(1),
         bytes: bytes(),

@@ -1,8 +1,9 @@
-//! Requests and responses for programs that must not block.
+//! Calls for programs that must not block, and their results.
 
 use std::fmt;
+use std::net::TcpStream;
 use std::panic::RefUnwindSafe;
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,57 +13,51 @@ use crate::base::addr::Target;
 use crate::pool::api::action::Delivery;
 use crate::pool::api::diagnosis::Diagnosis;
 use crate::pool::api::joined::Joined;
-use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress, MigrationReport};
+use crate::pool::api::migration::MigrationReport;
+use crate::pool::api::readiness::Readiness;
+use crate::pool::api::request::RequestEnd;
+use crate::runtime::error::Error;
+use crate::swim::diagnosis::explanation::Explanation;
 
-/// A call for [`Pool::call`](crate::Pool::call) or [`Events::call`](crate::Events::call).
-#[derive(Debug, Clone)]
-pub enum Request {
-    /// [`Pool::join`](crate::Pool::join) with these seeds.
-    Join(Vec<String>),
-    /// [`Pool::leave`](crate::Pool::leave).
-    Leave,
-    /// [`Pool::update_node`](crate::Pool::update_node) with this metadata.
-    UpdateNode(Bytes),
-    /// [`Pool::broadcast_named`](crate::Pool::broadcast_named): a name, which may be empty, and a message.
-    Broadcast(Bytes, Bytes),
-    /// [`Pool::send_reliable`](crate::Pool::send_reliable) of this message.
-    SendReliable(Target, Bytes),
-    /// Like `SendReliable`, with a member's name or an address as text.
-    SendReliableTo(String, Bytes),
-    /// [`Pool::send_best_effort`](crate::Pool::send_best_effort), with a member's name or an address as text.
-    SendBestEffortTo(String, Bytes),
-    /// [`Pool::ping`](crate::Pool::ping).
-    Ping(Target),
-    /// Like `Ping`, with a member's name or an address as text.
-    PingTo(String),
-    /// [`Pool::migrate`](crate::Pool::migrate), with an optional channel for progress reports.
-    Migrate(Migration, MigrationOptions, Option<mpsc::Sender<MigrationProgress>>),
-    /// [`Pool::look_up`](crate::Pool::look_up) of this text.
-    LookUp(String),
-    /// [`Pool::doctor`](crate::Pool::doctor) for the member or address that this text names.
-    Doctor(String),
-}
-
-/// The result of a successful [`Request`].
-#[derive(Debug, Clone)]
-pub enum Response {
+/// The result of a successful [`Operation`](crate::Operation).
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Output {
     /// The seeds that a join reached.
     Joined(Joined),
+    /// How a wait for readiness has ended.
+    Readiness(Readiness),
     /// The round-trip time of a ping.
     Pinged(Duration),
     /// The result of `LookUp`.
     Found(Target),
     /// The result of `Doctor`.
     Examined(Box<Diagnosis>),
+    /// Why a member is alive, suspect or dead.
+    Explanation(Box<Explanation>),
     /// A reliable message has arrived.
     Sent(Delivery),
     /// A migration is complete.
     Migrated(MigrationReport),
-    /// The result of all other requests.
+    /// The blocking socket of a dial.
+    Connection(TcpStream),
+    /// The metrics of a host.
+    Metrics(String),
+    /// The reply to a request.
+    Reply(Bytes),
+    /// The end of a request to all, for each member.
+    Replies(Vec<RequestEnd<Error>>),
+    /// For bindings: the end of a request to one member. An event queue turns it into a `Reply` or an error.
+    #[doc(hidden)]
+    RequestEnd(RequestEnd<Error>),
+    /// The same for a request for which the pool chooses the member.
+    #[doc(hidden)]
+    ChosenEnd(RequestEnd<Error>),
+    /// The result of all other operations.
     Done,
 }
 
-/// A running request. Dropping it aborts a join, a check, a reliable message or a broadcast that waits for room. It
+/// A running call. Dropping it aborts a join, a check, a reliable message or a broadcast that waits for room. It
 /// doesn't take back anything that was already sent, such as a leave.
 #[derive(Debug)]
 #[must_use = "dropping a call cancels it"]

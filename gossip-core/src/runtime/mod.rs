@@ -37,6 +37,6 @@ pub mod stats;
 pub(crate) mod threads;
 pub mod view;
 
-pub use events::{call_result::Output, delegate, responder::set_own_handler};
-pub use handles::{dial, gossip, operation::Operation, pool, publications::NewSubscription};
+pub use events::{delegate, responder::set_own_handler};
+pub use handles::{dial, gossip, pool, publications::NewSubscription};
 pub use node::outcome::OutcomeReader;

@@ -201,8 +201,7 @@ impl App {
             }
             Notice::Conflict { existing, .. } => (existing.name().clone(), News::Conflict),
             Notice::Message(message) => return self.messages.push(message),
-            Notice::RemoteState { state, .. } => return self.states.push(state),
-            Notice::RemoteStateFrom(peer) => {
+            Notice::RemoteState(peer) => {
                 self.states.push(peer.state.clone());
                 return self.peer_states.push(peer);
             }
@@ -260,18 +259,15 @@ pub enum GuestEvent {
         /// The request.
         request: IncomingRequest,
     },
+    /// A subscription of `host` has new events; use [`World::next_publication`](crate::sim::World::next_publication).
+    Readable {
+        /// The host.
+        host: HostId,
+        /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
+        life: u32,
+        /// The subscription.
+        subscription: SubscriptionId,
+    },
     /// An [`alarm`](crate::sim::world::World::alarm) has gone off.
     Alarm(u64),
-}
-
-/// A guest's subscription has new events; use [`World::next_publication`](crate::sim::World::next_publication).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Readable {
-    /// The host.
-    pub host: HostId,
-    /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
-    pub life: u32,
-    /// The subscription.
-    pub subscription: SubscriptionId,
 }

@@ -1,8 +1,8 @@
 //! Guests: applications that the scenario runs itself, such as those in another language.
 //!
 //! The events of a guest ([`Script::guest`]) are queued, and [`World::run_some`] stops until [`World::hear`] has
-//! returned them all. A guest that subscribes must call [`World::next_readable`] in the same way. In between, the guest
-//! can run any command. A [`quiet`](World::quiet) world reports failures as [`Failure`] values.
+//! returned them all. In between, the guest can run any command.
+//! A [`quiet`](World::quiet) world reports failures as [`Failure`] values.
 
 use std::panic::{self, AssertUnwindSafe};
 use std::time::Duration;
@@ -16,8 +16,8 @@ use crate::pool::api::action::{Asks, Reply};
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::error::CommandError;
 use crate::pool::machine::Machine;
+pub use crate::sim::app::GuestEvent;
 use crate::sim::app::Script;
-pub use crate::sim::app::{GuestEvent, Readable};
 use crate::sim::network::event_queue::{HostInput, HostReply};
 use crate::sim::network::ports::HostId;
 pub use crate::sim::report::Failure;
@@ -43,7 +43,7 @@ impl World {
     /// was reached.
     pub fn run_some(&mut self, end: Time, events: usize) -> bool {
         for _ in 0..events {
-            if !self.fabric.guest_events.is_empty() || !self.fabric.readable.is_empty() {
+            if !self.fabric.guest_events.is_empty() {
                 return false;
             }
             if !self.step(end) {
@@ -58,11 +58,6 @@ impl World {
     /// Removes and returns the oldest event that is queued for a guest.
     pub fn hear(&mut self) -> Option<GuestEvent> {
         self.fabric.guest_events.pop_front()
-    }
-
-    /// Removes and returns the oldest notice that a guest's subscription has new events.
-    pub fn next_readable(&mut self) -> Option<Readable> {
-        self.fabric.readable.pop_front()
     }
 
     /// Answers a question at once. The answer is ignored if it is too late, or if the host has restarted since `life`.

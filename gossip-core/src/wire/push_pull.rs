@@ -35,7 +35,7 @@ pub struct RemoteState {
     pub join: bool,
     /// The state of the peer's application.
     pub user_state: Bytes,
-    /// The peer and its name, once the machine has identified them.
+    /// The peer and its name, once the machine has identified them. It does so only if there is a `user_state`.
     pub from: Option<(SocketAddr, Option<NodeName>)>,
     /// About relayed broadcasts; empty from memberlist.
     pub relay: RelaySection,

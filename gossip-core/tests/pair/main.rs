@@ -148,7 +148,7 @@ fn broadcasts_and_states_reach_the_other_application() {
     hosts.run_for(SECOND * 2);
 
     let heard = hosts.notices(1);
-    let state = |notice: &Notice| matches!(notice, Notice::RemoteState { join: true, state } if &state[..] == b"state of n0");
+    let state = |notice: &Notice| matches!(notice, Notice::RemoteState(peer) if peer.join && &peer.state[..] == b"state of n0");
     assert!(heard.iter().any(state));
     for text in [&b"to all"[..], b"to one"] {
         let message = |notice: &Notice| matches!(notice, Notice::Message(m) if m.bytes == text);
@@ -283,7 +283,7 @@ fn an_unanswered_question_takes_its_default_at_the_deadline() {
     hosts.run_for(SECOND * 3);
 
     let published =
-        |notice: &Notice| matches!(notice, Notice::RemoteState { state, .. } if &state[..] == b"published");
+        |notice: &Notice| matches!(notice, Notice::RemoteState(peer) if &peer.state[..] == b"published");
     assert!(hosts.notices(0).iter().any(published));
     assert!(hosts.list[1].machine.stats().asks_expired > 0);
 }

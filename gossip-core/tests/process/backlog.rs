@@ -60,25 +60,27 @@ fn expect_a_free_quarter() {
 }
 
 #[test]
-fn a_listener_with_the_default_queues_2048_and_reports_128() {
+fn a_listener_with_the_default_queues_and_reports_2048() {
     if getrlimit(Resource::Nofile).maximum.is_some_and(|most| most < 4096) {
         return gossip_testing::machine_lacks("a hard limit of 4096 file descriptors");
     }
-    let _turn = limit_files(4096);
+    let _turn = limit_files(FILES);
     let host = Host::patient();
     let native = host.native();
+    assert_eq!(native.stats().limit, FILES / 4 * 3);
+    setrlimit(Resource::Nofile, Rlimit { current: Some(4096), ..getrlimit(Resource::Nofile) }).unwrap();
 
     burst(&host, &native, b"GET", 1..=2100);
 
     let stats = native.stats();
-    assert_eq!((stats.pending, stats.dropped, stats.limit), (2048, 52, 128));
+    assert_eq!((stats.pending, stats.dropped, stats.limit), (2048, 52, 2048));
     assert_eq!(&take(&accept(&native)), b"GET");
 }
 
 #[test]
 fn a_chosen_backlog_is_exact() {
     let _turn = limit_files(FILES);
-    let (usual, configured) = (Host::patient(), Host::start_with(|config| config.listener_backlog = 129));
+    let (usual, configured) = (Host::patient(), Host::start_with(|config| config.listener_backlog = 128));
     let by_option = usual.port.listen(muxed(0x0101), ListenOptions { backlog: Some(128) }).unwrap();
     let by_call = usual.listen(0x0102);
     by_call.set_backlog(128).unwrap();
@@ -88,7 +90,7 @@ fn a_chosen_backlog_is_exact() {
     burst(&usual, &by_call, b"\x01\x02", 1..=140);
     burst(&configured, &by_setting, b"\x01\x03", 1..=140);
 
-    assert_eq!([by_option, by_call, by_setting].map(|listener| listener.stats().pending), [128, 128, 129]);
+    assert_eq!([by_option, by_call, by_setting].map(|listener| listener.stats().pending), [128; 3]);
 }
 
 #[test]
@@ -160,6 +162,27 @@ fn a_listener_has_room_for_128_while_the_program_uses_most_file_descriptors() {
     drop(files);
     burst(&host, &native, b"GET", 151..=300);
     assert_eq!(native.stats().pending, 278, "the queue grows again");
+}
+
+#[test]
+fn a_listener_that_is_accepting_keeps_its_clients_while_file_descriptors_are_scarce() {
+    let _turn = limit_files(FILES);
+    let host = Host::patient();
+    let (blocking, for_tasks) = (host.listen(0x0101), host.listen(0x0102));
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let mut files = all_free_files();
+    files.truncate(files.len() - 230);
+    host.connect(b"\x01\x01");
+    host.connect(b"\x01\x02");
+    accept(&blocking);
+    runtime.block_on(for_tasks.to_async().accept_std()).unwrap();
+
+    for (listener, first) in [(blocking, b"\x01\x01"), (for_tasks, b"\x01\x02")] {
+        burst(&host, &listener, first, 1..=150);
+
+        assert_eq!(listener.stats().dropped, 0);
+        listener.close();
+    }
 }
 
 #[test]

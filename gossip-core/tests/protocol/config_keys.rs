@@ -37,8 +37,10 @@ fn every_field_has_a_key_but_those_without_a_text_form() {
 fn survives_as_text<C: Clone + PartialEq + Debug>(keys: &'static [ConfigKey<C>], config: &C, base: &C) {
     let mut copy = base.clone();
     for key in keys {
-        let text = settings::get(keys, config, key.name).unwrap();
-        settings::set(keys, &mut copy, &key.text_name(), &text).unwrap();
+        for name in [key.name, &key.text_name()] {
+            let text = settings::get(keys, config, name).unwrap();
+            settings::set(keys, &mut copy, name, &text).unwrap();
+        }
     }
     assert_eq!(&copy, config);
 }
@@ -47,7 +49,7 @@ fn survives_as_text<C: Clone + PartialEq + Debug>(keys: &'static [ConfigKey<C>],
 fn every_preset_survives_as_text() {
     for config in [PoolConfig::lan(0), PoolConfig::wan(0), PoolConfig::local(0)] {
         config.clone().check().unwrap();
-        survives_as_text(POOL_KEYS, &config, &PoolConfig::lan(0));
+        survives_as_text(POOL_KEYS, &config, &PoolConfig { key_file: "keys".into(), ..PoolConfig::lan(0) });
     }
     survives_as_text(
         NODE_KEYS,
@@ -79,11 +81,11 @@ fn bounds_hold<C: Clone + PartialEq + Debug>(keys: &'static [ConfigKey<C>], base
         let (inside, outside) = edges(key.range);
         for text in inside {
             let mut config = base.clone();
-            settings::set(keys, &mut config, key.name, &text).unwrap();
+            settings::set(keys, &mut config, &key.text_name(), &text).unwrap();
         }
         for text in outside {
             let mut config = base.clone();
-            let error: ConfigError = settings::set(keys, &mut config, key.name, &text).unwrap_err();
+            let error: ConfigError = settings::set(keys, &mut config, &key.text_name(), &text).unwrap_err();
             assert_eq!((error.first().field, &config), (key.name, base), "{text}: {error}");
             refused += 1;
         }

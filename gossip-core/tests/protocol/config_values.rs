@@ -13,11 +13,11 @@ fn all_spellings_of_a_value_mean_the_same() {
     let minutes =
         ["90000", "+90000", "90000ms", "90_000ms", "90s", "90 S", "90\u{a0}s", "9e1s", "1.5min", ".025h"];
     for (key, expected, texts) in [
-        ("probe_interval", "90000", &minutes[..]),
+        ("probe_interval", "90000ms", &minutes[2..]),
         ("probe_interval_ms", "90000", &minutes),
-        ("probe_interval", "1", &["1ms", "0.001s", "1.4ms"]),
-        ("probe_interval", "1001", &["1001ms", "1.001s"]),
-        ("probe_interval", "0", &["0", "0s"]),
+        ("probe_interval", "1ms", &["1ms", "0.001s", "1.4ms"]),
+        ("probe_interval", "1001ms", &["1001ms", "1.001s"]),
+        ("probe_interval", "0ms", &["0", " 0\r\n", "0s"]),
         ("map_size", "1073741824", &["1073741824", "1048576KiB", "1024 mib", "1GiB"]),
         ("require_node_names", "true", &["true", "True", "YES", "on", "1"]),
         ("broadcast_mode", "relay", &["relay", "Relay"]),
@@ -51,9 +51,9 @@ fn durations_are_read_as_in_go() {
         ("1s2000\u{b5}s", "1002"),
         ("2000\u{3bc}s", "2"),
     ] {
-        assert_eq!(read("push_pull_interval", text).unwrap(), millis, "{text}");
+        assert_eq!(read("push_pull_interval_ms", text).unwrap(), millis, "{text}");
     }
-    assert_eq!(read("push_pull_interval", "3 min 12 s").unwrap(), "192000", "as the logs write it");
+    assert_eq!(read("push_pull_interval_ms", "3 min 12 s").unwrap(), "192000", "as the logs write it");
 }
 
 #[test]
@@ -62,8 +62,10 @@ fn an_unclear_value_is_refused_with_its_rule() {
         (
             "probe_interval",
             "such as 200ms",
-            &["", "s", "1.5", "1e3", "5M", "1,5s", "-1s", "nan s", "1d", "1h30", "1hm", "1h-5m", "-1h5m"][..],
+            &["", "s", "5M", "1,5s", "-1s", "nan s", "1d", "1h30", "1hm", "1h-5m", "-1h5m"][..],
         ),
+        ("probe_interval", "must have a unit", &["30", "+30", "\u{feff}30\r\n", "1.5", "1e3", "1_000"]),
+        ("key_file", "must not be empty", &[""]),
         ("probe_interval", "at least 1 ms", &["0.4ms", "5µs", "1ns"]),
         ("probe_interval", "to 24 h", &["25h", "1e300h", "inf s"]),
         ("map_size", "such as 512KiB", &["64MB", "64M", "1.5MiB", "MiB", "5s"]),

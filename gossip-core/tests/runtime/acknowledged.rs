@@ -16,7 +16,7 @@ use gossip_core::runtime::pool::Pool;
 use gossip_core::wire::decode::decode_user_header;
 use gossip_core::wire::message::Ticket;
 use gossip_core::wire::stream::encode_user;
-use gossip_core::{Config, Request};
+use gossip_core::{Config, Operation};
 
 use super::descriptors;
 use super::support::*;
@@ -166,7 +166,7 @@ fn a_message_that_was_accepted_just_before_a_shutdown_is_acknowledged() {
             // Holds the only network thread, so that the pool gets the verdict and the stop in one turn.
             let ((holds, held), (resume, resumed)) = (channel(), channel::<()>());
             let hold = move |_| _ = holds.send(()).map(|()| resumed.recv());
-            let _call = pool_a.call(Request::LookUp(addr.to_string()), PATIENCE, hold).unwrap();
+            let _call = pool_a.call(Operation::LookUp(addr.to_string()), PATIENCE, hold).unwrap();
             held.recv_timeout(PATIENCE).unwrap();
             release.send(()).unwrap();
             assert_eq!(began.recv_timeout(PATIENCE).unwrap(), "next");

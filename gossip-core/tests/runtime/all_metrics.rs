@@ -2,7 +2,7 @@
 
 #![cfg(target_os = "linux")]
 
-use gossip_core::{Event, Events, Pool};
+use gossip_core::{Event, Events, Output, Pool};
 
 use super::support::*;
 use super::workers::Host;
@@ -25,7 +25,7 @@ fn a_scrape_has_the_pools_and_listeners_that_only_another_worker_has() {
 
     let Some(Event::Result(ended)) = events.take(1, Some(PATIENCE)).unwrap().pop() else { panic!() };
     assert_eq!(ended.tag, 7);
-    let queued = String::from_utf8(ended.reply.unwrap().to_vec()).unwrap();
+    let Ok(Output::Metrics(queued)) = ended.result else { panic!("{ended:?}") };
     for text in [queued, asker.all_metrics(PATIENCE).unwrap()] {
         for series in [&ready_series(&server), &ready_series(&views), &ready_series(&asker), &listener] {
             assert!(text.contains(series), "{series} is not in {text}");

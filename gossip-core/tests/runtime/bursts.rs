@@ -9,10 +9,10 @@ use std::thread;
 use bytes::Bytes;
 use gossip_core::base::ids::PoolId;
 use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::call::{Call, Request};
 use gossip_core::runtime::gossip::Gossip;
 use gossip_core::runtime::pool::Pool;
 use gossip_core::wire::stream::encode_user;
+use gossip_core::{Call, Operation};
 use socket2::{Domain, Socket, Type};
 
 use super::descriptors;
@@ -32,7 +32,7 @@ fn receiver() -> (Gossip, Receiver<Bytes>) {
 fn send_all(pools: &[Pool], each: usize, to: &Gossip) -> Vec<String> {
     let (tell, results) = channel();
     let send = |pool: &Pool, text: String| -> Call {
-        let (request, tell) = (Request::SendReliable(to.local_addr().into(), text.into()), tell.clone());
+        let (request, tell) = (Operation::SendReliable(to.local_addr().into(), text.into()), tell.clone());
         pool.call(request, PATIENCE, move |result| _ = tell.send(result)).unwrap()
     };
     let calls = pools.iter().enumerate().flat_map(|(from, pool)| {

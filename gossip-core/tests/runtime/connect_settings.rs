@@ -91,7 +91,11 @@ fn arguments_override_variables() {
         [("GOSSIP_BIND", "127.0.0.2:1"), ("GOSSIP_KEY_FILE", "keys"), ("GOSSIP_WORKER_PORTS", "wrong")];
     let arguments = [("bind_port", "2"), ("keys", KEY), ("worker_ports", "3")];
 
-    assert_gives(&arguments, &variables, &[("bind_addr", "127.0.0.2"), ("bind_port", "2"), ("key_file", "")]);
+    assert_gives(
+        &arguments,
+        &variables,
+        &[("bind_addr", "127.0.0.2"), ("bind_port", "2"), ("key_file", "(none)")],
+    );
 }
 
 #[test]

@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, OnceLock};
 
+use gossip_core::Operation;
 use gossip_core::pool::api::action::{Asks, UserMessage};
 use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::exchange::{ExchangeError, Refusal};
-use gossip_core::runtime::call::Request;
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::gossip::Gossip;
@@ -239,7 +239,7 @@ fn while_a_callback_is_stuck_messages_are_dropped_and_counted_but_no_change_of_m
     let (refused, refusals) = channel();
     for number in 0..20 {
         let (refused, message) = (refused.clone(), format!("{number}").into_bytes().into());
-        let request = Request::SendReliable((&to).into(), message);
+        let request = Operation::SendReliable((&to).into(), message);
         std::mem::forget(pool_a.call(request, PATIENCE, move |result| _ = refused.send(result)).unwrap());
     }
     for _ in 0..16 {

@@ -15,8 +15,7 @@ use futures_util::future::join;
 use gossip_core::base::addr::NodeAddr;
 use gossip_core::swim::node::Meta;
 use gossip_core::{
-    Asks, Delegate, Event, Events, Member, Node, Notice, PoolId, QueueStats, State, Time, UserMessage,
-    Versions, WaitError,
+    Asks, Delegate, Event, Events, Member, Node, Notice, PoolId, QueueStats, State, Versions, WaitError,
 };
 
 const POOL: PoolId = PoolId(1);
@@ -26,16 +25,9 @@ fn addr() -> SocketAddr {
 }
 
 fn message(text: &'static str) -> Notice {
-    Notice::Message(UserMessage {
-        pool: POOL,
-        bytes: text.into(),
-        from: addr(),
-        sender: None,
-        reliable: true,
-        encrypted: false,
-        at: Time::ZERO,
-        origin: None,
-    })
+    let mut message = gossip_core::pool::samples::message();
+    (message.bytes, message.reliable) = (text.into(), true);
+    Notice::Message(message)
 }
 
 fn member(name: &str, incarnation: u32) -> Member {

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
+use gossip_core::Operation;
 use gossip_core::base::ids::PoolId;
 use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::call::Request;
 use gossip_core::runtime::config::Config;
 use gossip_core::runtime::error::Error;
 use gossip_core::wire::keyring::Key;
@@ -52,7 +52,7 @@ fn before_the_start_every_call_that_needs_it_says_so() {
         pool.use_key(&key).err(),
         pool.remove_key(&key).err(),
         pool.stats().err(),
-        pool.call(Request::Leave, PATIENCE, |_| panic!("it has begun")).err(),
+        pool.call(Operation::Leave, PATIENCE, |_| panic!("it has begun")).err(),
     ];
 
     for (number, error) in refused.iter().enumerate() {

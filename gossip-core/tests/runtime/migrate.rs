@@ -12,13 +12,13 @@ use gossip_core::pool::api::config::PoolConfig;
 use gossip_core::pool::api::migration::{
     Migrated, Migration, MigrationOptions, MigrationReport, RemoteMigration, Step, StepRefusal, Trouble,
 };
-use gossip_core::runtime::call::{Request, Response};
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::gossip::Gossip;
 use gossip_core::runtime::pool::Pool;
 use gossip_core::swim::node::Member;
 use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::{Operation, Output};
 
 use super::support::*;
 
@@ -245,11 +245,15 @@ fn a_non_blocking_call_reports_its_progress() {
     let cluster = Cluster::of(3, &with_key(1));
     let (told, news) = mpsc::channel();
     let (done, end) = mpsc::channel();
-    let request = Request::Migrate(Migration::Key(key(2)), MigrationOptions::default(), Some(told));
+    let request = Operation::Migrate(
+        Migration::Key(key(2)),
+        MigrationOptions::default(),
+        Some(Box::new(move |news| _ = told.send(news))),
+    );
 
     let _call = cluster.pool(0).call(request, PATIENCE, move |result| done.send(result).unwrap()).unwrap();
 
     let result = end.recv_timeout(PATIENCE).unwrap().unwrap();
-    assert!(matches!(result, Response::Migrated(report) if report.is_complete()));
+    assert!(matches!(result, Output::Migrated(report) if report.is_complete()));
     assert!(news.into_iter().filter(|news| news.trouble.is_none()).count() >= 9);
 }

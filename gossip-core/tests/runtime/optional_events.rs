@@ -51,24 +51,24 @@ fn a_refused_broadcast_is_followed_by_one_event_and_then_fits() {
 }
 
 #[test]
-fn senders_and_suspicions_go_only_to_those_who_ask_for_them() {
+fn a_state_names_its_sender_and_suspicions_go_only_to_those_who_ask_for_them() {
     let ((_a, pool, delegate), (b, at_b, _)) = (started("a"), started_with("b", without_push_pulls()));
-    let (states, suspicions) = (only(&pool, EventKind::RemoteStateFrom), only(&pool, EventKind::Suspected));
+    let (states, suspicions) = (only(&pool, EventKind::RemoteState), only(&pool, EventKind::Suspected));
     let default = subscribe(&pool, EventKinds::default());
     at_b.set_local_state(b"x").unwrap();
 
     join(&pool, &b);
     b.shutdown(PATIENCE).unwrap();
 
-    let Notice::RemoteStateFrom(peer) = next_notice(&states) else { panic!("no sender") };
+    let Notice::RemoteState(peer) = next_notice(&states) else { panic!("no sender") };
     assert_eq!((peer.sender, peer.from, &peer.state[..]), (Some("b".into()), b.local_addr(), &b"x"[..]));
     assert!(matches!(next_notice(&suspicions), Notice::Suspected(member) if member.name() == "b"));
     delegate.expect("state x true");
     let before_death =
         std::iter::repeat_with(|| next_notice(&default)).take_while(|it| !matches!(it, Notice::Left(_)));
     let notices: Vec<_> = before_death.collect();
-    assert!(notices.iter().any(|it| matches!(it, Notice::RemoteState { .. })));
-    assert!(!notices.iter().any(|it| matches!(it, Notice::RemoteStateFrom(_) | Notice::Suspected(_))));
+    assert!(notices.iter().any(|it| matches!(it, Notice::RemoteState(_))));
+    assert!(!notices.iter().any(|it| matches!(it, Notice::Suspected(_))));
 }
 
 #[test]

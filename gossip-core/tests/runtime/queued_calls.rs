@@ -2,7 +2,7 @@
 
 use std::sync::mpsc;
 
-use gossip_core::{CallResult, Error, Event, Events, PoolConfig, Readiness, Refusal, Request, Response};
+use gossip_core::{CallResult, Error, Event, Events, Operation, Output, PoolConfig, Readiness, Refusal};
 
 use super::support::*;
 
@@ -18,7 +18,7 @@ fn calls_take_effect_in_the_order_in_which_they_were_made() {
     let ((_a, pool, at_a), events) = (started("a"), Events::new(200));
 
     for number in 0..200 {
-        events.call(&pool, Request::UpdateNode(number.to_string().into()), PATIENCE, number).unwrap();
+        events.call(&pool, Operation::UpdateNode(number.to_string().into()), PATIENCE, number).unwrap();
     }
 
     at_a.expect("updated a 199");
@@ -32,9 +32,7 @@ fn a_dial_brings_a_blocking_socket_or_its_error() {
     let listener = a.listen(7).unwrap();
 
     events.dial(&pool, "a", Some(7), PATIENCE, 1).unwrap();
-    let CallResult { tag: 1, result: Ok(Response::Done), connection: Some(stream), .. } =
-        next_result(&events)
-    else {
+    let CallResult { tag: 1, result: Ok(Output::Connection(stream)), .. } = next_result(&events) else {
         panic!("no connection")
     };
     assert_eq!(listener.accept(Some(PATIENCE)).unwrap().1, stream.local_addr().unwrap());
@@ -50,7 +48,7 @@ fn a_leave_is_not_undone_by_an_earlier_join() {
     for round in 0..10 {
         let ((_node, pool, _), events) = (started(&format!("n{round}")), Events::new(1));
 
-        events.call(&pool, Request::Join(vec![seed.local_addr().to_string()]), PATIENCE, 0).unwrap();
+        events.call(&pool, Operation::Join(vec![seed.local_addr().to_string()]), PATIENCE, 0).unwrap();
         pool.leave(PATIENCE).unwrap();
         next_result(&events);
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::{Error, Event, Events, PoolConfig, Put, Readiness};
+use gossip_core::{Error, Event, Events, Output, PoolConfig, Put, Readiness};
 
 use super::support::*;
 
@@ -42,8 +42,11 @@ fn a_queued_wait_reports_its_deadline_and_a_cancellation() {
     events.wait_ready(&pool, Duration::from_millis(20), 2).unwrap();
 
     let expired = next();
-    assert_eq!((expired.tag, expired.readiness), (2, Some(Readiness::Alone)));
+    assert!(
+        expired.tag == 2 && matches!(expired.result, Ok(Output::Readiness(Readiness::Alone))),
+        "{expired:?}"
+    );
     events.cancel(1);
     let cancelled = next();
-    assert!(matches!(cancelled.result, Err(Error::Cancelled)) && cancelled.readiness.is_none());
+    assert!(matches!(cancelled.result, Err(Error::Cancelled)));
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::{
-    Asks, CommandError, Delegate, Error, Event, Events, Gossip, Key, Keyring, MAX_REQUEST_LEN, Notice, Pool,
-    PoolConfig, Refusal, Request, Responder, UserMessage,
+    Asks, CommandError, Delegate, Error, Event, Events, Gossip, Key, Keyring, MAX_REQUEST_LEN, Notice,
+    Operation, Pool, PoolConfig, Refusal, Responder, UserMessage,
 };
 
 use crate::support::{PATIENCE, eventually, join, node, quick};
@@ -215,7 +215,7 @@ fn messages_of_all_sizes_keep_their_order_while_the_key_is_rotated() {
         let mut message = number.to_be_bytes().to_vec();
         message.resize(if number % 300 == 7 { 500_000 } else { 4 + number as usize % 200 }, 0);
         let done = done.clone();
-        let request = Request::SendReliableTo("b".into(), message.into());
+        let request = Operation::SendReliable("b".into(), message.into());
         std::mem::forget(a.call(request, PATIENCE, move |result| _ = done.send(result)).unwrap());
         for pool in [&a, &b] {
             match number {
@@ -278,7 +278,9 @@ fn messages_wait_for_a_queue_that_is_read_and_are_refused_by_one_that_is_not() {
     let (to, _) = a.look_up("b", PATIENCE).unwrap();
 
     for number in 0..100 {
-        results.call(&a, Request::SendReliable(to.clone(), vec![number].into()), PATIENCE, 0).unwrap();
+        results
+            .call(&a, Operation::SendReliable(to.clone().into(), vec![number].into()), PATIENCE, 0)
+            .unwrap();
     }
 
     let events = std::iter::repeat_with(|| inbox.take_one(Some(PATIENCE)).unwrap());

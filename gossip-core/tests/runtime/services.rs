@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use gossip_core::{
     CallResult, Error, Event, EventKind, EventKinds, Events, Gossip, Interrupt, LogLevel,
-    MAX_ANNOUNCED_TOPICS, Notice, Pool, PoolConfig, Record, Refusal, RequestEnd, Server, SubscribeOptions,
-    owners,
+    MAX_ANNOUNCED_TOPICS, Notice, Output, Pool, PoolConfig, Record, Refusal, RequestEnd, Server,
+    SubscribeOptions, owners,
 };
 
 use crate::support::{PATIENCE, eventually, join, node, quick};
@@ -166,7 +166,10 @@ fn queued_calls_wait_for_a_server_and_can_be_cancelled() {
     let replied = next_result(&results);
 
     assert!(cancelled.tag == 1 && matches!(cancelled.result, Err(Error::Cancelled)), "{cancelled:?}");
-    assert_eq!((replied.tag, replied.reply), (2, Some("b".into())));
+    assert!(
+        replied.tag == 2 && matches!(&replied.result, Ok(Output::Reply(reply)) if reply == "b"),
+        "{replied:?}"
+    );
     assert_eq!(replied.chosen.unwrap().member.name(), "b");
 }
 
@@ -185,8 +188,10 @@ fn a_request_to_all_has_a_result_for_each_server_or_given_member() {
     let queued = next_result(&results);
 
     assert_eq!(of_servers.iter().map(replier).collect::<Vec<_>>(), ["a", "c"]);
-    assert_eq!(queued.replies.iter().map(replier).collect::<Vec<_>>(), ["a", "c"]);
-    assert!(queued.tag == 7 && queued.result.is_ok(), "{queued:?}");
+    let CallResult { tag: 7, result: Ok(Output::Replies(replies)), .. } = queued else {
+        panic!("{queued:?}")
+    };
+    assert_eq!(replies.iter().map(replier).collect::<Vec<_>>(), ["a", "c"]);
     let [first, unknown, without_handler, last] = &of_members[..] else { panic!("{of_members:?}") };
     assert_eq!([first, last].map(replier), ["c", "a"]);
     assert!(matches!(unknown.result, Err(Error::RequestNotTaken(Refusal::NoMember))), "{unknown:?}");

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossip_core::Operation;
 use gossip_core::Sockets;
 use gossip_core::pool::api::action::{Asks, UserMessage};
 use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::call::Request;
 use gossip_core::runtime::config::Config;
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::gossip::Gossip;
@@ -22,7 +22,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Sends a reliable message and doesn't wait for the acknowledgement, which a blocked callback would delay.
 pub(crate) fn post(from: &Pool, to: &Member, message: &[u8]) {
-    let request = Request::SendReliable(to.into(), Bytes::copy_from_slice(message));
+    let request = Operation::SendReliable(to.into(), Bytes::copy_from_slice(message));
     std::mem::forget(from.call(request, PATIENCE, |_| {}).unwrap());
 }
 

@@ -4,7 +4,8 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 
 use bytes::Bytes;
-use gossip_core::runtime::{Operation, buffers};
+use gossip_core::Operation;
+use gossip_core::runtime::buffers;
 
 use crate::boundary::entry::{cancellable, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -30,7 +31,7 @@ fn start(
 ) -> gossip_status_t {
     cancellable(err, || {
         let (pool, events) = (pool_of(pool)?, events_of(queue)?);
-        Ok(events.start(&pool, operation()?, Timeout(timeout_ms).duration(), tag)?)
+        Ok(events.call(&pool, operation()?, Timeout(timeout_ms).duration(), tag)?)
     })
 }
 

@@ -121,7 +121,7 @@ impl Delegate for OwnedDelegate {
             (table.notify_suspect.is_some(), EventKind::Suspected),
             (table.notify_broadcast_room.is_some(), EventKind::BroadcastRoom),
             (table.notify_broadcasts_lost.is_some(), EventKind::BroadcastsLost),
-            (table.merge_remote_state_from.is_some(), EventKind::RemoteStateFrom),
+            (table.merge_remote_state_from.is_some(), EventKind::RemoteState),
             (table.notify_entry.is_some(), EventKind::Entry),
             (table.notify_declared_dead.is_some(), EventKind::DeclaredDead),
             (table.notify_servers.is_some(), EventKind::Servers),

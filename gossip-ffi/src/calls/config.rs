@@ -4,7 +4,7 @@ use std::ffi::{CString, c_char};
 use std::mem::MaybeUninit;
 use std::sync::OnceLock;
 
-use gossip_core::{CONFIG_KEYS as KEYS, Config, ConfigError, config_keys as keys};
+use gossip_core::{CONFIG_KEYS as KEYS, Config, config_keys as keys};
 
 use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text, gossip_error_t};
@@ -50,9 +50,8 @@ pub extern "C-unwind" fn gossip_config_new(
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
 /// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
 ///
-/// Durations and sizes may have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. Instead of
-/// `5m` alone, write `5min` or `5m0s`. A plain duration is milliseconds; unless `key` ends in `_ms`,
-/// the node logs a warning when it starts.
+/// Durations and sizes have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. A plain size is
+/// bytes. A plain duration is milliseconds if `key` ends in `_ms`; otherwise only 0 needs no unit.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -89,22 +88,11 @@ pub(crate) unsafe fn set<C: Clone>(
     }
     // SAFETY: this function's contract.
     let value = unsafe { text(value, "value") }?;
-    refuse_lone_minutes(table, key, value)?;
     Ok(keys::set_quietly(table, config, &[(key, value)], warnings)?)
 }
 
-/// Released programs expect the setters to refuse `5m`, which may be a mistyped `5ms`. Go prints `5m0s`.
-fn refuse_lone_minutes<C>(table: &[keys::ConfigKey<C>], key: &str, value: &str) -> Result<(), ConfigError> {
-    let minutes = keys::trim(value).strip_suffix('m').map(str::trim_end);
-    let Some(minutes) = minutes.filter(|number| number.parse::<f64>().is_ok()) else { return Ok(()) };
-    let name = key.strip_suffix("_ms").unwrap_or(key);
-    table.iter().find(|row| row.kind == keys::Kind::Duration && row.name == name).map_or(Ok(()), |row| {
-        let rule = format!("must be written as {minutes}min or {minutes}m0s for minutes");
-        Err(ConfigError::new(row.name, format!("{value:?}"), rule))
-    })
-}
-
-/// Reads a setting as a string, in the format of `gossip_config_set`.
+/// Reads a setting as a string, in the format of `gossip_config_set`. A duration is in milliseconds:
+/// `3000` if `key` ends in `_ms`, and otherwise `3000ms`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, BUFFER_TOO_SMALL; CONFIG for an unknown key.

@@ -195,8 +195,8 @@ pub(super) fn start(
 /// `gossip_config_set` and `gossip_pool_config_set`, each once, and three more: `id` (1 by default),
 /// `preset` (`lan`, `wan` or `local`), and `log_level` for standard error (`warn` by default). Here
 /// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
-/// metadata and labels. A NULL value is an error, and an empty `key_file` logs a warning, so an unset
-/// variable can't turn encryption off unnoticed.
+/// metadata and labels. A NULL value and an empty `key_file` are errors, so an unset variable can't
+/// turn encryption off.
 ///
 /// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: SERVERS, and the
 /// default types except PING_COMPLETE.

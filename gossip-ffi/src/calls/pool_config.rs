@@ -102,7 +102,8 @@ pub extern "C-unwind" fn gossip_pool_config_further_pool(
 /// Changes the setting named `key`:
 /// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
 /// docs/configuration.md and `gossip_pool_config_key_at` list the settings. On failure nothing
-/// changes. Values are written as for `gossip_config_set`. An empty `key_file` logs a warning too.
+/// changes. Values are written as for `gossip_config_set`. An empty `key_file` is an error, so that an
+/// unset variable can't turn encryption off. `(none)` means no file.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -121,7 +122,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_set(
 }
 
 /// Reads a setting as a string, in the format of `gossip_pool_config_set`. Encryption keys can't
-/// be read.
+/// be read. Durations are as for `gossip_config_get`. Without a key file, `key_file` is `(none)`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, BUFFER_TOO_SMALL; CONFIG for an unknown key.
@@ -191,8 +192,7 @@ pub extern "C-unwind" fn gossip_pool_config_set_queue(
 /// refuses reliable messages. The mask has no effect on OVERFLOW, SHUTDOWN, RESULT, LOG, REQUEST,
 /// questions and the events of subscriptions.
 ///
-/// To receive all types, pass `(UINT64_C(2) << GOSSIP_EVENT_SERVERS) - 1`. Don't pass `UINT64_MAX`
-/// for that purpose: the queue receives SERVERS only if that is the highest bit that is set.
+/// To receive all types, including those of later versions, pass `UINT64_MAX`.
 ///
 /// Memory: none. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG.

@@ -7,8 +7,8 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use gossip_core::{
-    Answer, CallResult, Error, Event, Member, NodeName, Notice, PeerState, PoolId, Publication, Question,
-    Readiness, RequestEnd, Response, Source,
+    Answer, CallResult, Error, Event, Member, NodeName, Notice, Output, PeerState, PoolId, Publication,
+    Question, RequestEnd, Source,
 };
 use gossip_os::Origin;
 
@@ -52,7 +52,7 @@ pub struct gossip_event_t {
     state_sender: Option<Box<(Box<[u8]>, SocketAddr)>>,
     /// The `gossip_delivery_t` of a reliable message that was sent, or 0.
     pub(crate) delivery: i32,
-    /// `None` in the results of successful messages and requests, which are frequent and need no allocation.
+    /// `None` in a successful result that the other fields describe, so that a frequent result needs no allocation.
     pub(crate) outcome: Option<Box<Outcome>>,
     pub(crate) request: Option<Box<IncomingRequest>>,
     /// Set until a question has been answered.
@@ -70,17 +70,16 @@ enum Content {
 
 /// How an asynchronous call ended.
 pub(crate) struct Outcome {
-    pub(crate) result: Result<Response, Failure>,
+    pub(crate) result: Result<Output, Failure>,
     /// The connection of a dial, until the program takes it.
     pub(crate) connection: Mutex<Option<TcpStream>>,
-    pub(crate) readiness: Option<Readiness>,
     /// The result for each member of a request to all.
     pub(crate) parts: Vec<gossip_event_t>,
 }
 
 impl Outcome {
-    fn new(result: Result<Response, Failure>) -> Self {
-        Self { result, connection: Mutex::new(None), readiness: None, parts: Vec::new() }
+    fn new(result: Result<Output, Failure>) -> Self {
+        Self { result, connection: Mutex::new(None), parts: Vec::new() }
     }
 }
 
@@ -214,28 +213,26 @@ impl gossip_event_t {
                 }
             });
         }
-        let outcome = Outcome { parts, ..Outcome::new(Ok(Response::Done)) };
+        let outcome = Outcome { parts, ..Outcome::new(Ok(Output::Done)) };
         Self { outcome: Some(Box::new(outcome)), ..Self::reply_from(pool, None, Bytes::new()) }
     }
 
     fn finished(call: CallResult) -> Self {
         let mut event = Self { tag: call.tag, pool_id: call.pool.0.into(), ..Self::new(GOSSIP_EVENT_RESULT) };
         event.member = call.chosen.map(|chosen| Box::new(gossip_member_t::new(chosen.member)));
-        if let Some(data) = call.reply {
-            return Self { content: Content::Data(data), ..event };
-        }
-        match call.result {
-            Ok(Response::Sent(delivery)) => return Self { delivery: delivery_code(delivery), ..event },
-            Ok(Response::Joined(ref joined)) => event.joined = Some(Box::new(joined.clone().into())),
-            Ok(Response::Pinged(rtt)) => event.rtt_ns = nanos(Some(rtt)),
-            _ => {}
-        }
-        let result =
-            call.result.map_err(|error| Failure::of_call(error, call.is_late).about(call.subject.as_deref()));
-        let outcome = Outcome {
-            connection: Mutex::new(call.connection),
-            readiness: call.readiness,
-            ..Outcome::new(result)
+        let outcome = match call.result {
+            Ok(Output::Reply(data)) => return Self { content: Content::Data(data), ..event },
+            Ok(Output::Metrics(text)) => return Self { content: Content::Data(text.into()), ..event },
+            Ok(Output::Sent(delivery)) => return Self { delivery: delivery_code(delivery), ..event },
+            Ok(Output::Joined(joined)) => return Self { joined: Some(Box::new(joined.into())), ..event },
+            Ok(Output::Pinged(rtt)) => return Self { rtt_ns: nanos(Some(rtt)), ..event },
+            Ok(Output::Connection(stream)) => {
+                Outcome { connection: Mutex::new(Some(stream)), ..Outcome::new(Ok(Output::Done)) }
+            }
+            Ok(output) => Outcome::new(Ok(output)),
+            Err(error) => {
+                Outcome::new(Err(Failure::of_call(error, call.is_late).about(call.subject.as_deref())))
+            }
         };
         Self { outcome: Some(Box::new(outcome)), ..event }
     }
@@ -257,12 +254,11 @@ impl gossip_event_t {
             Notice::Message(message) => {
                 Self { content: Content::Message(message.into()), ..Self::new(GOSSIP_EVENT_MESSAGE) }
             }
-            Notice::RemoteState { join, state } => {
-                Self { content: Content::Data(state), is_join: join, ..Self::new(GOSSIP_EVENT_REMOTE_STATE) }
-            }
-            Notice::RemoteStateFrom(peer) => Self {
+            Notice::RemoteState(peer) => Self {
                 state_sender: Some(Box::new((sender_of(&peer), peer.from))),
-                ..Self::from_notice(Notice::RemoteState { join: peer.join, state: peer.state })
+                content: Content::Data(peer.state),
+                is_join: peer.join,
+                ..Self::new(GOSSIP_EVENT_REMOTE_STATE)
             },
             Notice::Pinged { member, rtt, payload } => Self {
                 content: Content::Data(payload),

@@ -101,7 +101,7 @@ const TYPES: &[(gossip_event_type_t, &CStr, Option<EventKind>)] = &[
     (GOSSIP_EVENT_UPDATE, c"update", Some(EventKind::Updated)),
     (GOSSIP_EVENT_CONFLICT, c"conflict", Some(EventKind::Conflict)),
     (GOSSIP_EVENT_MESSAGE, c"message", Some(EventKind::Message)),
-    (GOSSIP_EVENT_REMOTE_STATE, c"remote_state", Some(EventKind::RemoteStateFrom)),
+    (GOSSIP_EVENT_REMOTE_STATE, c"remote_state", Some(EventKind::RemoteState)),
     (GOSSIP_EVENT_PING_COMPLETE, c"ping_complete", Some(EventKind::Pinged)),
     (GOSSIP_EVENT_OVERFLOW, c"overflow", None),
     (GOSSIP_EVENT_SHUTDOWN, c"shutdown", None),
@@ -138,9 +138,6 @@ pub(crate) const DEFAULT_TYPES: u64 = !(1 << GOSSIP_EVENT_SUSPECT as u64 | 1 << 
 
 /// The kinds of the core for a mask of event types.
 pub(crate) fn kinds_of(mask: u64) -> EventKinds {
-    // Programs that were written before SERVERS pass masks such as `~0`, and must not begin to receive it.
-    let has_spare_bits = mask >> GOSSIP_EVENT_SERVERS as u64 > 1;
-    let mask = if has_spare_bits { mask & !(1 << GOSSIP_EVENT_SERVERS as u64) } else { mask };
     let selected = TYPES.iter().filter(|(number, ..)| mask >> *number as u64 & 1 == 1);
     selected.filter_map(|(.., kind)| *kind).chain([EventKind::Ended]).collect()
 }
@@ -159,15 +156,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_bit_above_servers_deselects_it_and_selects_nothing() {
-        let up_to_servers = (2 << GOSSIP_EVENT_SERVERS as u64) - 1;
-        let without_servers = kinds_of(up_to_servers).without(EventKind::Servers);
-
-        assert_ne!(kinds_of(up_to_servers), without_servers);
-        assert_eq!(kinds_of(u64::MAX), without_servers);
+    fn a_mask_selects_exactly_its_types() {
+        assert!(kinds_of(u64::MAX).contains(EventKind::Servers));
         for bit in 28..64 {
-            assert_eq!(kinds_of(up_to_servers | 1 << bit), without_servers, "bit {bit}");
             assert_eq!(kinds_of(1 << bit), kinds_of(0), "bit {bit}");
+            assert!(
+                kinds_of(1 << GOSSIP_EVENT_SERVERS as u64 | 1 << bit).contains(EventKind::Servers),
+                "bit {bit}"
+            );
         }
     }
 

@@ -20,7 +20,7 @@ pub struct gossip_joined_t {
 
 impl From<Joined> for gossip_joined_t {
     fn from(joined: Joined) -> Self {
-        let Joined { reached, failed, untried } = joined;
+        let Joined { reached, failed, untried, .. } = joined;
         let count = reached.len();
         let reached = reached.iter().map(|addr| (c_text(addr.to_string()), None));
         let failed = failed.into_iter().map(|seed| (c_text(seed.seed), Some(c_text(seed.reason))));

@@ -3,7 +3,7 @@
 use std::mem::MaybeUninit;
 use std::sync::PoisonError;
 
-use gossip_core::{Diagnosis, MigrationReport, Response};
+use gossip_core::{Diagnosis, MigrationReport, Output};
 
 use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -18,7 +18,7 @@ use crate::values::fd::{gossip_fd_t, hand_over};
 use crate::values::migration::gossip_migration_t;
 use crate::values::readiness::readiness_code;
 
-fn response_of(event: Option<&gossip_event_t>) -> Option<&Response> {
+fn output_of(event: Option<&gossip_event_t>) -> Option<&Output> {
     event?.outcome.as_ref()?.result.as_ref().ok()
 }
 
@@ -73,7 +73,10 @@ pub extern "C" fn gossip_event_delivery(event: Option<&gossip_event_t>) -> i32 {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_readiness(event: Option<&gossip_event_t>) -> i32 {
-    or_on_panic(0, || event.and_then(|event| event.outcome.as_ref()?.readiness).map_or(0, readiness_code))
+    or_on_panic(0, || match output_of(event) {
+        Some(Output::Readiness(readiness)) => readiness_code(*readiness),
+        _ => 0,
+    })
 }
 
 /// Takes the connection of a successful `gossip_pool_dial_async` out of its event. `flags` is a
@@ -112,7 +115,7 @@ pub extern "C-unwind" fn gossip_event_diagnosis(
 ) -> gossip_status_t {
     uncancellable(None, || {
         required(event, "event")?;
-        let Some(Response::Examined(found)) = response_of(event) else { return Err(missing("diagnosis")) };
+        let Some(Output::Examined(found)) = output_of(event) else { return Err(missing("diagnosis")) };
         write_handle(diagnosis, "diagnosis", || Ok(Diagnosis::clone(found).into()))
     })
 }
@@ -128,7 +131,7 @@ pub extern "C-unwind" fn gossip_event_migration(
 ) -> gossip_status_t {
     uncancellable(None, || {
         required(event, "event")?;
-        let Some(Response::Migrated(found)) = response_of(event) else { return Err(missing("report")) };
+        let Some(Output::Migrated(found)) = output_of(event) else { return Err(missing("report")) };
         write_handle(report, "report", || Ok(MigrationReport::clone(found).into()))
     })
 }

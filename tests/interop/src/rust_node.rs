@@ -290,7 +290,7 @@ impl RustNode {
     pub fn wait_state(&self, text: &str) {
         self.expect(
             &format!("state {text:?}"),
-            |notice| matches!(notice, Notice::RemoteState { state, .. } if state == text.as_bytes()),
+            |notice| matches!(notice, Notice::RemoteState(peer) if peer.state == text.as_bytes()),
         );
     }
 

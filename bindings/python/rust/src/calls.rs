@@ -13,8 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::task::{Context, Poll, Wake, Waker};
 
 use crossbeam_channel::{Receiver, Sender, unbounded};
-use gossip_core::runtime::Output;
-use gossip_core::{Call, Error, Event, MigrationProgress, Response, WaitError};
+use gossip_core::{Call, Error, Event, MigrationProgress, Output, WaitError};
 use parking_lot::{Mutex, RwLock};
 use pyo3::exceptions::PyBaseException;
 use pyo3::prelude::*;
@@ -113,7 +112,7 @@ struct EndOfWait {
 
 impl Wake for EndOfWait {
     fn wake(self: Arc<Self>) {
-        self.ended.put(self.number, Update::End(Ok(Output::Response(Response::Done))));
+        self.ended.put(self.number, Update::End(Ok(Output::Done)));
     }
 }
 
@@ -172,7 +171,7 @@ impl Calls {
         };
         // The closure owns the lock, because creating an exception may run Python code.
         let started = wait::attached(move || {
-            let call = pool.start(operation, convert::limit(timeout), done)?;
+            let call = pool.call(operation, convert::limit(timeout), done)?;
             open.calls.insert(number, Pending::Operation(call));
             open.last = number;
             Ok(number)

@@ -78,11 +78,6 @@ impl Listener {
         self.listener.get()?.set_backlog(backlog).map_err(errors::config)
     }
 
-    fn report_default_backlog_as(&self, limit: usize) -> PyResult<()> {
-        self.listener.get()?.report_default_backlog_as(limit);
-        Ok(())
-    }
-
     /// Frees the name, closes the queued connections, and wakes all waiting threads.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         let listener = self.listener.get()?;

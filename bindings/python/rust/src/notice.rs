@@ -38,8 +38,7 @@ pub(crate) fn hook<'py>(
         }
         Notice::SeedsTried(tried) => (convert::joined(py, tried)?,).into_pyobject(py),
         Notice::Message(received) => message(py, received, last),
-        Notice::RemoteState { state, join } => (PyBytes::new(py, state), *join).into_pyobject(py),
-        Notice::RemoteStateFrom(peer) => {
+        Notice::RemoteState(peer) => {
             let sender = peer.sender.as_ref().map(|name| convert::name(py, name));
             (PyBytes::new(py, &peer.state), peer.join, sender, convert::address(py, peer.from)?)
                 .into_pyobject(py)

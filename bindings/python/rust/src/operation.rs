@@ -6,8 +6,9 @@ use std::os::fd::{IntoRawFd, RawFd};
 use bytes::Bytes;
 use gossip_core::pool::api::publication::OutgoingPublication;
 use gossip_core::pool::api::request::{Callee, OutgoingRequest, RequestToAll};
-use gossip_core::runtime::{Operation as CoreOperation, Output};
-use gossip_core::{CommandError, Delivery, Error, MigrationProgress, RequestEnd, Response, Target};
+use gossip_core::{
+    CommandError, Delivery, Error, MigrationProgress, Operation as CoreOperation, Output, RequestEnd, Target,
+};
 use parking_lot::Mutex;
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
@@ -205,15 +206,17 @@ pub(crate) fn to_python(py: Python<'_>, result: Result<Output, Error>) -> PyResu
     let output = match result {
         Ok(output) => output,
         // Python turns the report into the exception.
-        Err(Error::Migration(report)) => Output::Response(Response::Migrated(*report)),
+        Err(Error::Migration(report)) => Output::Migrated(*report),
         Err(error) => return Err(errors::to_python(error)),
     };
     match output {
-        Output::Reply(end) => Ok(PyBytes::new(py, &end.into_result().map_err(errors::request)?).into_any()),
+        Output::RequestEnd(end) => {
+            Ok(PyBytes::new(py, &end.into_result().map_err(errors::request)?).into_any())
+        }
         // Python adds the member to the reply or the exception.
-        Output::ChosenReply(end) => {
+        Output::ChosenEnd(end) => {
             let member = end.chosen.as_ref().map(|chosen| convert::member(py, &chosen.member)).transpose()?;
-            match to_python(py, Ok(Output::Reply(end))) {
+            match to_python(py, Ok(Output::RequestEnd(end))) {
                 Ok(reply) => (member, reply).into_bound_py_any(py),
                 Err(error) => (member, error.into_value(py)).into_bound_py_any(py),
             }
@@ -226,18 +229,17 @@ pub(crate) fn to_python(py: Python<'_>, result: Result<Output, Error>) -> PyResu
         Output::Readiness(readiness) => readiness.name().into_bound_py_any(py),
         Output::Metrics(text) => text.into_bound_py_any(py),
         Output::Explanation(why) => Ok(diagnosis::explanation(py, &why)?.into_any()),
-        Output::Response(Response::Joined(joined)) => Ok(convert::joined(py, &joined)?.into_any()),
-        Output::Response(Response::Migrated(report)) => Ok(migration::report(py, &report)?.into_any()),
-        Output::Response(Response::Pinged(rtt)) => rtt.as_secs_f64().into_bound_py_any(py),
-        Output::Response(Response::Found(target)) => {
+        Output::Joined(joined) => Ok(convert::joined(py, &joined)?.into_any()),
+        Output::Migrated(report) => Ok(migration::report(py, &report)?.into_any()),
+        Output::Pinged(rtt) => rtt.as_secs_f64().into_bound_py_any(py),
+        Output::Found(target) => {
             let name = target.name.as_ref().map_or(&b""[..], |name| name.as_bytes());
             (PyBytes::new(py, name), convert::address(py, target.addr)?).into_bound_py_any(py)
         }
-        Output::Response(Response::Examined(found)) => Ok(diagnosis::diagnosis(py, &found)?.into_any()),
-        Output::Response(Response::Sent(delivery)) => {
-            (delivery == Delivery::Acknowledged).into_bound_py_any(py)
-        }
-        Output::Response(Response::Done) => Ok(py.None().into_bound(py)),
+        Output::Examined(found) => Ok(diagnosis::diagnosis(py, &found)?.into_any()),
+        Output::Sent(delivery) => (delivery == Delivery::Acknowledged).into_bound_py_any(py),
+        Output::Done => Ok(py.None().into_bound(py)),
+        _ => Err(errors::internal("an operation has ended with an unknown result")),
     }
 }
 
@@ -249,7 +251,7 @@ fn named_result(py: Python<'_>, end: RequestEnd<Error>) -> PyResult<Bound<'_, Py
         (None, Some(Callee::At(addr))) => PyString::new(py, &addr.to_string()),
         (None, None) => return Err(errors::internal("a result is about no member")),
     };
-    match to_python(py, Ok(Output::Reply(end))) {
+    match to_python(py, Ok(Output::RequestEnd(end))) {
         Ok(reply) => (name, reply).into_bound_py_any(py),
         Err(error) => (name, error.into_value(py)).into_bound_py_any(py),
     }

@@ -6,8 +6,7 @@ use std::sync::{Arc, OnceLock, mpsc};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use gossip_core::runtime::{Operation, Output};
-use gossip_core::{Error, Pool, WaitError};
+use gossip_core::{Error, Operation, Output, Pool, WaitError};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
@@ -45,7 +44,7 @@ pub(crate) fn for_operation(
     });
     let slot = ResultSlot::new();
     // Most calls end within the first slice, and so release the interpreter only once.
-    let _call = detached(py, || pool.start(operation, timeout, slot.filler()).inspect(|_| slot.park()))?;
+    let _call = detached(py, || pool.call(operation, timeout, slot.filler()).inspect(|_| slot.park()))?;
     loop {
         // Taken first, because all reports precede the result.
         let result = slot.take();
@@ -79,7 +78,7 @@ pub(crate) fn for_leaves(
 ) -> PyResult<Vec<Result<Output, Error>>> {
     let begin = |pool: &Pool| {
         let slot = ResultSlot::new();
-        match pool.start(Operation::Leave, timeout, slot.filler()) {
+        match pool.call(Operation::Leave, timeout, slot.filler()) {
             Ok(call) => call.detach(),
             Err(error) => slot.filler()(Err(error)),
         }

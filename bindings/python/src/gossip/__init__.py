@@ -16,7 +16,7 @@ On free-threaded Python, three things differ:
 - Don't change a `bytearray` while another thread passes it to a call. The call could copy a mix of old and new bytes.
 """
 
-# The folder is flat, because pickles contain the names of its modules. ARCHITECTURE.md describes its layers.
+# ARCHITECTURE.md describes the package's layers.
 
 from importlib import import_module
 from typing import TYPE_CHECKING, Any

@@ -85,7 +85,7 @@ class PresetChanges(TypedDict, total=False):
     query_timeout: Seconds
     metric_labels: str | Sequence[str]
     queue_check_interval: Seconds
-    key_file: str | PathLike[str]
+    key_file: str | PathLike[str] | None
     map_file: str | PathLike[str]
     subscription_queue_size: int
     map_save_interval: Seconds

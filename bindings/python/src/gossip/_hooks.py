@@ -35,19 +35,11 @@ def own_hooks(delegate: object, *bases: type) -> dict[str, Any]:
     unchanged = [getattr(cls, name) for cls in bases for name in HOOKS]
     own: dict[str, Any] = {}
     for name in HOOKS:
-        if name in _EXPLICIT and inspect.getattr_static(delegate, name, None) in (None, *unchanged):
-            continue
         hook = getattr(delegate, name, None)
         if hook is None or getattr(hook, "__func__", hook) in unchanged:
             continue
-        try:
-            _check_call(_named(delegate, name), name, hook)
-        except TypeError as error:
-            if name not in _OPTIONAL:
-                raise
-            warnings.warn(f"{error}; it is not called as a hook", UserWarning, stacklevel=4)
-        else:
-            own[name] = hook
+        _check_call(_named(delegate, name), name, hook)
+        own[name] = hook
     _check_spelling(delegate, own)
     if not own and not isinstance(delegate, bases):
         raise TypeError(f"delegate must be a gossip.Delegate, not {type(delegate).__name__}, which has no hook")
@@ -138,7 +130,7 @@ def _similar_hook(name: str, own: dict[str, Any]) -> str | None:
         return None
     from difflib import get_close_matches
 
-    missing = [hook for hook in HOOKS if hook not in own and hook not in _OPTIONAL]
+    missing = [hook for hook in HOOKS if hook not in own]
     if not name.startswith("notify_"):
         return next(iter(get_close_matches(name, missing, 1, 0.9)), None)
     words = {hook.removeprefix("notify_"): hook for hook in missing}
@@ -150,21 +142,6 @@ def _similar_hook(name: str, own: dict[str, Any]) -> str | None:
             return words[close]
     return None
 
-
-_OPTIONAL = (
-    "notify_broadcasts_lost",
-    "notify_broadcast_room",
-    "notify_declared_dead",
-    "notify_entry",
-    "notify_restart",
-    "notify_servers",
-    "notify_suspect",
-    "merge_remote_state_from",
-)
-"""Hooks whose names a program may use for other methods. A method with other parameters only causes a warning."""
-
-_EXPLICIT = ("notify_servers",)
-"""Hooks that a delegate must define itself. One that answers every name with `__getattr__` hasn't asked for them."""
 
 _FILLERS = ("member", "node", "peer", "user", "on", "new", "received", "event")
 """Words that people add to the name of a hook, as in `notify_member_joined`."""

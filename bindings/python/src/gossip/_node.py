@@ -12,7 +12,7 @@ from . import _core, _lifecycle
 from ._address import Seconds, check_id, optional_seconds
 from ._base_node import BaseNode
 from ._caller import HookCaller
-from ._config import Config, PoolConfig, Unset
+from ._config import Config, PoolConfig
 from ._delegate import Delegate
 from ._dispatcher import HOOKS_END, AnyDispatcher, Dispatcher, current_hook_runner
 from ._events import Event, event
@@ -170,7 +170,7 @@ class Gossip(BaseNode, EventSource):
         closed and counted. An id that matches the start of another protocol, such as 0x4745 (`GE`), also receives that
         protocol's connections, and a warning is logged.
         """
-        return self._listener(self._core.listen(check_id(id), self._backlog(backlog)), id=id)
+        return self._listener(self._core.listen(check_id(id), backlog), id=id)
 
     def listen_prefix(self, prefix: Buffer, /, *, backlog: int | None = None) -> "gossip.Listener":
         """Returns a listener for connections that start with these 1 to 64 bytes. The bytes aren't consumed.
@@ -178,14 +178,14 @@ class Gossip(BaseNode, EventSource):
         For example, `b"\\x16\\x03"` is TLS and `b"SSH-"` is SSH. The longest matching prefix wins. Raises
         `RegistrationError` if the prefix is in use.
         """
-        return self._listener(self._core.listen_prefix(prefix, self._backlog(backlog)), prefix=bytes(prefix))
+        return self._listener(self._core.listen_prefix(prefix, backlog), prefix=bytes(prefix))
 
     def listen_tcp(self, *, backlog: int | None = None) -> "gossip.Listener":
         """Returns the native listener, which receives all connections that aren't for a pool or another listener.
 
         That includes connections that stay silent for `Config.sniff_timeout`.
         """
-        return self._listener(self._core.listen_tcp(self._backlog(backlog)))
+        return self._listener(self._core.listen_tcp(backlog))
 
     def packets(self) -> "gossip.Packets":
         """Returns a socket for the datagrams that aren't gossip."""
@@ -265,19 +265,9 @@ class Gossip(BaseNode, EventSource):
     def __reduce__(self) -> Any:
         raise TypeError("a Gossip node owns a port and cannot be pickled; create one in each process")
 
-    def _backlog(self, chosen: int | None) -> int | None:
-        """The exact backlog of a listener, or `None` for the default. The core would take a configured 128 for that."""
-        configured = self._config.listener_backlog
-        return chosen if chosen is not None or isinstance(configured, Unset) else configured
-
     def _listener(self, source: _core.Listener, **named: Any) -> "gossip.Listener":
-        import resource
-
         from ._listener import Listener
 
-        files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-        least = self._config.listener_backlog
-        source.report_default_backlog_as(BACKLOG if files < 0 else max(least, min(BACKLOG, files // 2)))
         listener = self._track(Listener(source, self.address, **named))
         listener._stop_accepting = WeakMethod(self.stop_accepting)
         listener._is_inherited = self._is_inherited
@@ -325,10 +315,6 @@ class Gossip(BaseNode, EventSource):
         """Marks the parent's node as closed in a forked child."""
         self._closed = self._ended = True
         self._hooks_end = 0.0
-
-
-BACKLOG = 2048
-"""The most connections that a listener with the default backlog queues."""
 
 
 def _described(value: object) -> str:

@@ -46,31 +46,7 @@ __all__ = ["Pool"]
 T = TypeVar("T")
 
 
-class HostReporter:
-    """A part of `Pool`. Released programs may rely on the list of waiting methods that `Pool` itself defines."""
-
-    _core: _core.Pool
-
-    def host_metrics(self, *, timeout: Seconds = 1.0) -> str:
-        """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
-
-        Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
-        A worker is left out if it doesn't answer within `timeout`, or if it runs version 0.1.7 or older.
-        """
-        text: str = self._core.run(Operation.host_metrics(), seconds(timeout))
-        return text
-
-    def all_metrics(self, *, timeout: Seconds = 1.0) -> str:
-        """Returns the metrics of all workers on this host, with all their pools, their ports and their listeners.
-
-        Each series has the worker's port as the label `worker`. Any pool of the node returns the same text, even before
-        it is ready. A worker is left out if it doesn't answer within `timeout`.
-        """
-        text: str = self._core.run(Operation.all_metrics(), seconds(timeout))
-        return text
-
-
-class Pool(BasePool, EventSource, Publisher, HostReporter):
+class Pool(BasePool, EventSource, Publisher):
     """A cluster to which a node belongs, created by `Gossip.register_pool`. All methods are thread-safe."""
 
     def __init__(
@@ -338,6 +314,24 @@ class Pool(BasePool, EventSource, Publisher, HostReporter):
         deadline = deadline_of(optional_seconds(wait))
         rtt: float = self._core.run(Operation.ping(self._peer(target, wait)), seconds_until(deadline))
         return rtt
+
+    def host_metrics(self, *, timeout: Seconds = 1.0) -> str:
+        """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
+
+        Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
+        A worker is left out if it doesn't answer within `timeout`.
+        """
+        text: str = self._core.run(Operation.host_metrics(), seconds(timeout))
+        return text
+
+    def all_metrics(self, *, timeout: Seconds = 1.0) -> str:
+        """Returns the metrics of all workers on this host, with all their pools, their ports and their listeners.
+
+        Each series has the worker's port as the label `worker`. Any pool of the node returns the same text, even before
+        it is ready. A worker is left out if it doesn't answer within `timeout`.
+        """
+        text: str = self._core.run(Operation.all_metrics(), seconds(timeout))
+        return text
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> "_diagnosis.Diagnosis":
         """Finds out why a peer can't be reached.

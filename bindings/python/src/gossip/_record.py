@@ -60,24 +60,15 @@ class _PendingOperator(_Pending):
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)
 def record(
-    *,
-    kw_only: bool = True,
-    hidden: str | None = None,
-    uncompared: tuple[str, ...] = (),
-    shown_if_set: tuple[str, ...] = (),
+    *, kw_only: bool = True, hidden: str | None = None, uncompared: tuple[str, ...] = ()
 ) -> Callable[[type[T]], type[T]]:
     """Like `dataclass(frozen=True, slots=True)`.
 
-    `repr` omits the field `hidden`, and those of `shown_if_set` that have their defaults. `==` ignores `uncompared`.
+    `repr` omits the field `hidden`, and `==` ignores `uncompared`.
     """
 
     def decorate(cls: type[T]) -> type[T]:
         body = {name: value for name, value in vars(cls).items() if name not in ("__dict__", "__weakref__")}
-
-        def short_repr(self: Any) -> str:
-            omitted = {hidden, *(name for name in shown_if_set if getattr(self, name) == body[name])}
-            shown = ", ".join(f"{name}={getattr(self, name)!r}" for name in fields if name not in omitted)
-            return f"{type(self).__qualname__}({shown})"
 
         def compile(owner: type) -> None:
             import dataclasses
@@ -88,8 +79,6 @@ def record(
                 written[hidden] = dataclasses.field(default=default, repr=False)
             for name in uncompared:
                 written[name] = dataclasses.field(default=body[name], compare=False)
-            if shown_if_set:
-                written["__repr__"] = short_repr
             # Compiles a copy, because two threads may get here at the same time.
             copy: Any = type(owner.__name__, owner.__bases__, written)
             made = dataclasses.dataclass(frozen=True, slots=True, kw_only=kw_only)(copy)
@@ -101,15 +90,13 @@ def record(
         pending = {name: (_PendingOperator if name in _OPERATORS else _Pending)(name, compile) for name in _COMPILED}
         defaults = {name: body[name] for name in fields if name in body}
 
-        def get_state(self: Any) -> list[Any]:
-            from ._pickles import state_of
+        def get_state(self: Any) -> dict[str, Any]:
+            return {name: getattr(self, name) for name in fields}
 
-            return state_of(self)
-
-        def set_state(self: Any, state: list[Any]) -> None:
-            from ._pickles import restore
-
-            restore(self, state, defaults)
+        def set_state(self: Any, state: dict[str, Any]) -> None:
+            values = defaults | state
+            for name in fields:
+                object.__setattr__(self, name, values[name])
 
         added = {"__slots__": fields, "__getstate__": get_state, "__setstate__": set_state}
         slotted = type(cls.__name__, cls.__bases__, {**outside, **pending, **added})

@@ -19,6 +19,12 @@ def rows(cls: type) -> list[Key]:
     return [Key(*row) for row in (_core.config_keys() if cls is Config else _core.pool_keys("lan"))]
 
 
+def as_text(key: Key, value: Any) -> str:
+    if value is None:
+        return "(none)"
+    return str(value.decode()) if key.name == "meta" else key.to_text(value)
+
+
 @pytest.mark.parametrize("cls", [Config, PoolConfig])
 def test_the_fields_are_the_keys_of_the_core(cls: Any) -> None:
     fields = {field.name for field in dataclasses.fields(cls)}
@@ -30,8 +36,7 @@ def test_the_fields_are_the_keys_of_the_core(cls: Any) -> None:
 def test_the_defaults_are_those_of_the_core(cls: Any, made: Any) -> None:
     for key in rows(cls):
         value = getattr(made, key.name)
-        text = value.decode() if key.name == "meta" else key.to_text(value)
-        assert text == key.default, key.name
+        assert as_text(key, value) == key.default, key.name
 
 
 @pytest.mark.parametrize("preset", ["lan", "wan", "local"])
@@ -40,7 +45,7 @@ def test_a_preset_is_that_of_the_core(preset: str) -> None:
 
     for key in (Key(*row) for row in _core.pool_keys(preset)):
         value = getattr(made, key.name)
-        assert (value.decode() if key.name == "meta" else key.to_text(value)) == key.default, key.name
+        assert as_text(key, value) == key.default, key.name
 
 
 def test_a_change_overrides_a_preset() -> None:
@@ -146,6 +151,6 @@ def test_presets_and_replace_are_typed_like_the_constructors() -> None:
         assert get_type_hints(preset)["changes"] == Unpack[PresetChanges]
 
 
-def test_repr_names_sticky_keys_only_if_it_is_set() -> None:
-    assert "keys" not in repr(PoolConfig.lan(1, keys=[bytes(32)]))
-    assert ", sticky_keys=True, " in repr(PoolConfig.lan(1, sticky_keys=True))
+def test_repr_shows_every_setting_except_the_keys() -> None:
+    assert " keys=" not in repr(PoolConfig.lan(1, keys=[bytes(32)]))
+    assert ", sticky_keys=" in repr(PoolConfig.lan(1))

@@ -69,12 +69,12 @@ def test_a_state_names_its_sender(make_node: MakeNode) -> None:
     assert state == gossip.RemoteState(pool_id=1, data=b"warm", join=True)
 
 
-def test_an_older_delegate_may_have_a_method_named_like_a_new_hook(node: gossip.Gossip) -> None:
-    class Older(gossip.Delegate):
+def test_a_hook_with_other_parameters_is_refused(node: gossip.Gossip) -> None:
+    class Wrong(gossip.Delegate):
         def notify_restart(self) -> None: ...  # type: ignore[override]
 
-    with pytest.warns(UserWarning, match="not called as a hook"):
-        node.register_pool(pool_config(), Older())
+    with pytest.raises(TypeError, match="notify_restart must take"):
+        node.register_pool(pool_config(), Wrong())
 
 
 def test_join_and_dial_accept_the_name_of_a_member() -> None:

@@ -12,7 +12,7 @@ ENABLED_BY_NAME = {
     "notify_overflow", "notify_ping_complete", "notify_restart", "notify_seeds", "notify_servers", "notify_shutdown",
     "notify_suspect", "notify_update",
 }  # fmt: skip
-"""The hooks of 0.1.2. This set never changes."""
+"""This set never grows."""
 
 
 @pytest.mark.parametrize("base", [gossip.Delegate, aio.Delegate])

@@ -116,21 +116,15 @@ class Everything:
         return lambda *_: self.called.append(name)
 
 
-class EverythingAndServers(Everything):
-    def notify_servers(self) -> None:
-        self.called.append("notify_servers")
-
-
-@pytest.mark.parametrize("kind", [Everything, EverythingAndServers])
-def test_only_a_delegate_that_defines_the_hook_is_notified(make_node: MakeNode, kind: Callable[[], Any]) -> None:
-    delegate = kind()
+def test_a_delegate_that_answers_every_name_is_notified(make_node: MakeNode) -> None:
+    delegate: Any = Everything()
     pool = make_node("a").register_pool(QUIET, delegate)
     with pool.serve("t", echo):
         wait_for_servers(pool, "t", 1)
     pool.shutdown()
 
     assert delegate.called[-1] == "notify_shutdown"
-    assert ("notify_servers" in delegate.called) == (kind is EverythingAndServers)
+    assert "notify_servers" in delegate.called
 
 
 def test_a_node_whose_seeds_are_silent_serves_after_its_ready_timeout() -> None:

@@ -23,7 +23,7 @@ def test_a_configured_128_is_exact(make_node: MakeNode, settings: dict[str, int]
         assert listener.pending == pending
 
 
-def test_the_default_is_reported_as_half_of_the_file_descriptors_up_to_2048(node: gossip.Gossip) -> None:
+def test_the_default_is_reported_as_three_quarters_of_the_file_descriptors_up_to_2048(node: gossip.Gossip) -> None:
     files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     with node.listen_tcp() as listener:
-        assert listener.stats().limit == (2048 if files < 0 else max(128, min(2048, files // 2)))
+        assert listener.stats().limit == (2048 if files < 0 else max(128, min(2048, files - files // 4)))

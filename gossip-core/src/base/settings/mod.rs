@@ -11,7 +11,6 @@ pub use crate::base::settings::values::{
     parse_amount, parse_count, parse_duration, parse_flag, parse_list, parse_seconds, trim, word,
     write_duration, write_list,
 };
-use crate::base::settings::warnings::Warning;
 #[doc(hidden)]
 pub use crate::base::settings::warnings::Warnings;
 
@@ -22,7 +21,7 @@ pub enum Kind {
     Flag,
     /// A whole number. Bytes may have a unit: `512KiB`, `64MiB`, `1GiB`.
     Count,
-    /// A duration such as `200ms`, `5s`, `2min` or `1h30m`, or a whole number of milliseconds.
+    /// A duration such as `200ms`, `5s`, `2min` or `1h30m`, or a whole number of milliseconds if the name ends in `_ms`.
     Duration,
     /// Literal text.
     Text,
@@ -99,6 +98,11 @@ impl<C> ConfigKey<C> {
             _ => self.name.to_owned(),
         }
     }
+
+    /// Whether this key is a duration whose `name` doesn't give the unit.
+    fn needs_unit(&self, name: &str) -> bool {
+        self.kind == Kind::Duration && name == self.name
+    }
 }
 
 impl<C> fmt::Debug for ConfigKey<C> {
@@ -113,7 +117,7 @@ impl<C> fmt::Debug for ConfigKey<C> {
 /// Sets the key named `name` (with or without `_ms`) of `config` from its text form.
 /// On an error nothing has changed.
 ///
-/// An empty `key_file` or `map_file`, and a duration with a unit in neither name nor value, log a warning through `tracing`.
+/// A duration other than 0 needs a unit, in its value or in the name. An empty `map_file` logs a warning through `tracing`.
 pub fn set<C: Clone>(
     keys: &'static [ConfigKey<C>],
     config: &mut C,
@@ -148,7 +152,8 @@ pub fn set_quietly<C: Clone, T: AsRef<str>>(
     for (name, text) in values {
         let (name, text) = (name.as_ref(), text.as_ref());
         match set_one(keys, config, name, text) {
-            Ok(key) => warnings.replace(key.name, warning_for(key, name, text)),
+            Ok(()) if name == "map_file" => warnings.note_map_file(text),
+            Ok(()) => {}
             Err(error) => problems.add(error),
         }
     }
@@ -160,31 +165,36 @@ fn set_one<C: Clone>(
     config: &mut C,
     name: &str,
     text: &str,
-) -> Result<&'static ConfigKey<C>, ConfigError> {
+) -> Result<(), ConfigError> {
     let key = find(keys, name)?;
     let mut changed = config.clone();
-    (key.set)(&mut changed, text)
+    demand_unit(key, name, text)
+        .and_then(|()| (key.set)(&mut changed, text))
         .and_then(|()| (key.check)(&changed))
         .map_err(|rule| ConfigError::new(key.name, format!("{text:?}"), rule))?;
     *config = changed;
-    Ok(key)
+    Ok(())
 }
 
-fn warning_for<C>(key: &ConfigKey<C>, name: &str, text: &str) -> Option<Warning> {
-    if key.kind == Kind::Duration && name == key.name {
-        // Zero is the same in every unit.
-        return values::plain_number(text).filter(|number| *number > 0).map(Warning::NoUnit);
+/// A bare number means seconds in Python and in the agent, and milliseconds after `_ms`. So any guess would surprise someone.
+fn demand_unit<C>(key: &ConfigKey<C>, name: &str, text: &str) -> Result<(), String> {
+    if !key.needs_unit(name) {
+        return Ok(());
     }
-    match (name, text) {
-        ("key_file", "") => Some(Warning::EmptyKeyFile),
-        ("map_file", "") => Some(Warning::EmptyMapFile),
-        _ => None,
+    let text = trim(text);
+    match values::parse_number(text) {
+        Some(number) if number.is_finite() && number > 0.0 => {
+            Err(format!("must have a unit; write {text}s for seconds, or {text}ms for milliseconds"))
+        }
+        _ => Ok(()),
     }
 }
 
-/// The text form of the key named `name`.
+/// The text form of the key named `name`, which [`set`] accepts under the same name.
 pub fn get<C>(keys: &'static [ConfigKey<C>], config: &C, name: &str) -> Result<String, ConfigError> {
-    Ok((find(keys, name)?.get)(config))
+    let key = find(keys, name)?;
+    let text = (key.get)(config);
+    Ok(if key.needs_unit(name) { text + "ms" } else { text })
 }
 
 pub(crate) fn check<C>(keys: &'static [ConfigKey<C>], config: &C, problems: &mut Problems) {

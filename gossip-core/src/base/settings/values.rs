@@ -78,7 +78,7 @@ pub fn parse_seconds(text: &str) -> Option<f64> {
     parse_number(trim(text)).or_else(|| Some(parse_nanos(text)? / 1e9))
 }
 
-fn parse_number(text: &str) -> Option<f64> {
+pub(super) fn parse_number(text: &str) -> Option<f64> {
     // Digits may be grouped as in TOML: 10_000.
     text.replace('_', "").parse().ok()
 }
@@ -107,19 +107,14 @@ fn parse_nanos(text: &str) -> Option<f64> {
     }
 }
 
-/// The number, if a duration is only a whole number.
-pub(super) fn plain_number(text: &str) -> Option<u64> {
-    trim(text).parse().ok()
-}
-
 /// Reads a duration such as `200ms`, `1.5s`, `2min` or `1h30m`, rounded to milliseconds. A whole number without a unit
 /// is milliseconds.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    if let Some(millis) = plain_number(text) {
+    if let Ok(millis) = trim(text).parse() {
         return Ok(Duration::from_millis(millis));
     }
     let nanos = parse_nanos(text).filter(|nanos| *nanos >= 0.0);
-    let rule = "must be a whole number of milliseconds, 0 or more, or a duration such as 200ms, 5s, 2min";
+    let rule = "must be 0 or more, and a duration such as 200ms, 5s, 2min";
     let millis = nanos.ok_or(rule)? / 1e6;
     if millis > 0.0 && millis < 1.0 {
         // It must not be rounded to 0, which turns an interval off.

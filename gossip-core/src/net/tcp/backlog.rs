@@ -1,15 +1,15 @@
 //! The default backlog of a listener, which grows during a burst while file descriptors are plentiful.
 //!
 //! The port empties the kernel's backlog at once, or gossip would wait behind the program's clients. So each waiting
-//! client costs a file descriptor. A listener with the default always has room for [`DEFAULT`] connections. Those beyond
+//! client costs a file descriptor. A listener with the default always has room for [`LEAST`] connections. Those beyond
 //! that are its *surplus*. While file descriptors are scarce, each new connection of any pool or listener in the process
 //! closes two of the largest surplus. So a stalled listener gives back what the others need.
 //!
 //! The program's own files cause no new connection, and a connection can't be opened without a free file descriptor. So a
 //! timer, and each failure for lack of one, close as many as are needed to free a quarter.
 //!
-//! In Python, a listener reports a higher limit. While it is still accepting, its surplus begins only there, unless even the
-//! [`RESERVE`] is in use.
+//! While a listener is still accepting, its surplus begins only at half of the file descriptors, unless even the [`RESERVE`]
+//! is in use.
 
 use std::io;
 use std::net::SocketAddr;
@@ -28,11 +28,11 @@ use crate::net::inbound::Accepted;
 use crate::net::stats::Counters;
 use crate::net::wait::queue::Queue;
 
-/// The default of `listener_backlog`.
-pub(crate) const DEFAULT: usize = 128;
+/// The connections for which a listener with the default always has room.
+const LEAST: usize = 128;
 
 /// The most connections of a listener with the default. uvicorn and gunicorn give their sockets this backlog.
-pub(in crate::net) const BURST: usize = 2048;
+const BURST: usize = 2048;
 
 /// How often the file descriptors are counted while a listener has a surplus.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -55,6 +55,16 @@ struct Crowded {
     counters: Arc<Counters>,
 }
 
+/// The limit of a listener with the default: three quarters of the file descriptors, from [`LEAST`] to [`BURST`].
+pub(super) fn default_limit() -> usize {
+    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    within_bounds(files - files / 4)
+}
+
+fn within_bounds(connections: u64) -> usize {
+    usize::try_from(connections).unwrap_or(BURST).clamp(LEAST, BURST)
+}
+
 /// A client that has sent nothing is the first to lose its place.
 pub(super) fn is_silent(connection: &Accepted) -> bool {
     connection.is_silent
@@ -62,13 +72,16 @@ pub(super) fn is_silent(connection: &Accepted) -> bool {
 
 /// Call this after `queue` has got a connection. `timer` is that of its port's [`shed_regularly`].
 pub(super) fn note_surplus(queue: &Arc<Queue<Accepted>>, counters: &Arc<Counters>, timer: &Notify) {
-    // An idle listener's time begins with the first connection that has to wait.
-    if queue.limit() > DEFAULT {
-        queue.last_progress();
-    }
-    if queue.offered_len() <= DEFAULT || !queue.is_elastic() {
+    if !queue.is_elastic() {
         return;
     }
+    // An idle listener's time begins with the first connection that has to wait.
+    queue.last_progress();
+    if queue.offered_len() <= LEAST {
+        return;
+    }
+    // The program may have changed its limit on file descriptors.
+    queue.update_elastic_limit(default_limit());
     let mut crowded = CROWDED.get().lock();
     if !crowded.iter().any(|known| known.queue.as_ptr() == Arc::as_ptr(queue)) {
         crowded.push(Crowded { queue: Arc::downgrade(queue), counters: Arc::clone(counters) });
@@ -110,23 +123,23 @@ pub(crate) fn shed_surplus() -> Option<SocketAddr> {
 
 #[cold]
 fn shed_one() -> Option<SocketAddr> {
-    let of_any = largest_surplus(|_| DEFAULT)?;
+    let of_any = largest_surplus(|_| LEAST)?;
     let limit = getrlimit(Resource::Nofile).current?;
     let free = limit.saturating_sub(open_descriptors(limit));
     if free >= limit / 4 {
         return None;
     }
     let Surplus { queue, kept, counters } =
-        largest_surplus(room_of).or_else(|| (free < RESERVE).then_some(of_any))?;
+        largest_surplus(|queue| room_of(queue, limit)).or_else(|| (free < RESERVE).then_some(of_any))?;
     let closed = queue.shed(kept, is_silent)?;
     counters.connections_listener_full.raise();
     Some(closed.peer)
 }
 
-/// The connections that a listener keeps while less than a quarter of the file descriptors are free.
-fn room_of(queue: &Queue<Accepted>) -> usize {
+/// The connections that a listener keeps while less than a quarter of the process's `files` are free.
+fn room_of(queue: &Queue<Accepted>, files: u64) -> usize {
     let is_accepting = queue.last_progress().is_some_and(|at| at.elapsed() < STALLED_AFTER);
-    if is_accepting { queue.limit().max(DEFAULT) } else { DEFAULT }
+    if is_accepting { within_bounds(files / 2) } else { LEAST }
 }
 
 /// The connections of `queue` beyond the number `kept`.
@@ -136,8 +149,8 @@ struct Surplus {
     counters: Arc<Counters>,
 }
 
-/// Finds the queue that exceeds its `room` by most. Also forgets the listeners that no longer exceed the default.
-fn largest_surplus(room: fn(&Queue<Accepted>) -> usize) -> Option<Surplus> {
+/// Finds the queue that exceeds its `room` by most. Also forgets the listeners that have no surplus.
+fn largest_surplus(room: impl Fn(&Queue<Accepted>) -> usize) -> Option<Surplus> {
     let (mut largest, mut most) = (None, 0);
     let mut crowded = CROWDED.get().lock();
     crowded.retain(|Crowded { queue, counters }| {
@@ -146,7 +159,7 @@ fn largest_surplus(room: fn(&Queue<Accepted>) -> usize) -> Option<Surplus> {
         if len > kept + most {
             (largest, most) = (Some(Surplus { queue, kept, counters: Arc::clone(counters) }), len - kept);
         }
-        len > DEFAULT
+        len > LEAST
     });
     IS_ANY_CROWDED.store(!crowded.is_empty(), Relaxed);
     largest

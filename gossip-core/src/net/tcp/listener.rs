@@ -62,10 +62,10 @@ impl Listener {
         name: ListenerName,
         exact_backlog: Option<usize>,
     ) -> Result<Self, NetError> {
-        let queue = Arc::new(Queue::new(backlog::DEFAULT));
+        let queue = Arc::new(Queue::new(1));
         match exact_backlog {
             Some(limit) => queue.set_limit(limit),
-            None => queue.set_elastic_limit(backlog::DEFAULT, backlog::BURST),
+            None => queue.set_elastic_limit(backlog::default_limit()),
         }
         port_routes.change(|table| {
             table.routes.add_listener(name.clone())?;
@@ -106,6 +106,7 @@ impl Listener {
         loop {
             let Accepted { stream, peer, .. } =
                 ready!(connections.poll_next(cx)).map_err(|_| NetError::Closed)?;
+            self.0.queue.note_taken();
             release(&stream);
             match stream.set_nonblocking(true).and_then(|()| register(stream)) {
                 Ok(stream) => return Poll::Ready(Ok((stream, peer))),
@@ -138,15 +139,6 @@ impl Listener {
         ListenOptions { backlog: Some(backlog) }.check()?;
         self.0.queue.set_limit(backlog);
         Ok(())
-    }
-
-    /// For bindings: the limit that the statistics report for a listener with the default backlog. While
-    /// [`accept`](Self::accept) keeps returning connections, the listener may use nearly all file descriptors to reach it.
-    #[doc(hidden)]
-    pub fn report_default_backlog_as(&self, limit: usize) {
-        if self.0.queue.is_elastic() {
-            self.0.queue.set_elastic_limit(limit.min(backlog::BURST), backlog::BURST);
-        }
     }
 
     /// The first address of the port, with the real port number.

@@ -160,13 +160,8 @@ pub enum Notice {
     },
     /// A user message arrived.
     Message(UserMessage),
-    /// Another node's application state arrived in a push/pull. `join` says whether that was part of a join.
-    RemoteState {
-        /// Whether the push/pull is part of a join.
-        join: bool,
-        /// The other application's state.
-        state: Bytes,
-    },
+    /// Another node's application state arrived in a push/pull.
+    RemoteState(PeerState),
     /// A member answered a probe directly, with its ack payload. `rtt` is the round-trip time.
     Pinged {
         /// The member that responded.
@@ -209,9 +204,6 @@ pub enum Notice {
     /// A member is suspected of having failed. [`Left`](Self::Left) follows unless it refutes the suspicion.
     /// Off by default: see [`EventKind::Suspected`](kinds::EventKind::Suspected).
     Suspected(Member),
-    /// Replaces [`RemoteState`](Self::RemoteState) for programs that want to know the sender.
-    /// Off by default: see [`EventKind::RemoteStateFrom`](kinds::EventKind::RemoteStateFrom).
-    RemoteStateFrom(PeerState),
     /// The broadcast queue has room again after it has refused one or more broadcasts. This event is never
     /// dropped. It comes from the host of the machine.
     BroadcastRoom,
@@ -227,6 +219,7 @@ pub enum Notice {
 
 /// The application state of another node, and who sent it.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct PeerState {
     /// The bytes that the other application published.
     pub state: Bytes,
@@ -240,6 +233,7 @@ pub struct PeerState {
 
 /// A user message and where it came from.
 #[derive(Debug, Clone)]
+#[non_exhaustive]
 pub struct UserMessage {
     /// The pool in which it arrived.
     pub pool: PoolId,
@@ -266,6 +260,7 @@ pub struct UserMessage {
 /// `instance` and `sequence` identify it in the pool. Broadcasts arrive in any order; if that matters, sort them by
 /// `sequence` or give them a `name`.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Origin {
     /// The member that broadcast it.
     pub node: NodeName,
@@ -328,6 +323,7 @@ pub struct Asks {
 
 /// How a command ended.
 #[derive(Debug)]
+#[non_exhaustive]
 pub enum Outcome {
     /// A join has ended. The report lists the addresses that it reached.
     Join(JoinReport),

@@ -8,6 +8,7 @@ use crate::pool::exchange::ExchangeError;
 
 /// The result of a join.
 #[derive(Debug, Clone, Default)]
+#[non_exhaustive]
 pub struct Joined {
     /// Addresses with which state was exchanged.
     pub reached: Vec<SocketAddr>,

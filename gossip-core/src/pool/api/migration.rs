@@ -79,6 +79,7 @@ impl Default for MigrationOptions {
 
 /// The progress of a migration, reported on the node that runs it.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct MigrationProgress {
     /// The step that is running.
     pub step: Step,
@@ -224,6 +225,7 @@ impl Trouble {
 /// This node has taken a step of a migration. Save the change in your configuration, or the node can't rejoin
 /// after a restart. A pool with a `key_file` has already saved its keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Migrated {
     /// What the migration changes.
     pub kind: MigrationKind,

@@ -1,22 +1,16 @@
 //! The results of calls in an event queue. Each call reserves a slot, so that its result is never dropped.
 
-use std::net::TcpStream;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::base::ids::PoolId;
 use crate::base::queue_map::{QueueMap, QueueSet};
-use crate::pool::api::readiness::Readiness;
-use crate::pool::api::request::{Chosen, RequestEnd, RequestSubject};
-use crate::runtime::call::{Call, Response};
+use crate::pool::api::request::{Chosen, RequestSubject};
+use crate::runtime::call::{Call, Output};
 use crate::runtime::error::Error;
-use crate::swim::diagnosis::explanation::Explanation;
 
-/// The result of [`Events::call`](crate::Events::call), [`Events::request`](crate::Events::request),
-/// [`Events::dial`](crate::Events::dial) or
-/// [`Events::wait_ready`](crate::Events::wait_ready).
+/// The result of [`Events::call`](crate::Events::call), or of another call whose result goes to an event queue.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct CallResult {
@@ -25,19 +19,11 @@ pub struct CallResult {
     /// The pool that was called.
     pub pool: PoolId,
     /// The result of the blocking function, or [`Error::Cancelled`] if the call was cancelled or the queue closed.
-    pub result: Result<Response, Error>,
-    /// The socket of a successful `dial`.
-    pub connection: Option<TcpStream>,
-    /// The result of a successful `wait_ready`.
-    pub readiness: Option<Readiness>,
-    /// The reply to a successful `request`, or the text of `all_metrics`.
-    pub reply: Option<Bytes>,
+    pub result: Result<Output, Error>,
     /// The member that the result of `request_first` or `call_service` is about.
     pub chosen: Option<Box<Chosen>>,
     /// The topic and the member of a request that has no reply.
     pub subject: Option<Box<RequestSubject>>,
-    /// The results of a successful `request_all`, one for each member.
-    pub replies: Box<[RequestEnd<Error>]>,
     /// Whether the timeout had expired when the call ended.
     pub is_late: bool,
     /// Frees the slot when the result is dropped.
@@ -63,27 +49,6 @@ struct OpenCall {
     slot: OwnedSemaphorePermit,
     /// `None` until the task has been spawned.
     call: Option<Call>,
-}
-
-/// The result of a successful [`Operation`](crate::runtime::Operation). Unlike [`Response`], it may get new variants.
-#[derive(Debug)]
-pub enum Output {
-    /// The result of an operation that is also a [`Request`](crate::Request).
-    Response(Response),
-    /// The blocking socket of a dial.
-    Connection(TcpStream),
-    /// How a wait for readiness has ended.
-    Readiness(Readiness),
-    /// Why a member is alive, suspect or dead.
-    Explanation(Box<Explanation>),
-    /// The metrics of a host.
-    Metrics(String),
-    /// The end of a request to one member.
-    Reply(RequestEnd<Error>),
-    /// The end of a request for which the pool chooses the member.
-    ChosenReply(RequestEnd<Error>),
-    /// The end of a request to all, for each member.
-    Replies(Vec<RequestEnd<Error>>),
 }
 
 pub(crate) type CallOutcome = Result<Output, Error>;
@@ -152,37 +117,12 @@ impl OpenCalls {
 impl OpenCall {
     fn end(self, outcome: CallOutcome, is_late: bool) -> Ended {
         let Self { tag, pool, slot, call } = self;
-        let result = Ok(Response::Done);
-        let mut ended = CallResult {
-            tag,
-            pool,
-            result,
-            connection: None,
-            readiness: None,
-            reply: None,
-            chosen: None,
-            subject: None,
-            replies: Box::default(),
-            is_late,
-            _slot: slot,
-        };
-        match outcome {
-            Ok(Output::Response(response)) => ended.result = Ok(response),
-            Ok(Output::Connection(connection)) => ended.connection = Some(connection),
-            Ok(Output::Readiness(readiness)) => ended.readiness = Some(readiness),
-            Ok(Output::Explanation(_)) => {}
-            Ok(Output::Metrics(text)) => ended.reply = Some(text.into()),
-            Ok(Output::Replies(ends)) => ended.replies = ends.into(),
-            Ok(Output::Reply(end) | Output::ChosenReply(end)) => {
-                ended.subject = end.subject;
-                ended.chosen = end.chosen.map(Box::new);
-                match end.result {
-                    Ok(reply) => ended.reply = Some(reply),
-                    Err(error) => ended.result = Err(error),
-                }
+        let (result, chosen, subject) = match outcome {
+            Ok(Output::RequestEnd(end) | Output::ChosenEnd(end)) => {
+                (end.result.map(Output::Reply), end.chosen.map(Box::new), end.subject)
             }
-            Err(error) => ended.result = Err(error),
-        }
-        (ended, call)
+            other => (other, None, None),
+        };
+        (CallResult { tag, pool, result, chosen, subject, is_late, _slot: slot }, call)
     }
 }

@@ -134,7 +134,7 @@ impl Callbacks {
             for pending in wanted {
                 let id = pending.verdict.map(|(id, _)| id);
                 let source = Source { exchange: id, ..Source::untagged(self.resources.id) };
-                if !queue.push(Event::Told { source, notice: wants.adapt(pending.notice) }) {
+                if !queue.push(Event::Told { source, notice: pending.notice }) {
                     dropped += 1;
                     if let Some(id) = id {
                         let _ = self.resources.inputs.send(Input::Verdict(id, Err(Refusal::QueueFull)));

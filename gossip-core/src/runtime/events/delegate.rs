@@ -107,8 +107,7 @@ pub trait Delegate: Send + Sync {
     /// Another node's application state arrived by push/pull.
     fn merge_remote_state(&self, state: &[u8], join: bool) {}
 
-    /// Like [`merge_remote_state`](Self::merge_remote_state), with the sender. Called only if [`wants`](Self::wants)
-    /// includes [`EventKind::RemoteStateFrom`](crate::EventKind::RemoteStateFrom).
+    /// Like [`merge_remote_state`](Self::merge_remote_state), with the sender. By default it calls that method.
     fn merge_remote_state_from(&self, peer: &PeerState) {
         self.merge_remote_state(&peer.state, peer.join);
     }
@@ -165,9 +164,8 @@ pub trait Delegate: Send + Sync {
             Notice::Updated(member) => self.notify_update(&member),
             Notice::Conflict { existing, other } => self.notify_conflict(&existing, &other),
             Notice::Message(message) => self.notify_msg(&message),
-            Notice::RemoteState { join, state } => self.merge_remote_state(&state, join),
             Notice::Pinged { member, rtt, payload } => self.notify_ping_complete(&member, rtt, &payload),
-            Notice::RemoteStateFrom(peer) => self.merge_remote_state_from(&peer),
+            Notice::RemoteState(peer) => self.merge_remote_state_from(&peer),
             Notice::Restarted(member) => self.notify_restart(&member),
             Notice::Suspected(member) => self.notify_suspect(&member),
             Notice::Servers => self.notify_servers(),

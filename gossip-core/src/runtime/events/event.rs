@@ -198,7 +198,7 @@ impl Notice {
             Self::Ended => Keep::Last(source),
             Self::Overflow { .. } => Keep::Always,
             Self::Conflict { .. } | Self::Message(_) | Self::Pinged { .. } => Keep::IfRoom,
-            Self::RemoteState { .. } | Self::RemoteStateFrom(_) => Keep::IfRoom,
+            Self::RemoteState(_) => Keep::IfRoom,
         }
     }
 
@@ -210,8 +210,7 @@ impl Notice {
     pub(crate) fn payload_len(&self) -> usize {
         match self {
             Self::Message(message) => message.bytes.len(),
-            Self::RemoteState { state, .. } => state.len(),
-            Self::RemoteStateFrom(peer) => peer.state.len(),
+            Self::RemoteState(peer) => peer.state.len(),
             Self::Entry(MapChange::Written(entry) | MapChange::Removed(entry)) => entry.size(),
             Self::Pinged { payload, .. } => payload.len(),
             _ => 0,
@@ -220,6 +219,6 @@ impl Notice {
 
     /// Whether it is a remote state, for which a join waits.
     pub(super) fn is_state(&self) -> bool {
-        matches!(self, Self::RemoteState { .. } | Self::RemoteStateFrom(_))
+        matches!(self, Self::RemoteState(_))
     }
 }

@@ -119,7 +119,7 @@ impl Subscriber {
                     continue;
                 }
                 let notice = if is_last { mem::replace(notice, Notice::Ended) } else { notice.clone() };
-                let is_taken = queue.push(Event::Told { source, notice: self.options.kinds.adapt(notice) });
+                let is_taken = queue.push(Event::Told { source, notice });
                 if let Some((_, verdict)) = verdict {
                     *is_missed |= !is_taken && !queue.is_closed();
                     match verdict {

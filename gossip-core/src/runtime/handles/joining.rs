@@ -14,7 +14,7 @@ use crate::pool::api::joined::{Joined, SeedError, family_hint};
 use crate::pool::api::readiness::Readiness;
 use crate::pool::core::{PoolCore, Task};
 use crate::pool::exchange::ExchangeError;
-use crate::runtime::call::{Call, Response};
+use crate::runtime::call::{Call, Output};
 use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
@@ -238,7 +238,7 @@ impl AsyncPool {
                 _ => {}
             }
             match outcome.transpose().map_err(|_| self.0.closed())?.transpose()? {
-                Some(Response::Joined(Joined { reached, failed, .. })) => {
+                Some(Output::Joined(Joined { reached, failed, .. })) => {
                     report.reached.extend(reached);
                     report.failed.extend(failed);
                 }

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress, MigrationReport, Step};
 use crate::pool::core::Task;
-use crate::runtime::call::Response;
+use crate::runtime::call::Output;
 use crate::runtime::driver::input::{Command, Progress};
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
@@ -157,8 +157,8 @@ impl AsyncPool {
         progress: Option<Progress>,
     ) -> Result<MigrationReport, Error> {
         match self.0.run_with_progress(Task::Migrate(to, options), timeout, progress).await? {
-            Response::Migrated(report) if report.is_complete() => Ok(report),
-            Response::Migrated(report) => Err(Error::Migration(Box::new(report))),
+            Output::Migrated(report) if report.is_complete() => Ok(report),
+            Output::Migrated(report) => Err(Error::Migration(Box::new(report))),
             other => Err(unexpected(&other)),
         }
     }
@@ -174,6 +174,6 @@ impl AsyncPool {
 }
 
 /// Sends progress reports to a channel. Dropping its receiver does not cancel the migration.
-pub(super) fn progress_to(sender: mpsc::Sender<MigrationProgress>) -> Progress {
+fn progress_to(sender: mpsc::Sender<MigrationProgress>) -> Progress {
     Box::new(move |report| _ = sender.send(report))
 }

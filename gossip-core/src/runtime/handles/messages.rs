@@ -15,7 +15,7 @@ use crate::pool::api::diagnosis::Diagnosis;
 use crate::pool::api::error::CommandError;
 use crate::pool::core::Task;
 use crate::pool::machine::relay_limits::{Envelope, TEXT_MAX};
-use crate::runtime::call::Response;
+use crate::runtime::call::Output;
 use crate::runtime::driver::input::{Command, Input};
 use crate::runtime::error::Error;
 use crate::runtime::handles::dial::{dial_checked, dial_with_dns_config};
@@ -95,7 +95,7 @@ interruptible!(
     pub async fn ping(&self, to: impl Into<Recipient>, timeout: Duration) -> Result<Duration, Error> {
         let (to, timeout) = self.resolve(to.into(), timeout).await?;
         match self.0.run(Task::Ping(to), timeout).await? {
-            Response::Pinged(rtt) => Ok(rtt),
+            Output::Pinged(rtt) => Ok(rtt),
             other => Err(unexpected(&other)),
         }
     }
@@ -118,7 +118,7 @@ interruptible!(
         };
         let left = self.0.resources.clock.until(begun + timeout);
         match self.0.run(Task::Doctor(target), left).await? {
-            Response::Examined(mut diagnosis) => {
+            Output::Examined(mut diagnosis) => {
                 if let Some(took) = looked_up {
                     diagnosis.looked_up(took);
                 }
@@ -235,7 +235,7 @@ impl AsyncPool {
     ) -> Result<Delivery, Error> {
         let (to, timeout) = self.resolve(to, timeout).await?;
         match self.0.run(Task::Send(to, message), timeout).await? {
-            Response::Sent(delivery) => Ok(delivery),
+            Output::Sent(delivery) => Ok(delivery),
             other => Err(unexpected(&other)),
         }
     }

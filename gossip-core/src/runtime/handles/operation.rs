@@ -1,7 +1,7 @@
 //! The one path for calls that return at once, and report their results to a function.
 //!
 //! ```text
-//!   Pool::call, Events::call, C, Python --Operation--> Pool::start --Output--> done
+//!   Events::call, C, Python --Operation--> Pool::call --Output--> done
 //! ```
 
 use std::task::{Context, Poll, Waker};
@@ -13,28 +13,32 @@ use crate::pool::api::migration::{Migration, MigrationOptions};
 use crate::pool::api::publication::OutgoingPublication;
 use crate::pool::api::request::{OutgoingRequest, RequestToAll};
 use crate::pool::core::Task;
-use crate::runtime::call::{Call, Request, Response, Running};
+use crate::runtime::call::{Call, Output, Running};
 use crate::runtime::driver::input::{Command, Progress};
 use crate::runtime::error::Error;
-use crate::runtime::events::call_result::Output;
-use crate::runtime::handles::keys::progress_to;
 use crate::runtime::handles::pool::{AsyncPool, Pool};
 use crate::runtime::handles::publications::{NewSubscription, Subscription};
 use crate::runtime::handles::recipient::Recipient;
 use crate::runtime::node::outcome::OutcomeReader;
 
-/// A call that waits, with the arguments of the function of [`Pool`] that has the same name. Unlike [`Request`], it may
-/// get new variants.
+/// A call that waits, with the arguments of the function of [`Pool`] that has the same name. Pass it to
+/// [`Pool::call`] or [`Events::call`](crate::Events::call).
+#[non_exhaustive]
 #[expect(missing_docs, reason = "the functions document them")]
 pub enum Operation {
     Join(Vec<String>),
     WaitReady,
     Leave,
     UpdateNode(Bytes),
-    Broadcast { name: Bytes, message: Bytes },
+    Broadcast {
+        name: Bytes,
+        message: Bytes,
+    },
     SendBestEffort(Recipient, Bytes),
     SendReliable(Recipient, Bytes),
+    #[doc(hidden)]
     Request(OutgoingRequest),
+    #[doc(hidden)]
     RequestAll(RequestToAll),
     Dial(String, Option<u16>),
     Ping(Recipient),
@@ -42,54 +46,22 @@ pub enum Operation {
     Explain(Bytes),
     Doctor(String),
     Migrate(Migration, MigrationOptions, Option<Progress>),
+    #[doc(hidden)]
     Publish(OutgoingPublication),
+    #[doc(hidden)]
     Subscribe(NewSubscription),
     HostMetrics,
     AllMetrics,
 }
 
-impl From<Request> for Operation {
-    fn from(request: Request) -> Self {
-        match request {
-            Request::Join(seeds) => Self::Join(seeds),
-            Request::Leave => Self::Leave,
-            Request::UpdateNode(meta) => Self::UpdateNode(meta),
-            Request::Broadcast(name, message) => Self::Broadcast { name, message },
-            Request::SendReliable(to, message) => Self::SendReliable(to.into(), message),
-            Request::SendReliableTo(to, message) => Self::SendReliable(to.into(), message),
-            Request::SendBestEffortTo(to, message) => Self::SendBestEffort(to.into(), message),
-            Request::Ping(to) => Self::Ping(to.into()),
-            Request::PingTo(to) => Self::Ping(to.into()),
-            Request::Migrate(to, options, progress) => Self::Migrate(to, options, progress.map(progress_to)),
-            Request::LookUp(text) => Self::LookUp(text),
-            Request::Doctor(text) => Self::Doctor(text),
-        }
-    }
-}
-
 impl Pool {
-    /// Begins `request` and returns at once. Requests reach the pool in the order of the calls, except joins, `Doctor`
+    /// Begins `operation` and returns at once. Operations reach the pool in the order of the calls, except joins, `Doctor`
     /// and those that have to resolve a host name.
     ///
     /// Unless this function fails, `done` is called exactly once: with the result, or with [`Error::Cancelled`] if the
     /// [`Call`] is dropped. It runs on a network thread or on the thread that shuts down the node, so it must not block
     /// or call this library.
     pub fn call(
-        &self,
-        request: Request,
-        timeout: Duration,
-        done: impl FnOnce(Result<Response, Error>) + Send + 'static,
-    ) -> Result<Call, Error> {
-        let response = |output| match output {
-            Output::Response(response) => response,
-            _ => Response::Done,
-        };
-        self.start(request.into(), timeout, move |output| done(output.map(response)))
-    }
-
-    /// Like [`call`](Self::call), for any operation.
-    #[doc(hidden)]
-    pub fn start(
         &self,
         mut operation: Operation,
         timeout: Duration,
@@ -104,7 +76,7 @@ impl Pool {
         // Requests and reliable messages need no task, which would cost more than they do.
         match operation {
             Operation::Request(request) => {
-                let output = if request.has_choice() { Output::ChosenReply } else { Output::Reply };
+                let output = if request.has_choice() { Output::ChosenEnd } else { Output::RequestEnd };
                 self.call_outgoing(request, timeout, move |end| done(end.map(output)))
             }
             Operation::SendReliable(Recipient::Target(to), message) => {
@@ -112,9 +84,7 @@ impl Pool {
                 let reader = OutcomeReader::new(&task, timeout);
                 self.shared().call(
                     |reply| Command::Task { task, timeout, progress: None, reply },
-                    move |result| {
-                        done(result.and_then(|outcome| reader.read(&outcome?)).map(Output::Response))
-                    },
+                    move |result| done(result.and_then(|outcome| reader.read(&outcome?))),
                 )
             }
             _ => self.begin(perform(self.to_async(), operation, timeout), done),
@@ -145,10 +115,10 @@ impl Pool {
 
 /// Rare operations with large futures are boxed, because each call copies this future several times.
 async fn perform(pool: AsyncPool, operation: Operation, timeout: Duration) -> Result<Output, Error> {
-    let done = |()| Response::Done;
-    let response = match operation {
-        Operation::Join(seeds) => Box::pin(pool.join(&seeds, timeout)).await.map(Response::Joined),
-        Operation::WaitReady => return Box::pin(pool.wait_ready(timeout)).await.map(Output::Readiness),
+    let done = |()| Output::Done;
+    match operation {
+        Operation::Join(seeds) => Box::pin(pool.join(&seeds, timeout)).await.map(Output::Joined),
+        Operation::WaitReady => Box::pin(pool.wait_ready(timeout)).await.map(Output::Readiness),
         Operation::Leave => pool.leave(timeout).await.map(done),
         Operation::UpdateNode(meta) => pool.update_node(&meta, timeout).await.map(done),
         Operation::Broadcast { name, message } => {
@@ -157,31 +127,24 @@ async fn perform(pool: AsyncPool, operation: Operation, timeout: Duration) -> Re
         Operation::SendBestEffort(to, message) => {
             pool.send_datagram(pool.resolve(to, timeout).await?.0, message).await.map(done)
         }
-        Operation::SendReliable(to, message) => {
-            pool.send_bytes(to, message, timeout).await.map(Response::Sent)
-        }
+        Operation::SendReliable(to, message) => pool.send_bytes(to, message, timeout).await.map(Output::Sent),
         Operation::Request(_) => Err(Error::Internal("a request was given to a task".to_owned())),
-        Operation::RequestAll(request) => {
-            return pool.run_to_all(request, timeout).await.map(Output::Replies);
-        }
-        Operation::Dial(to, id) => {
-            return pool.dial_blocking_socket(&to, id, timeout).await.map(Output::Connection);
-        }
-        Operation::Ping(to) => pool.ping(to, timeout).await.map(Response::Pinged),
-        Operation::LookUp(text) => Ok(Response::Found(pool.look_up(&text, timeout).await?.0)),
-        Operation::Explain(name) => return pool.explain(name).await.map(Box::new).map(Output::Explanation),
+        Operation::RequestAll(request) => pool.run_to_all(request, timeout).await.map(Output::Replies),
+        Operation::Dial(to, id) => pool.dial_blocking_socket(&to, id, timeout).await.map(Output::Connection),
+        Operation::Ping(to) => pool.ping(to, timeout).await.map(Output::Pinged),
+        Operation::LookUp(text) => Ok(Output::Found(pool.look_up(&text, timeout).await?.0)),
+        Operation::Explain(name) => pool.explain(name).await.map(Box::new).map(Output::Explanation),
         Operation::Doctor(text) => {
-            Box::pin(pool.doctor(&text, timeout)).await.map(Box::new).map(Response::Examined)
+            Box::pin(pool.doctor(&text, timeout)).await.map(Box::new).map(Output::Examined)
         }
-        Operation::HostMetrics => return Box::pin(pool.host_metrics(timeout)).await.map(Output::Metrics),
-        Operation::AllMetrics => return Box::pin(pool.all_metrics(timeout)).await.map(Output::Metrics),
+        Operation::HostMetrics => Box::pin(pool.host_metrics(timeout)).await.map(Output::Metrics),
+        Operation::AllMetrics => Box::pin(pool.all_metrics(timeout)).await.map(Output::Metrics),
         Operation::Publish(publication) => pool.publish_outgoing(publication, timeout).await.map(done),
         Operation::Subscribe(new) => pool.begin_subscription(new).await.map(Subscription::detach).map(done),
         Operation::Migrate(to, options, progress) => {
-            Box::pin(pool.run_migration(to, options, timeout, progress)).await.map(Response::Migrated)
+            Box::pin(pool.run_migration(to, options, timeout, progress)).await.map(Output::Migrated)
         }
-    };
-    response.map(Output::Response)
+    }
 }
 
 /// Calls the caller's function exactly once, even if the task is aborted.

@@ -18,7 +18,7 @@ use crate::pool::api::error::CommandError;
 pub use crate::pool::api::joined::Joined;
 use crate::pool::core::Task;
 use crate::pool::machine::Machine;
-use crate::runtime::call::Response;
+use crate::runtime::call::Output;
 use crate::runtime::driver::input::{Change, Command};
 use crate::runtime::error::Error;
 use crate::runtime::events::queue::Events;
@@ -258,6 +258,6 @@ pub(super) async fn shut_down_aside(
 }
 
 /// The error for a response that the command cannot have.
-pub(super) fn unexpected(response: &Response) -> Error {
+pub(super) fn unexpected(response: &Output) -> Error {
     Error::Internal(format!("a command ended with an unexpected response: {response:?}"))
 }

@@ -7,7 +7,7 @@ use crate::base::addr::Target;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::joined::Joined;
 use crate::pool::core::Task;
-use crate::runtime::call::Response;
+use crate::runtime::call::Output;
 use crate::runtime::error::Error;
 
 /// The arguments of a command that its errors mention.
@@ -33,7 +33,7 @@ impl OutcomeReader {
     }
 
     /// A join that has reached no seed and an incomplete migration are not errors yet; their responses say why.
-    pub fn read(&self, outcome: &Outcome) -> Result<Response, Error> {
+    pub fn read(&self, outcome: &Outcome) -> Result<Output, Error> {
         if let Some(to) = &self.pinged
             && matches!(outcome, Outcome::TimedOut | Outcome::Failed(_))
         {
@@ -44,12 +44,12 @@ impl OutcomeReader {
             Outcome::Join(report) if self.is_publication => {
                 Err(Error::Join(Joined::of(&[], &report.failed).failed))
             }
-            Outcome::Join(report) => Ok(Response::Joined(Joined::of(&report.reached, &report.failed))),
-            Outcome::Left | Outcome::Updated => Ok(Response::Done),
-            Outcome::Pinged(rtt) => Ok(Response::Pinged(*rtt)),
-            Outcome::Examined(diagnosis) => Ok(Response::Examined(diagnosis.clone())),
-            Outcome::Sent(delivery) => Ok(Response::Sent(*delivery)),
-            Outcome::Migrated(report) => Ok(Response::Migrated((**report).clone())),
+            Outcome::Join(report) => Ok(Output::Joined(Joined::of(&report.reached, &report.failed))),
+            Outcome::Left | Outcome::Updated => Ok(Output::Done),
+            Outcome::Pinged(rtt) => Ok(Output::Pinged(*rtt)),
+            Outcome::Examined(diagnosis) => Ok(Output::Examined(diagnosis.clone())),
+            Outcome::Sent(delivery) => Ok(Output::Sent(*delivery)),
+            Outcome::Migrated(report) => Ok(Output::Migrated((**report).clone())),
             Outcome::TimedOut => Err(Error::Timeout(self.timeout)),
             Outcome::Cancelled => Err(Error::Cancelled),
             Outcome::Failed(error) => match self.receiver {

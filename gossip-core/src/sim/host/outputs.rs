@@ -156,7 +156,7 @@ impl Host {
             fabric.guest_events.push_back(GuestEvent::Told {
                 host: self.id,
                 life: self.life,
-                notice: self.wants.adapt(notice.clone()),
+                notice: notice.clone(),
             });
         }
         self.app.on_notice(fabric.now, notice);

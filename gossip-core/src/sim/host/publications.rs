@@ -6,7 +6,7 @@ use crate::base::time::Time;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::publication_queue::{Owner, PublicationQueue};
 use crate::pool::api::selection::{Progress, QueueAction};
-use crate::sim::app::Readable;
+use crate::sim::app::GuestEvent;
 use crate::sim::host::Host;
 use crate::sim::network::fabric::Fabric;
 use crate::wire::publications::Publication;
@@ -130,8 +130,10 @@ impl Host {
                     let count = queue.push(&id, 0, item);
                     feed.counts.accepted += count;
                     feed.counts.pending += count;
-                    let readable = Readable { host: self.id, life: self.life, subscription: feed.queue };
-                    fabric.readable.extend(self.script.guest.map(|_| readable));
+                    if self.script.guest.is_some() {
+                        let (host, life, subscription) = (self.id, self.life, feed.queue);
+                        fabric.guest_events.push_back(GuestEvent::Readable { host, life, subscription });
+                    }
                 }
                 QueueAction::Clear => {
                     feed.counts.dropped += queue.clear(id);

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::machine::crashes::WatchTable;
-use crate::sim::app::{GuestEvent, Readable};
+use crate::sim::app::GuestEvent;
 use crate::sim::network::balancer::SimBalancer;
 use crate::sim::network::event_queue::{EventQueue, HostInput, SimEvent};
 use crate::sim::network::link::{Link, Quality};
@@ -140,8 +140,6 @@ pub(crate) struct Fabric {
     pub(crate) dns: BTreeMap<String, Vec<SocketAddr>>,
     /// The events that guests must handle before time advances.
     pub(crate) guest_events: VecDeque<GuestEvent>,
-    /// The same for their subscriptions. Released programs match all variants of `GuestEvent`, so it can't get another.
-    pub(crate) readable: VecDeque<Readable>,
     /// The latest record of each member of a crowd.
     nodes: BTreeMap<NodeName, Arc<Node>>,
 }

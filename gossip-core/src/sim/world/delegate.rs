@@ -109,7 +109,7 @@ impl Program for DelegateProgram {
         if let Some((delegate, wants)) = &self.running
             && wants.want(notice)
         {
-            delegate.tell(self.pool, wants.adapt(notice.clone()));
+            delegate.tell(self.pool, notice.clone());
         }
     }
 

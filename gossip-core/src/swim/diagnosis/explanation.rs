@@ -61,6 +61,7 @@ pub struct Explanation {
 
 /// A probe that a member acknowledged directly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Acked {
     /// The time since the ack arrived.
     pub ago: Duration,
@@ -70,6 +71,7 @@ pub struct Acked {
 
 /// How often a member has refuted suspicions, as far as this node knows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Refutations {
     /// The number of refutations.
     pub count: u32,
@@ -79,6 +81,7 @@ pub struct Refutations {
 
 /// A probe without a direct ack in time, and what was tried next.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct UnansweredProbe {
     /// The time since the ping was sent.
     pub ago: Duration,

@@ -77,7 +77,7 @@ fn states_and_metadata_come_with_the_join(go: &Program, _: Release) {
     go.wait_state("state of ours");
     rust.expect(
         "state in the join",
-        |notice| matches!(notice, Notice::RemoteState { state, join: true } if state == "state of go"),
+        |notice| matches!(notice, Notice::RemoteState(peer) if peer.join && peer.state == "state of go"),
     );
     assert_eq!(go.wait_member("ours").vsn, [1, 5, 2, 0, 0, 0]);
     assert_eq!(rust.member("go").node.versions.to_bytes(), [1, 5, 2, 0, 0, 0]);

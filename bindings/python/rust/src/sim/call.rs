@@ -4,10 +4,10 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use gossip_core::pool::core::{BroadcastId, Task};
-use gossip_core::runtime::{Operation, OutcomeReader, Output};
+use gossip_core::runtime::OutcomeReader;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
-use gossip_core::{CommandError, Error, Readiness, Recipient, RequestEnd, Response, TaskId};
+use gossip_core::{CommandError, Error, Operation, Output, Readiness, Recipient, RequestEnd, TaskId};
 use pyo3::prelude::*;
 
 use crate::payload::Excess;
@@ -118,14 +118,14 @@ impl Pending {
     }
 
     fn result(&self, world: &World, host: HostId) -> Option<Result<Output, Error>> {
-        let done = Output::Response(Response::Done);
+        let done = Output::Done;
         Some(match self {
-            Self::Task(id, reader) => reader.read(world.outcome(host, *id)?).map(Output::Response),
+            Self::Task(id, reader) => reader.read(world.outcome(host, *id)?),
             Self::Ready(id) => {
                 Readiness::of(world.outcome(host, *id)?).map(Output::Readiness).ok_or(Error::Cancelled)
             }
             Self::Request { timeout, end, .. } => {
-                Ok(Output::ChosenReply(end.get()?.clone().with_error(*timeout)))
+                Ok(Output::ChosenEnd(end.get()?.clone().with_error(*timeout)))
             }
             Self::RequestAll { timeout, ends, .. } => {
                 Ok(Output::Replies(ends.get()?.iter().map(|end| end.clone().with_error(*timeout)).collect()))

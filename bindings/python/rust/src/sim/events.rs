@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use gossip_core::pool::api::request::IncomingRequest;
 use gossip_core::sim::SubscriptionId;
-use gossip_core::sim::guest::{GuestEvent, Readable};
+use gossip_core::sim::guest::GuestEvent;
 use gossip_core::sim::world::World;
 use gossip_core::{AskId, EventKinds, Events, Notice, PoolId, Question, Time};
 use pyo3::prelude::*;
@@ -89,13 +89,17 @@ impl Router {
                 GuestEvent::Requested { host, life, request } => {
                     self.outbox.push(Item { host: host.index(), life, content: Content::Request(request) });
                 }
+                GuestEvent::Readable { host, life, subscription } => {
+                    self.outbox.push(Item {
+                        host: host.index(),
+                        life,
+                        content: Content::Published(subscription),
+                    });
+                }
                 GuestEvent::Alarm(number) => {
                     self.outbox.push(Item { host: 0, life: 0, content: Content::Alarm(number) })
                 }
             }
-        }
-        while let Some(Readable { host, life, subscription, .. }) = world.next_readable() {
-            self.outbox.push(Item { host: host.index(), life, content: Content::Published(subscription) });
         }
     }
 

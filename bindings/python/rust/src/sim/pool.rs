@@ -154,7 +154,8 @@ impl SimulatedPool {
         let failed =
             failed.into_iter().map(|(seed, reason)| SeedError { seed, reason, exchange: None }).collect();
         self.world.on_running_host(self.host, |sim, id| {
-            let tried = Joined { reached, failed, untried: 0 };
+            let mut tried = Joined::default();
+            (tried.reached, tried.failed) = (reached, failed);
             sim.world.with_core(id, |core, now| core.handle_seeds_tried(now, seeds, leaves, tried));
         })
     }

@@ -26,8 +26,7 @@ use crate::sim::world::{self, SharedWorld, SimState};
 use crate::tables::{self, Values};
 
 /// Subscriptions come and go, so the world reports every event, and the router selects.
-const EVERYTHING: EventKinds =
-    EventKinds::ALL.with(EventKind::Suspected).with(EventKind::RemoteStateFrom).with(EventKind::Servers);
+const EVERYTHING: EventKinds = EventKinds::ALL.with(EventKind::Suspected).with(EventKind::Servers);
 
 /// A world whose hosts are controlled from Python.
 #[pyclass(frozen, module = "gossip._core")]

@@ -370,7 +370,7 @@ class Pool(BasePool, EventSource, Publisher):
         """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
 
         Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
-        A worker is left out if it doesn't answer within `timeout`, or if it runs version 0.1.7 or older.
+        A worker is left out if it doesn't answer within `timeout`.
         """
         text: str = await self._calls.run(self._core, Operation.host_metrics(), seconds(timeout))
         return text

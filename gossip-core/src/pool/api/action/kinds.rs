@@ -36,8 +36,6 @@ pub enum EventKind {
     Restarted,
     /// [`Notice::Suspected`]. Not part of [`EventKinds::ALL`].
     Suspected,
-    /// [`Notice::RemoteStateFrom`], which then replaces [`Notice::RemoteState`]. Not part of [`EventKinds::ALL`].
-    RemoteStateFrom,
     /// [`Notice::BroadcastRoom`].
     BroadcastRoom,
     /// [`Notice::Entry`].
@@ -61,13 +59,9 @@ pub enum EventKind {
 pub struct EventKinds(u64);
 
 impl EventKinds {
-    /// The default: every kind, including those of later versions, except [`Suspected`](EventKind::Suspected),
-    /// [`RemoteStateFrom`](EventKind::RemoteStateFrom) and [`Servers`](EventKind::Servers). Add these with
-    /// [`with`](Self::with).
-    pub const ALL: Self = Self(u64::MAX)
-        .without(EventKind::Suspected)
-        .without(EventKind::RemoteStateFrom)
-        .without(EventKind::Servers);
+    /// The default: every kind, including those of later versions, except [`Suspected`](EventKind::Suspected)
+    /// and [`Servers`](EventKind::Servers). Add these with [`with`](Self::with).
+    pub const ALL: Self = Self(u64::MAX).without(EventKind::Suspected).without(EventKind::Servers);
 
     /// No kind.
     pub const NONE: Self = Self(0);
@@ -95,18 +89,7 @@ impl EventKinds {
         Self(self.0 | others.0)
     }
 
-    /// Converts `notice` to the form that a program with these kinds expects.
-    #[doc(hidden)]
-    pub fn adapt(self, notice: Notice) -> Notice {
-        match notice {
-            Notice::RemoteStateFrom(peer) if !self.contains(EventKind::RemoteStateFrom) => {
-                Notice::RemoteState { join: peer.join, state: peer.state }
-            }
-            other => other,
-        }
-    }
-
-    /// Whether a program with these kinds receives `notice`, in any form.
+    /// Whether a program with these kinds receives `notice`.
     #[doc(hidden)]
     pub fn want(self, notice: &Notice) -> bool {
         self.contains(match notice {
@@ -115,9 +98,7 @@ impl EventKinds {
             Notice::Updated(_) => EventKind::Updated,
             Notice::Conflict { .. } => EventKind::Conflict,
             Notice::Message(_) => EventKind::Message,
-            Notice::RemoteState { .. } | Notice::RemoteStateFrom(_) => {
-                return self.contains(EventKind::RemoteState) || self.contains(EventKind::RemoteStateFrom);
-            }
+            Notice::RemoteState(_) => EventKind::RemoteState,
             Notice::Restarted(_) => EventKind::Restarted,
             Notice::Suspected(_) => EventKind::Suspected,
             Notice::Entry(_) => EventKind::Entry,
