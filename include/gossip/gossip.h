@@ -1242,9 +1242,8 @@ GOSSIP_API gossip_status_t gossip_config_new(gossip_config_t **config);
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
 /// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
 ///
-/// Durations and sizes may have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. Instead of
-/// `5m` alone, write `5min` or `5m0s`. A plain duration is milliseconds; unless `key` ends in `_ms`,
-/// the node logs a warning when it starts.
+/// Durations and sizes have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. A plain size is
+/// bytes. A plain duration is milliseconds if `key` ends in `_ms`; otherwise only 0 needs no unit.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -1254,7 +1253,8 @@ gossip_status_t gossip_config_set(gossip_config_t *config,
                                   const char *value,
                                   gossip_error_t **err);
 
-/// Reads a setting as a string, in the format of `gossip_config_set`.
+/// Reads a setting as a string, in the format of `gossip_config_set`. A duration is in milliseconds:
+/// `3000` if `key` ends in `_ms`, and otherwise `3000ms`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, BUFFER_TOO_SMALL; CONFIG for an unknown key.
@@ -1316,7 +1316,8 @@ gossip_status_t gossip_pool_config_further_pool(const gossip_pool_config_t *firs
 /// Changes the setting named `key`:
 /// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
 /// docs/configuration.md and `gossip_pool_config_key_at` list the settings. On failure nothing
-/// changes. Values are written as for `gossip_config_set`. An empty `key_file` logs a warning too.
+/// changes. Values are written as for `gossip_config_set`. An empty `key_file` is an error, so that an
+/// unset variable can't turn encryption off. `(none)` means no file.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -1327,7 +1328,7 @@ gossip_status_t gossip_pool_config_set(gossip_pool_config_t *config,
                                        gossip_error_t **err);
 
 /// Reads a setting as a string, in the format of `gossip_pool_config_set`. Encryption keys can't
-/// be read.
+/// be read. Durations are as for `gossip_config_get`. Without a key file, `key_file` is `(none)`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, BUFFER_TOO_SMALL; CONFIG for an unknown key.
@@ -1369,8 +1370,7 @@ gossip_status_t gossip_pool_config_set_queue(gossip_pool_config_t *config,
 /// refuses reliable messages. The mask has no effect on OVERFLOW, SHUTDOWN, RESULT, LOG, REQUEST,
 /// questions and the events of subscriptions.
 ///
-/// To receive all types, pass `(UINT64_C(2) << GOSSIP_EVENT_SERVERS) - 1`. Don't pass `UINT64_MAX`
-/// for that purpose: the queue receives SERVERS only if that is the highest bit that is set.
+/// To receive all types, including those of later versions, pass `UINT64_MAX`.
 ///
 /// Memory: none. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG.
@@ -1516,8 +1516,8 @@ GOSSIP_API const gossip_t *gossip_pool_node(const gossip_pool_t *pool);
 /// `gossip_config_set` and `gossip_pool_config_set`, each once, and three more: `id` (1 by default),
 /// `preset` (`lan`, `wan` or `local`), and `log_level` for standard error (`warn` by default). Here
 /// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
-/// metadata and labels. A NULL value is an error, and an empty `key_file` logs a warning, so an unset
-/// variable can't turn encryption off unnoticed.
+/// metadata and labels. A NULL value and an empty `key_file` are errors, so an unset variable can't
+/// turn encryption off.
 ///
 /// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: SERVERS, and the
 /// default types except PING_COMPLETE.

@@ -293,7 +293,7 @@ fn describe(notice: &Notice) -> String {
         Notice::Message(message) => {
             format!("message {} from {}", String::from_utf8_lossy(&message.bytes).trim_end(), message.from)
         }
-        Notice::RemoteState { state, .. } => format!("state {state:?}"),
+        Notice::RemoteState(peer) => format!("state {:?}", peer.state),
         Notice::Entry(change) => checks::writes::describe(change),
         other => format!("{other:?}"),
     }

@@ -118,15 +118,6 @@ def test_lines_of_events_have_no_gap_where_the_agent_has_cut_them_off() -> None:
     assert told[3]["text"].startswith("3 events are missing")
 
 
-@pytest.mark.parametrize("absent", [["told"], ["told", "earlier"]])
-def test_a_second_connection_tells_no_old_events(absent: list[str]) -> None:
-    old, new = event("1", "old"), event("2", "new")
-    # An agent of an earlier version does not count its events.
-    stream = [snapshot(0, old), snapshot(0, old, new)]
-    stream = [{key: value for key, value in one.items() if key not in absent} for one in stream]
-    assert [one for one in _without_gaps(iter(stream)) if one["event"] != "snapshot"] == [new]
-
-
 def test_who_went_long_ago_is_forgotten() -> None:
     state = State(None)
     node = {"name": "a", "addresses": []}

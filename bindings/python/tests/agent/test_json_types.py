@@ -17,7 +17,6 @@ import pytest
 from cli import COMMAND, KEYS, AgentProcess, StartAgent, environment, get, key_file, run
 from connect.hosts import Host, new_address
 from connect.hosts import host as host
-from gossip_agent.cli.client import Agent
 from gossip_agent.state import View
 from gossip_agent.state.view import _Hooks
 from support import DEADLINE, eventually, pool_config
@@ -244,18 +243,6 @@ def test_a_member_that_died_before_the_agent_started_has_a_time(agent: StartAgen
     eventually(lambda: page(late, "/members.json")["time"] > row["since"])
     assert dead_rows(late) == [row] and row["since"] >= page(late, "/members.json")["started"]
     check_events(first.seen)
-
-
-def test_the_command_adds_the_time_that_an_older_agent_lacks(
-    agent: StartAgent, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    running = agent("a")
-    snapshot = page(running, "/members.json")
-    [pool] = snapshot["pools"]
-    pool["lost"] = [{**pool["members"][0], "name": "b", "state": "dead", "since": None}]
-    monkeypatch.setattr(Agent, "members", lambda _: snapshot)
-
-    assert [(row["name"], row["since"]) for row in dead_rows(running)] == [("b", snapshot["time"])]
 
 
 @pytest.mark.slow

@@ -39,7 +39,7 @@ def test_without_seeds_only_this_host_has_access() -> None:
     [
         ({"seeds": ["localhost"]}, ("127.0.0.1",)),
         ({"seeds": [("127.0.0.1", 7000), "ada/localhost:7001"]}, ("127.0.0.1",)),
-        ({"seeds": "::1", "key_file": ""}, ("::1",)),
+        ({"seeds": "::1", "key_file": None}, ("::1",)),
         ({"seeds": "localhost", "bind_addr": "192.0.2.1"}, ("192.0.2.1",)),
         ({"seeds": "localhost, 192.0.2.1"}, gossip.Config().bind_addr),
         # The seed may be an agent that connects several hosts.

@@ -4,7 +4,8 @@ import logging
 
 import gossip
 import pytest
-from gossip.contrib import _absent_seeds, _mailboxes
+from gossip import _absent_seeds
+from gossip.contrib import _mailboxes
 from rig.pausing import without_pauses
 from support import eventually, need
 

@@ -32,8 +32,7 @@ def members(arguments: argparse.Namespace) -> int:
     snapshot = agent_of(arguments).members()
     if asked:
         for pool in snapshot["pools"]:
-            # An agent of version 0.1.8 gives these members no time.
-            pool["gone"] += ({**lost, "since": lost["since"] or snapshot["time"]} for lost in pool.pop("lost", ()))
+            pool["gone"] += pool.pop("lost", ())
     # Scripts use the JSON and the exit status to find live members, so only the table adds the dead by default.
     rows = select(snapshot, arguments, asked or LIVE)
     if arguments.json:

@@ -7,7 +7,6 @@ import os
 import stat
 import sys
 from collections.abc import Iterable
-from contextlib import suppress
 from functools import partial
 from itertools import chain, islice
 from pathlib import Path
@@ -20,7 +19,7 @@ from ..output.table import print_table
 from ..output.terminal import complain
 from ..status import DONE, FAILED, REFUSED, USAGE, Failure
 from . import map_changes
-from .client import Agent, Unsupported, agent_of
+from .client import Agent, agent_of
 from .commands import lines_of
 from .saved_map import numbered
 
@@ -48,9 +47,7 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.dump:
         return _dump(agent, arguments)
     if arguments.json:
-        # An agent without `/map.jsonl` has only previews.
-        with suppress(Unsupported):
-            return _list_whole(agent, arguments)
+        return _list_whole(agent, arguments)
     return _list_previews(agent, arguments)
 
 

@@ -60,7 +60,7 @@ class _OwnAgent(Agent):
         own = re.compile(rf'\w+{{(pool="\d+",)?worker="{self._pool.local_node.address[1]}"')
         lines = [line for line in self._pool.all_metrics().split("\n") if not own.match(line)]
         if not any(line.startswith("gossip_") for line in lines):
-            text = f"no worker of {self._app!r} on this host has sent its metrics; version 0.1.7 and older send none"
+            text = f"no worker of {self._app!r} on this host has sent its metrics"
             raise Failure(text, UNREACHABLE)
         return "\n".join(lines)
 

@@ -53,8 +53,7 @@ def _publish_lines(arguments: argparse.Namespace, fields: dict[str, Any]) -> int
             while lines:
                 more = [base64.b64encode(line).decode() for line in lines[1:BATCH]]
                 answer = _publish_when_free(agent, lines[0], {**fields, "more": more})
-                # An agent of version 0.1.4 ignores `more`.
-                published = answer.get("count", 1)
+                published = answer["count"]
                 pool, count, size = answer["pool"], count + published, size + sum(map(len, lines[:published]))
                 del lines[:published]
     except Failure as failure:

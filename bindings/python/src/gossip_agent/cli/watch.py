@@ -69,9 +69,8 @@ def _without_gaps(events: Iterator[dict[str, Any]]) -> Iterator[dict[str, Any]]:
             published += 1
             latest = [*(one for one in latest if one["time"] == event["time"]), event]
             continue
-        # Not every agent sends `earlier` and `told`.
-        known = [*event.get("earlier", ()), *event["events"]]
-        count = event.get("told", 0)
+        known = [*event["earlier"], *event["events"]]
+        count = event["told"]
         if started is not None:
             # Several events can have the same time; skip those that were already printed.
             since = max((one["time"] for one in latest), default="")
