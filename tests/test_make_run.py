@@ -108,7 +108,7 @@ class Commands(unittest.TestCase):
             self.assertEqual([make.line() for make in copies], ["ready"] * 2)
             # A terminal signals the whole group, but `kill` only make.
             os.killpg(copies[0].pid, signal.SIGINT)
-            copies[1].signal(signal.SIGTERM)
+            copies[1].send_signal(signal.SIGTERM)
             self.assertEqual([make.line() for make in copies], ["stopped"] * 2)
             for make in copies:
                 make.wait()

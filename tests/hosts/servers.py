@@ -296,5 +296,5 @@ class PostgreSQL(Host):
         eventually(lambda: "role=database" in self.members(), "PostgreSQL announces its new metadata")
 
     def stop(self) -> None:
-        self.process.signal(signal.SIGINT)  # the fast shutdown
+        self.process.send_signal(signal.SIGINT)  # the fast shutdown
         self.process.finish()

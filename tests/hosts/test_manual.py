@@ -118,7 +118,7 @@ def test_a_signal_cancels_a_call(sandbox: Sandbox) -> None:
             return bool(int(re.findall(r"SigCgt:\t(\w+)", status.read())[0], 16) & 1 << signal.SIGINT - 1)
 
     eventually(handles_sigint, "it has its handler")
-    process.signal(signal.SIGINT)
+    process.send_signal(signal.SIGINT)
 
     process.finish()
 

@@ -83,7 +83,7 @@ def stop_when_ready(program: Path, environment: dict[str, str]) -> None:
     arguments, sign = RUN_UNTIL_SIGTERM[program.name]
     with Process(program, *arguments, env=environment, stderr="lines", deadline=60) as process:
         process.says(sign)
-        process.signal(signal.SIGTERM)
+        process.send_signal(signal.SIGTERM)
         assert process.wait() == 0, f"{program.name} has failed to leave\n{process.output()}"
 
 

@@ -1,6 +1,6 @@
 """What tests and benchmarks with real processes share. It uses only the standard library, so scripts need no venv.
 
-process      `Process`, a program that runs beside the test
+process      `Process`, a program that runs beside the test, and `Drained` for one that prints much
 pausing      `freeze`, and `assert_quiet` for the logs of a busy machine
 commands     `run`, for a program that ends by itself
 waiting      `eventually`

@@ -7,18 +7,20 @@ import re
 import select
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from queue import Empty, SimpleQueue
 from signal import SIGCONT, SIGKILL, SIGTERM
-from typing import IO, Literal, Self
+from typing import IO, Any, Literal, Self
 
 from .pausing import assert_quiet, freeze
 from .waiting import DEADLINE
 
 # Where a stream goes: to the methods that read lines, to `Process.log`, or to a file or descriptor.
-Sink = Literal["lines", "log"] | IO[str] | int
+Sink = Literal["lines", "log"] | IO[Any] | int
 
 _supervised: list[list[Process]] = []
 
@@ -37,10 +39,14 @@ class Process:
         stderr: Sink = "log",
         pass_fds: Collection[int] = (),
         own_session: bool = False,
+        own_group: bool = False,
         deadline: float = DEADLINE,
     ) -> None:
-        """With `own_session`, `kill` also ends its children. A line, or its end, may take `deadline` seconds."""
-        self.name, self.deadline, self._has_group = name or Path(command[0]).name, deadline, own_session
+        """With `own_session` or `own_group`, `kill` also ends its children.
+
+        A line, or the end of the process, may take `deadline` seconds.
+        """
+        self.name, self.deadline, self._has_group = name or Path(command[0]).name, deadline, own_session or own_group
         self._log, self._final_log = tempfile.TemporaryFile("a+b"), ""
         self._logs_errors = stderr == "log"
         self._output, self._position, self._is_at_end = bytearray(), 0, False
@@ -57,6 +63,7 @@ class Process:
                 stderr=errors,
                 pass_fds=pass_fds,
                 start_new_session=own_session,
+                process_group=0 if own_group else None,
             )
         except OSError:
             os.close(self._pipe)
@@ -78,8 +85,11 @@ class Process:
         self.close()
 
     def send(self, line: str) -> None:
+        self.write(f"{line}\n".encode(errors="surrogateescape"))
+
+    def write(self, data: bytes) -> None:
         assert self.popen.stdin
-        self.popen.stdin.write(f"{line}\n".encode(errors="surrogateescape"))
+        self.popen.stdin.write(data)
         self.popen.stdin.flush()
 
     def close_input(self) -> None:
@@ -133,12 +143,13 @@ class Process:
         """The exit status, or the negative number of a signal. It is `None` while the process runs."""
         return self.popen.poll()
 
-    def wait(self) -> int:
+    def wait(self, seconds: float | None = None) -> int:
         """Reads the output to its end, and returns the status."""
-        for _ in self._reads(self.deadline):
+        seconds = self.deadline if seconds is None else seconds
+        for _ in self._reads(seconds):
             pass
         assert self._is_at_end, f"{self} doesn't end\n{self.log()}"
-        return self.popen.wait(self.deadline)
+        return self.popen.wait(seconds)
 
     def finish(self, status: int = 0) -> str:
         """Closes the input, expects this status, and returns the rest of the output."""
@@ -148,20 +159,18 @@ class Process:
         assert ended == status, f"{self} has ended with {ended} instead of {status}\n{rest}{self.log()}"
         return rest
 
-    def signal(self, number: int) -> None:
+    def send_signal(self, number: int) -> None:
         self.popen.send_signal(number)
 
-    def stop(self, number: int = SIGTERM) -> int:
-        """Sends a signal, and returns the status with which the process ends."""
-        self.signal(number)
-        return self.wait()
+    def terminate(self) -> None:
+        self.send_signal(SIGTERM)
 
     def freeze(self) -> None:
         if self.status() is None:
             freeze(self.pid, may_end=True)
 
     def resume(self) -> None:
-        self.signal(SIGCONT)
+        self.send_signal(SIGCONT)
 
     def kill(self) -> None:
         """Returns when the process has ended."""
@@ -187,16 +196,19 @@ class Process:
         """Yields at once, and after each read, until the output ends or the time is over."""
         end, is_late = time.monotonic() + seconds, False
         yield
-        poll = select.poll()
-        poll.register(self._pipe, select.POLLIN)
         while not self._is_at_end and not is_late:
             # The clock is read first, so that a test which was paused itself reads once more.
             left = end - time.monotonic()
             is_late = left <= 0
-            if poll.poll(max(0, left) * 1000):
-                self._output += (more := os.read(self._pipe, 1 << 16))
+            if (more := self._read(max(0, left))) is not None:
+                self._output += more
                 self._is_at_end = not more
                 yield
+
+    def _read(self, seconds: float) -> bytes | None:
+        poll = select.poll()
+        poll.register(self._pipe, select.POLLIN)
+        return os.read(self._pipe, 1 << 16) if poll.poll(seconds * 1000) else None
 
     def _take_line(self) -> str | None:
         if (end := self._output.find(b"\n", self._position)) < 0:
@@ -205,13 +217,38 @@ class Process:
         return line.decode(errors="replace")
 
 
+class Drained(Process):
+    """A thread takes its output, so that it never waits for a test that reads late or not at all."""
+
+    def __init__(self, *command: str | Path, **options: Any) -> None:
+        super().__init__(*command, **options)
+        self._parts: SimpleQueue[bytes] = SimpleQueue()
+        threading.Thread(target=self._drain, args=[os.dup(self._pipe)], daemon=True).start()
+
+    def _drain(self, pipe: int) -> None:
+        while part := os.read(pipe, 1 << 16):
+            self._parts.put(part)
+        os.close(pipe)
+        self._parts.put(b"")
+
+    def _read(self, seconds: float) -> bytes | None:
+        with suppress(Empty):
+            return self._parts.get(timeout=seconds)
+        return None
+
+
 def kill_together(processes: Collection[Process]) -> None:
     """All of them are frozen first, so that none reacts to the end of another."""
     freeze(*(process.pid for process in processes if process.status() is None), may_end=True)
     for process in processes:
-        process.signal(SIGKILL)
+        process.send_signal(SIGKILL)
     for process in processes:
         process.kill()
+
+
+def supervised_logs() -> str:
+    """The last line of output and the log of each process of the outermost `supervised` block."""
+    return "".join(f"== {it}: {it.last_line():.1000}\n{it.log()}" for processes in _supervised[:1] for it in processes)
 
 
 @contextmanager
@@ -224,6 +261,6 @@ def supervised() -> Iterator[list[Process]]:
     finally:
         _supervised.pop()
         for process in processes:
-            process.signal(SIGKILL)
+            process.send_signal(SIGKILL)
         for process in processes:
             process.close()

@@ -11,7 +11,7 @@ from unittest.mock import patch
 from .compiling import compile_c, link_flags, soname
 from .namespaces import SCRATCH, own_network
 from .paths import LIBRARY
-from .process import Process, supervised
+from .process import Process, supervised, supervised_logs
 
 _programs: dict[tuple[str, tuple[str, ...]], bytes] = {}
 _current: list["Sandbox"] = []
@@ -64,8 +64,5 @@ def sandboxed() -> Iterator[Sandbox]:
 
 def current_logs() -> str:
     """The last line of output and the log of each process in the sandbox, and its files `*.log`."""
-    parts = []
-    for sandbox in _current:
-        parts += [f"== {it}: {it.last_line():.1000}\n{it.log()}" for it in sandbox.processes]
-        parts += [f"== {file.name}\n{file.read_text(errors='replace')}" for file in SCRATCH.glob("*.log")]
-    return "".join(parts)
+    files = SCRATCH.glob("*.log") if _current else ()
+    return supervised_logs() + "".join(f"== {file.name}\n{file.read_text(errors='replace')}" for file in files)

@@ -65,7 +65,7 @@ def test_probes_succeed_until_it_stops(sandbox: Sandbox, example: str) -> None:
     process = start_with_prices(sandbox, example, AN_HOUR)
     assert probed() == dict.fromkeys(PROBES, 200)
 
-    process.signal(signal.SIGTERM)
+    process.send_signal(signal.SIGTERM)
 
     eventually(lambda: status_of("/readyz") == 503, "the probe fails")
     assert probed() == dict.fromkeys(PROBES, 503)
@@ -84,7 +84,7 @@ def test_probes_fail_while_a_host_is_missing(sandbox: Sandbox, example: str) -> 
     assert ask("/readyz").body
     assert ask("/price/tea").status == 503
     assert re.search(rb"(?m)^gossip_pool_ready\{.*\} 0$", ask("/metrics").body)
-    process.signal(signal.SIGTERM)
+    process.send_signal(signal.SIGTERM)
     process.finish()
 
 
@@ -172,7 +172,7 @@ def test_it_survives_checks_that_end_with_a_reset(sandbox: Sandbox, example: str
             client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
     assert ask("/readyz").status == 200
-    process.signal(signal.SIGTERM)
+    process.send_signal(signal.SIGTERM)
     process.finish()
 
 
@@ -234,7 +234,7 @@ def test_a_probe_and_a_scrape_do_not_wait_behind_stalled_calls(sandbox: Sandbox)
         assert ask("/price/tea").status == 200
         assert ask("/metrics").status == 200
 
-    daemon.signal(signal.SIGTERM)
+    daemon.send_signal(signal.SIGTERM)
     daemon.finish()
 
 

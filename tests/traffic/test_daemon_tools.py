@@ -36,7 +36,7 @@ def test_haproxy_follows_the_readiness(sandbox: Sandbox, example: str) -> None:
     with background(8000, "haproxy", "-f", "/run/haproxy.cfg"):
         eventually(Path("/run/haproxy.sock").exists, "HAProxy has its socket")
         eventually(lambda: haproxy_reports() == "UP 200", "HAProxy uses it")
-        process.signal(signal.SIGTERM)
+        process.send_signal(signal.SIGTERM)
         eventually(lambda: haproxy_reports() == "DOWN 503", "HAProxy has stopped using it")
 
 

@@ -101,7 +101,7 @@ def test_nodes_and_commands_of_the_last_release(lab: Lab, released_package: str)
     lab.expect(members=len(lab.workers) + 1)
     eventually(control.exists, "the agent has its control socket")
     assert other.spawn(*command, "call", "--agent", str(control), "price", "tea").finish().strip() == "3.50"
-    agent.signal(signal.SIGTERM)
+    agent.send_signal(signal.SIGTERM)
     agent.finish()
     lab.expect_one_pool(deaths=0)
 

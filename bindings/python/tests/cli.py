@@ -13,7 +13,6 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from queue import Queue
 from typing import Any
 
 import gossip
@@ -21,6 +20,7 @@ import pytest
 from gossip_agent.cli.main import main
 from gossip_agent.dashboard import Access, App, Limits, Server
 from gossip_agent.state import View
+from rig.process import Drained, Process
 from support import DEADLINE, FAST, PACKAGE
 
 COMMAND = [sys.executable, "-m", "gossip"]
@@ -41,6 +41,11 @@ def run(folder: Path, *arguments: str, input: str | None = None, **more: str) ->
         [*COMMAND, *arguments], input=input, capture_output=True, text=True, timeout=DEADLINE,
         env=environment(folder, **more), check=False,
     )  # fmt: skip
+
+
+def start_command(folder: Path, *arguments: str, **options: Any) -> Process:
+    """Starts a command, with the options of `Process`."""
+    return Process(*COMMAND, *arguments, **{"env": environment(folder), **options})
 
 
 def run_here(
@@ -66,34 +71,21 @@ class AgentProcess:
     """An agent that runs, and the events it prints."""
 
     def __init__(self, folder: Path, *arguments: str, **more: str) -> None:
-        self.process = subprocess.Popen(
-            [*COMMAND, "agent", "--json", *arguments],
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment(folder, **more),
-        )  # fmt: skip
+        self.process = Drained(*COMMAND, "agent", "--json", *arguments, env=environment(folder, **more))
         self.folder = folder
         self.seen: list[dict[str, Any]] = []
-        self._lines: Queue[str] = Queue()
-        threading.Thread(target=self._read, daemon=True).start()
         self.ready = self.event("ready")
         self.address: str = self.ready["address"]
         host, port = self.address.rsplit(":", 1)
         self.endpoint = host, int(port)
 
-    def _read(self) -> None:
-        assert self.process.stdout
-        for line in self.process.stdout:
-            self._lines.put(line)
-        self._lines.put("")
-
     def event(self, kind: str, /, **facts: Any) -> dict[str, Any]:
         """The next event of a kind with these facts; those before are passed over."""
-        while line := self._lines.get(timeout=DEADLINE):
-            event: dict[str, Any] = json.loads(line)
+        while True:
+            event: dict[str, Any] = json.loads(self.process.line())
             self.seen.append(event)
             if event["event"] == kind and all(event.get(key) == value for key, value in facts.items()):
                 return event
-        assert self.process.stderr
-        raise AssertionError(f"the agent ended without {kind}: {self.seen} {self.process.stderr.read()}")
 
     def warning(self, part: str) -> str:
         """The next warning that contains `part`. On a busy machine, the library logs others in between."""
@@ -116,11 +108,7 @@ class AgentProcess:
 
     def close(self) -> None:
         """Whatever it does: it is gone."""
-        self.process.kill()
-        self.process.wait()
-        for pipe in (self.process.stdout, self.process.stderr):
-            assert pipe
-            pipe.close()
+        self.process.close()
 
 
 StartAgent = Callable[..., AgentProcess]

@@ -1,8 +1,8 @@
-"""Fixtures: nodes that are closed when their test ends."""
+"""Fixtures: nodes and processes that end when their test ends."""
 
 import signal
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack
 from importlib.util import find_spec
 from pathlib import Path
@@ -19,6 +19,7 @@ import tiers
 from cli import agent
 from leaks import frozen_heap, no_leaks
 from loops import run, silent
+from rig.process import supervised, supervised_logs
 from support import DEADLINE, config, eventually, pool_config
 
 __all__ = ["agent", "frozen_heap", "no_leaks", "run", "silent"]
@@ -34,6 +35,21 @@ signal.signal(signal.SIGHUP, lambda *_: None)
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
     pluginmanager.register(tiers)
+
+
+@pytest.fixture(autouse=True)
+def no_processes_left(no_leaks: None) -> Iterator[None]:
+    """Kills each `Process` that the test has started."""
+    with supervised():
+        yield
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.failed and (logs := supervised_logs()):
+        report.sections.append(("Logs of the processes", logs))
+    return report
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
-from rig.process import Process
+from rig.process import Drained, Process
 
 
 def test_kill_ends_the_children_of_a_process_that_has_ended() -> None:
@@ -59,3 +59,9 @@ def test_a_late_reader_still_finds_a_line_that_is_waiting() -> None:
     with Process("printf", r"one\ntwo\n", deadline=0) as process:
         process.popen.wait()
         assert process.says("two") == "two"
+
+
+def test_a_drained_process_ends_before_its_output_is_read() -> None:
+    with Drained("seq", "100000") as process:
+        assert process.popen.wait(process.deadline) == 0
+        assert process.line() == "1" and process.finish().endswith("\n100000\n")

@@ -10,7 +10,8 @@ import sys
 import gossip
 import pytest
 from gossip import aio
-from support import DEADLINE, PYTHONPATH
+from rig.process import Process
+from support import PYTHONPATH
 
 LOOSE_ENDS = """
 import asyncio, gossip
@@ -73,11 +74,10 @@ except KeyboardInterrupt:
 def test_ctrl_c_ends_a_wait_and_closes_the_node(silent: socket.socket) -> None:
     environment = {**os.environ, "PYTHONPATH": PYTHONPATH}
     program = INTERRUPTED.replace("{port}", str(silent.getsockname()[1]))
-    with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE, text=True, env=environment) as run:
-        assert run.stdout and run.stdout.readline() == "joining\n"
-        run.send_signal(signal.SIGINT)
-        assert run.stdout.read() == "interrupted\nclosed\n"
-        assert run.wait(DEADLINE) == 0
+    run = Process(sys.executable, "-c", program, env=environment)
+    assert run.line() == "joining"
+    run.send_signal(signal.SIGINT)
+    assert run.finish() == "interrupted\nclosed\n"
 
 
 def test_importing_gossip_does_not_import_asyncio() -> None:

@@ -3,16 +3,16 @@
 import os
 import secrets
 import signal
-import subprocess
 import sys
 import textwrap
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 from gossip._connection import close_all
-from support import DEADLINE, PACKAGE, eventually
+from rig.process import Process
+from support import PACKAGE, eventually
 
 
 def new_address() -> str:
@@ -27,41 +27,31 @@ def never_ready() -> dict[str, str]:
 
 
 class Program:
-    """A Python process and its children, with their output in a file."""
+    """A Python process and its children, whose two output streams go to one log."""
 
     def __init__(self, *arguments: str) -> None:
-        self.log = Path(f"{secrets.token_hex(4)}.log").absolute()
         environment = {**os.environ, "PYTHONPATH": f"{PACKAGE / 'src'}:.", "PYTHONUNBUFFERED": "1"}
-        with self.log.open("w") as log:
-            self.process = subprocess.Popen(
-                [sys.executable, *arguments],
-                stdin=subprocess.PIPE, stdout=log, stderr=log, env=environment, start_new_session=True,
-            )  # fmt: skip
+        self.process = Process(sys.executable, *arguments, stdout="log", env=environment, own_session=True)
 
     @property
     def output(self) -> str:
-        return self.log.read_text()
+        return self.process.log()
 
     def says(self, text: str, times: int = 1) -> None:
-        eventually(lambda: self.output.count(text) >= times or self.process.poll() is not None, text)
+        eventually(lambda: self.output.count(text) >= times or self.process.status() is not None, text)
         assert self.output.count(text) >= times
 
     def close_input(self) -> None:
-        assert self.process.stdin
-        self.process.stdin.close()
+        self.process.close_input()
 
     def end(self, number: int | None = None) -> int:
         if number is not None:
             # A terminal sends Ctrl-C to all processes.
             (os.killpg if number == signal.SIGINT else os.kill)(self.process.pid, number)
-        return self.process.wait(DEADLINE)
+        return self.process.wait()
 
     def kill(self) -> None:
-        with suppress(ProcessLookupError):
-            os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
-        self.close_input()
-        print(self.output)
+        self.process.kill()
 
 
 class Host:

@@ -8,12 +8,12 @@ import socket
 import subprocess
 import sys
 import zlib
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 import pytest
+from children import Evaluator
 from support import DEADLINE, PACKAGE, eventually
 
 from .hosts import new_address
@@ -43,17 +43,7 @@ for line in sys.stdin:
 """
 
 
-class Worker:
-    def __init__(self, process: "subprocess.Popen[str]", log: Path) -> None:
-        self.process, self.log = process, log.read_text
-        self("None")
-
-    def __call__(self, expression: str) -> Any:
-        assert self.process.stdout
-        print(expression, file=self.process.stdin, flush=True)
-        assert (line := self.process.stdout.readline()), self.log()
-        return json.loads(line)
-
+class Worker(Evaluator):
     def holds_port(self) -> bool:
         return bool(self("node._core.holds_seed_port()"))
 
@@ -76,22 +66,17 @@ def tickets(host: str, name: str) -> int:
 
 
 @pytest.fixture
-def start(tmp_path: Path) -> Iterator[Start]:
+def start() -> Start:
     environment = {name: value for name, value in os.environ.items() if not name.startswith("GOSSIP_")}
     environment["PYTHONPATH"] = str(PACKAGE / "src")
 
     def start(role: str, *hosts: str, under: tuple[str, ...] = (), **settings: object) -> Worker:
         command = [*under, sys.executable, "-c", WORKER, role, json.dumps(settings), *hosts]
-        with (log := tmp_path / os.urandom(4).hex()).open("w") as errors:
-            process = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True, env=environment
-            )
-        stack.enter_context(process)
-        stack.callback(process.kill)
-        return Worker(process, log)
+        worker = Worker(*command, env=environment)
+        worker("None")
+        return worker
 
-    with ExitStack() as stack:
-        yield start
+    return start
 
 
 def test_a_server_that_keeps_losing_the_race_keeps_asking(start: Start) -> None:

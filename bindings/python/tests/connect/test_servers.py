@@ -57,7 +57,7 @@ class Forgiven(Program):
     """A running program, without the warnings about pauses in its output."""
 
     def __init__(self, program: Program) -> None:
-        self.log, self.process = program.log, program.process
+        self.process = program.process
 
     @property
     def output(self) -> str:

@@ -168,7 +168,7 @@ def test_a_rolling_update_loses_and_repeats_nothing(copies: Copies, c_member: st
             # A client may send a message again after it has reconnected, and only the copies skip that.
             printed: dict[str, None] = {}
             while len(printed) < len(expected):
-                printed[json.loads(member.lines.get(timeout=DEADLINE))["id"]] = None
+                printed[json.loads(member.line())["id"]] = None
             assert by_sender(list(printed)) == expected and member.end() == 0
             for client in (ann, ben, elsewhere):
                 client.task.cancel()

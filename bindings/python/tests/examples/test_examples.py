@@ -2,18 +2,17 @@
 
 import json
 import os
+import re
 import signal
-import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
-from queue import Queue
-from threading import Thread
 from typing import Any
 
 import gossip
 import pytest
 from conftest import MakeNode
+from rig.process import Drained
 from support import DEADLINE, PYTHONPATH, ROOT, Recorder, eventually, reserved_port
 
 EXAMPLES = ROOT / "examples" / "python"
@@ -24,51 +23,24 @@ class Process:
     """An example that runs, its input and its lines of output."""
 
     def __init__(self, *arguments: str, program: str = sys.executable) -> None:
-        self.process = subprocess.Popen(
-            [program, *arguments],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=ENVIRONMENT,
-        )  # fmt: skip
-        self.lines: Queue[str] = Queue()
-        Thread(target=self._read, daemon=True).start()
-
-    def _read(self) -> None:
-        assert self.process.stdout
-        for line in self.process.stdout:
-            self.lines.put(line.rstrip("\n"))
-
-    def tell(self, command: str) -> None:
-        assert self.process.stdin
-        self.process.stdin.write(command + "\n")
-        self.process.stdin.flush()
+        self.process = Drained(program, *arguments, env=ENVIRONMENT)
+        self.tell, self.line, self.kill = self.process.send, self.process.line, self.process.kill
 
     def event(self, **wanted: object) -> dict[str, Any]:
         """The next event with these facts; what comes before is passed over."""
         while True:
-            event: dict[str, Any] = json.loads(self.lines.get(timeout=DEADLINE))
+            event: dict[str, Any] = json.loads(self.line())
             assert event["event"] != "error", event
             if all(event.get(key) == value for key, value in wanted.items()):
                 return event
 
     def says(self, beginning: str) -> str:
         """The next line that begins so; what comes before is passed over."""
-        while not (line := self.lines.get(timeout=DEADLINE)).startswith(beginning):
-            pass
-        return line
+        return self.process.says(f"{re.escape(beginning)}.*")
 
     def end(self) -> int:
-        assert self.process.stdin
-        self.process.stdin.close()
-        return self.process.wait(DEADLINE)
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        for pipe in (self.process.stdin, self.process.stdout):
-            assert pipe
-            try:
-                pipe.close()
-            except BrokenPipeError:
-                pass
+        self.process.close_input()
+        return self.process.wait()
 
 
 @pytest.fixture
@@ -120,7 +92,7 @@ def test_hello_greets_and_is_heard(start: Any, make_node: MakeNode) -> None:
 
     bob = start(str(EXAMPLES / "hello.py"), "bob", "{}:{}".format(*alice.address))
 
-    assert {bob.lines.get(timeout=DEADLINE) for _ in range(2)} == {"alice is here", "bob is here"}
+    assert {bob.line() for _ in range(2)} == {"alice is here", "bob is here"}
     bob.tell("long" * 10_000)
     bob.says("not sent: ")
     alice.pool(1).broadcast(b"not UTF-8: \xff")
@@ -189,4 +161,4 @@ def test_why_says_why_a_member_failed(start: Any, make_node: MakeNode) -> None:
     why.says("bob (127.0.0.1:")
     why.says("conclusion: ")
     why.says("not_listening: ")
-    assert why.lines.get(timeout=DEADLINE) == "=> its host is there: start bob again"
+    assert why.line() == "=> its host is there: start bob again"

@@ -176,7 +176,7 @@ def test_the_example_uses_every_feature(command: list[str], start: Start, pool: 
 
     def answer(line: str) -> str:
         member.tell(line)
-        return member.lines.get(timeout=DEADLINE)
+        return member.line()
 
     member.says("ready")
     assert answer("get long") == f'value "{"v" * 5000}"'
@@ -197,7 +197,7 @@ def test_the_example_uses_every_feature(command: list[str], start: Start, pool: 
     for number in range(1000):
         pool.publish("room:1", b"%d" % number)
     for number in range(1000):
-        assert member.lines.get(timeout=DEADLINE) == f'publication "room:1" "{number}"'
+        assert member.line() == f'publication "room:1" "{number}"'
 
     controls = "\x1b[2J\x7f\x9b\u202e\u2028\r\nend"
 
@@ -207,7 +207,7 @@ def test_the_example_uses_every_feature(command: list[str], start: Start, pool: 
     pool.serve("controls", lambda _: controls.encode())
     pool.serve("refuse", refuse)
     pool.publish(f"room:{controls}", controls.encode())
-    for line in (member.lines.get(timeout=DEADLINE), answer("call controls"), answer("call refuse")):
+    for line in (member.line(), answer("call controls"), answer("call refuse")):
         assert line.isprintable() and "end" in line
 
     (name,) = (server.name for server in pool.servers("shout"))

@@ -2,14 +2,13 @@
 
 import base64
 import re
-import subprocess
-from contextlib import ExitStack
 from pathlib import Path
 
 import gossip
 import pytest
 from cli import StartAgent, get
 from conftest import MakeNode
+from rig.process import Process
 from support import DEADLINE, ROOT, eventually
 
 from examples.test_examples import ENVIRONMENT
@@ -36,13 +35,10 @@ def test_the_service(programs: Programs, language: str, make_node: MakeNode, tmp
     (key_file := tmp_path / "key").write_bytes(base64.b64encode(KEY))
     variables = {"KEY_FILE": str(key_file), "NODE_ADDR": "127.0.0.1", "NODE_PORT": "0", "READY_TIMEOUT": "1"}
     command = [*programs[language], *arguments_of("service.yaml")]
-    with ExitStack() as stack:
-        process = subprocess.Popen(command, env={**ENVIRONMENT, **variables}, stderr=subprocess.PIPE, text=True)
-        stack.enter_context(process)
-        stack.callback(process.kill)
+    with Process(*command, env={**ENVIRONMENT, **variables}, stdout="log", stderr="lines") as process:
         address = address_of(process)
         assert request(address, READINESS)[0] == 503
-        assert process.stderr and "min_members" in next(line for line in process.stderr if "not ready" in line)
+        assert "min_members" in process.says(".*not ready.*")
         assert request(address, READINESS)[0] == 503
 
         for name in "ab":

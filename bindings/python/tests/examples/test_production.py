@@ -13,7 +13,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
 from http.client import HTTPConnection, HTTPException
 from itertools import count
 from pathlib import Path
@@ -22,6 +22,7 @@ import gossip
 import pytest
 from process.crash_lab import PORT, Lab
 from process.test_crashes import MakeLab, make_lab
+from rig.process import Process
 from support import DEADLINE, eventually, need
 
 from examples.test_examples import ENVIRONMENT, EXAMPLES
@@ -74,7 +75,7 @@ class Deployment:
 
     def __init__(self, lab: Lab, programs: Programs, key_file: Path) -> None:
         self.lab, self.programs, self.key_file = lab, programs, key_file
-        self.pods: dict[str, subprocess.Popen[str]] = {}
+        self.pods: dict[str, Process] = {}
         self.ready: list[str] = []
         self.read_only: set[str] = set()
         self.written: list[str] = []
@@ -237,14 +238,14 @@ def test_no_request_and_no_entry_is_lost(make_lab: MakeLab, programs: Programs, 
         thread.submit(at_the_router).result()
 
 
-Start = Callable[..., subprocess.Popen[str]]
+Start = Callable[..., Process]
 
 
 @pytest.fixture(params=["python", "c"])
-def start(request: pytest.FixtureRequest, programs: Programs, tmp_path: Path) -> Iterator[Start]:
+def start(request: pytest.FixtureRequest, programs: Programs, tmp_path: Path) -> Start:
     """Starts a copy on loopback."""
 
-    def start(keys: bytes, **variables: str) -> subprocess.Popen[str]:
+    def start(keys: bytes, **variables: str) -> Process:
         (key_file := tmp_path / "key").write_bytes(keys)
         environment = {
             **ENVIRONMENT,
@@ -253,18 +254,13 @@ def start(request: pytest.FixtureRequest, programs: Programs, tmp_path: Path) ->
             "NODE_PORT": "0",
             **variables,
         }
-        process = subprocess.Popen(programs[request.param], env=environment, stderr=subprocess.PIPE, text=True)
-        stack.enter_context(process)
-        stack.callback(process.kill)
-        return process
+        return Process(*programs[request.param], env=environment, stdout="log", stderr="lines")
 
-    with ExitStack() as stack:
-        yield start
+    return start
 
 
-def address_of(process: subprocess.Popen[str]) -> str:
-    assert process.stderr
-    return next(line for line in process.stderr if " listens on " in line).split()[-1]
+def address_of(process: Process) -> str:
+    return process.says(".* listens on .*").split()[-1]
 
 
 def test_a_first_copy_serves_after_its_deadline(start: Start, node: gossip.Gossip) -> None:
@@ -287,7 +283,7 @@ def test_a_first_copy_serves_after_its_deadline(start: Start, node: gossip.Gossi
     process.send_signal(signal.SIGINT)
     assert process.wait(DEADLINE) == 0
     eventually(lambda: pool.stats().members_left == 1)
-    assert process.stderr and "serving without the whole map (alone)" in process.stderr.read()
+    assert "serving without the whole map (alone)" in process.finish()
 
 
 def test_a_copy_with_a_wrong_key_stays_unready_and_alive(start: Start, node: gossip.Gossip) -> None:
@@ -295,8 +291,7 @@ def test_a_copy_with_a_wrong_key_stays_unready_and_alive(start: Start, node: gos
     process = start(base64.b64encode(KEY), READY_TIMEOUT="1", SEEDS="{}:{}".format(*node.address))
     address = address_of(process)
 
-    assert process.stderr
-    assert "no installed key" in next(line for line in process.stderr if "not ready" in line or "serving" in line)
+    assert "no installed key" in process.says(".*(not ready|serving).*")
     assert [request(address, path)[0] for path in (READINESS, LIVENESS, "/entries/a")] == [503, 200, 503]
     node.shutdown()
     eventually(lambda: request(address, READINESS)[0] == 200)
@@ -314,4 +309,4 @@ def test_a_copy_that_is_not_ready_stops_at_once(start: Start, node: gossip.Gossi
 def test_a_copy_never_starts_without_a_key(start: Start, keys: bytes) -> None:
     process = start(keys)
 
-    assert "key_file" in process.communicate(timeout=DEADLINE)[1] and process.returncode == 2
+    assert "key_file" in process.finish(2)

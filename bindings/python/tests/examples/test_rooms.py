@@ -3,17 +3,16 @@
 import json
 import os
 import signal
-import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from http.client import HTTPConnection, HTTPResponse
-from pathlib import Path
 
 import gossip
 import pytest
 from connect.hosts import never_ready
 from rig.pausing import await_stop
+from rig.process import Process
 from support import DEADLINE, eventually, need, reserved_port
 
 from examples.test_examples import ENVIRONMENT, EXAMPLES
@@ -27,22 +26,18 @@ ROOM = "/rooms/tea%20time"
 class Site:
     """It has no time limit for its shutdown, so it stops only if the example ends its streams."""
 
-    def __init__(self, stack: ExitStack, folder: Path, workers: int, **variables: str) -> None:
+    def __init__(self, stack: ExitStack, workers: int, **variables: str) -> None:
         for package in ("fastapi", "uvicorn"):
             need(package)
-        self.stack, self.workers, self.log = stack, workers, folder / "log"
+        self.stack, self.workers = stack, workers
         self.port = stack.enter_context(reserved_port())
         options = [f"--port={self.port}", f"--workers={workers}", f"--timeout-worker-healthcheck={DEADLINE:.0f}"]
-        with self.log.open("w") as log:
-            self.process = subprocess.Popen(
-                [sys.executable, "-m", "uvicorn", "rooms:app", f"--app-dir={EXAMPLES}", *options],
-                env={**ENVIRONMENT, **variables},
-                stdout=log, stderr=log, start_new_session=True,
-            )  # fmt: skip
-        stack.callback(self.kill)
+        command = [sys.executable, "-m", "uvicorn", "rooms:app", f"--app-dir={EXAMPLES}", *options]
+        self.process = Process(*command, env={**ENVIRONMENT, **variables}, stdout="log", own_session=True)
+        stack.callback(self.process.kill)
 
     def all_log(self, text: str) -> None:
-        eventually(lambda: self.log.read_text().count(text) == self.workers, text)
+        eventually(lambda: self.process.log().count(text) == self.workers, text)
 
     def request(self, path: str, body: bytes | None = None) -> HTTPResponse:
         connection = HTTPConnection("127.0.0.1", self.port, timeout=DEADLINE)
@@ -55,12 +50,7 @@ class Site:
         (os.killpg if number == signal.SIGINT else os.kill)(self.process.pid, number)
         self.process.wait(DEADLINE)
         self.all_log("Application shutdown complete")
-        assert "Traceback" not in self.log.read_text()
-
-    def kill(self) -> None:
-        with suppress(ProcessLookupError):
-            os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
+        assert "Traceback" not in self.process.log()
 
 
 def next_event(stream: HTTPResponse) -> bytes:
@@ -82,9 +72,9 @@ def frozen(worker: str) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_workers_share_rooms_and_leave_despite_open_streams(tmp_path: Path, number: int) -> None:
+def test_workers_share_rooms_and_leave_despite_open_streams(number: int) -> None:
     with gossip.testing.isolated(), gossip.connect("rooms", suspicion_mult=100) as pool, ExitStack() as stack:
-        site = Site(stack, tmp_path, 2, GOSSIP_TEST_ISOLATED=os.environ["GOSSIP_TEST_ISOLATED"])
+        site = Site(stack, 2, GOSSIP_TEST_ISOLATED=os.environ["GOSSIP_TEST_ISOLATED"])
         site.all_log("Application startup complete")
         pool.wait_for(3, timeout=DEADLINE)
         assert site.request("/readyz").status == 204
@@ -108,9 +98,9 @@ def test_workers_share_rooms_and_leave_despite_open_streams(tmp_path: Path, numb
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_worker_without_members_refuses_messages_and_stops(tmp_path: Path, number: int) -> None:
+def test_a_worker_without_members_refuses_messages_and_stops(number: int) -> None:
     with ExitStack() as stack:
-        site = Site(stack, tmp_path, 1, **never_ready())
+        site = Site(stack, 1, **never_ready())
         site.all_log("Uvicorn running")
         stream = site.request(ROOM)
         assert site.request(ROOM, b"hello").status == site.request("/readyz").status == 503

@@ -31,10 +31,7 @@ def start() -> Iterator[Any]:
 
 def line(process: Process, beginning: str) -> str:
     """The rest of the next line that begins so."""
-    while True:
-        text = process.lines.get(timeout=DEADLINE)
-        if text.startswith(beginning):
-            return text.removeprefix(beginning)
+    return process.says(beginning).removeprefix(beginning)
 
 
 def test_gunicorn_answers_or_refuses_clients_that_keep_coming(start: Any, node: gossip.Gossip) -> None:

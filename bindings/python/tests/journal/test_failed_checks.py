@@ -12,6 +12,7 @@ from pathlib import Path
 
 import gossip
 import pytest
+from rig.process import Process
 from support import DEADLINE, eventually
 
 from .host import ENVIRONMENT, Host, host
@@ -43,14 +44,12 @@ def start_fails(host: Host, under: tuple[str, ...], reason: str, **settings: obj
 
 @contextmanager
 def meanwhile(process: int, under: tuple[str, ...]) -> Iterator[None]:
-    with subprocess.Popen([*under, "-p", str(process)], stderr=subprocess.PIPE, text=True) as tracer:
-        try:
-            assert tracer.stderr
-            if "attached" not in tracer.stderr.readline():
-                pytest.skip("needs the right to trace a running process")
-            yield
-        finally:
-            tracer.terminate()
+    tracer = Process(*under, "-p", str(process), stderr="lines")
+    if "attached" not in tracer.line():
+        pytest.skip("needs the right to trace a running process")
+    yield
+    tracer.terminate()
+    tracer.wait()
 
 
 def save(host: Host, key: str) -> bytes:
@@ -89,7 +88,7 @@ def test_a_note_that_cannot_be_read_admits_no_other_application(host: Host, erro
 
 def test_the_journal_of_a_crashed_worker_is_read_when_file_descriptors_are_free_again(host: Host) -> None:
     worker, writer = host.resting_saver(), host.start(map_save_interval=3600)
-    (other := Host(host.folder / "volume", host._stack)).resting_saver().die_after("pool.map.put('last', b'1')")
+    (other := Host(host.folder / "volume")).resting_saver().die_after("pool.map.put('last', b'1')")
     # There are two if the saver has sealed the first one during that write.
     journal = next(journal for journal in other.journals() if b"last" in journal.read_bytes())
 

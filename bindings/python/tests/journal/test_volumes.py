@@ -8,6 +8,7 @@ from pathlib import Path
 
 import gossip
 import pytest
+from children import preloading
 from machine import code_path
 from rig.pausing import assert_quiet
 from support import DEADLINE, config, eventually
@@ -23,10 +24,7 @@ KEYS = "old, new = bytes(16), bytes([1] * 16)\n"
 @pytest.fixture
 def odd_volume(host: Host, code_path: Path) -> Command:
     """The start of a command that runs under `odd_volume.c`."""
-    if sys.platform != "linux" or not shutil.which("cc"):
-        pytest.skip("needs Linux and a C compiler")
-    subprocess.run(["cc", "-shared", "-fPIC", HERE / "odd_volume.c", "-o", code_path / "odd.so", "-ldl"], check=True)
-    return "env", f"LD_LIBRARY_PATH={code_path}", "LD_PRELOAD=odd.so", f"TROUBLE={host.folder}/trouble"
+    return preloading(HERE / "odd_volume.c", code_path, f"TROUBLE={host.folder}/trouble")
 
 
 def strace(host: Host, calls: str, injection: str | None = None) -> Command:

@@ -6,12 +6,13 @@ No interface is in the machine's own namespace. Every process ends when the pipe
 import json
 import os
 import queue
-import subprocess
 import sys
 import threading
 from pathlib import Path
 from typing import Any
 
+from rig.commands import run
+from rig.process import Process
 from support import DEADLINE, PYTHONPATH, eventually
 
 PORT = 7946
@@ -46,13 +47,13 @@ class Namespace:
 
     def __init__(self, lab: "Lab") -> None:
         self.holder = lab.spawn(["unshare", "--net", "sh", "-c", "echo ready; exec cat"])
-        assert self.holder.stdout and self.holder.stdout.readline() == "ready\n"
+        assert self.holder.line() == "ready"
 
     def inside(self, *command: str) -> list[str]:
         return ["nsenter", f"--net=/proc/{self.holder.pid}/ns/net", *command]
 
     def run(self, *command: str, input: str = "") -> None:
-        subprocess.run(self.inside(*command), input=input, text=True, check=True)
+        run(*self.inside(*command), stdin=input)
 
     def ip(self, *lines: str) -> None:
         self.run("ip", "-batch", "-", input="\n".join(lines) + "\n")
@@ -64,28 +65,25 @@ class Namespace:
 class Member:
     """A process of `crash_member.py`."""
 
-    def __init__(self, name: str, process: subprocess.Popen[str]) -> None:
+    def __init__(self, name: str, process: Process) -> None:
         self.name, self.process = name, process
         self.events: list[dict[str, Any]] = []
         self._replies: queue.Queue[dict[str, Any]] = queue.Queue()
-        threading.Thread(target=self._read, daemon=True).start()
+        self.reader = threading.Thread(target=self._read, daemon=True)
+        self.reader.start()
 
     def _read(self) -> None:
-        assert self.process.stdout
-        with self.process.stdout:
-            for event in map(json.loads, self.process.stdout):
-                if event["event"] in ("ready", "done"):
-                    self._replies.put(event)
-                else:
-                    self.events.append(event)
+        for event in map(json.loads, self.process.lines()):
+            if event["event"] in ("ready", "done"):
+                self._replies.put(event)
+            else:
+                self.events.append(event)
 
     def reply(self) -> dict[str, Any]:
         return self._replies.get(timeout=DEADLINE)
 
     def tell(self, command: str) -> None:
-        assert self.process.stdin
-        self.process.stdin.write(command + "\n")
-        self.process.stdin.flush()
+        self.process.send(command)
 
     def do(self, command: str) -> dict[str, Any]:
         self.tell(command)
@@ -103,7 +101,8 @@ class Lab:
 
     def __init__(self, folder: Path, hosts: int) -> None:
         self._folder = folder
-        self._processes: list[subprocess.Popen[str]] = []
+        self._processes: list[Process] = []
+        self._members: list[Member] = []
         self._end_of_test = os.pipe()
         self.router = Namespace(self)
         self.router.sysctl("ipv4/ip_forward", 1)
@@ -122,12 +121,9 @@ class Lab:
                 f"route add default via 10.78.{number}.1",
             )
 
-    def spawn(self, command: list[str]) -> subprocess.Popen[str]:
-        pipe, kept = subprocess.PIPE, self._end_of_test[:1]
+    def spawn(self, command: list[str]) -> Process:
         environment = {**os.environ, "PYTHONPATH": PYTHONPATH}
-        process = subprocess.Popen(
-            command, stdin=pipe, stdout=pipe, text=True, cwd=self._folder, pass_fds=kept, env=environment
-        )
+        process = Process(*command, cwd=self._folder, pass_fds=self._end_of_test[:1], env=environment)
         self._processes.append(process)
         return process
 
@@ -146,6 +142,7 @@ class Lab:
         member = Member(
             options["name"], self.spawn(self.hosts[host].inside(sys.executable, program, json.dumps(options)))
         )
+        self._members.append(member)
         if not options.get("exit_after_join"):
             member.reply()
         return member
@@ -181,10 +178,10 @@ class Lab:
         """
         self.router.run("nft", "-f", "-", input=rules)
 
-    def proxy(self, host: int) -> subprocess.Popen[str]:
+    def proxy(self, host: int) -> Process:
         """Makes all connections to the member on this host go through a TCP proxy."""
         process = self.spawn(self.hosts[host].inside(sys.executable, "-c", PROXY))
-        assert process.stdout and process.stdout.readline() == "ready\n"
+        assert process.line() == "ready"
         self.rules(prerouting=f"ip daddr 10.78.{host}.2 tcp dport {PORT} dnat to 10.78.{host}.2:8000")
         return process
 
@@ -203,8 +200,5 @@ class Lab:
             os.close(end)
         for process in self._processes:
             process.kill()
-            process.wait()
-            assert process.stdin and process.stdout
-            process.stdin.close()
-            if "crash_member.py" not in str(process.args):
-                process.stdout.close()
+        for member in self._members:
+            member.reader.join(DEADLINE)

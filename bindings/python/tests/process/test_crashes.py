@@ -138,7 +138,6 @@ def test_a_process_that_is_replaced_before_the_check_was_restarted(make_lab: Mak
     witness.process.send_signal(signal.SIGSTOP)
     os.waitpid(witness.process.pid, os.WUNTRACED)
     victim.process.kill()
-    victim.process.wait()
     lab.start(1, PROBES, seeds=[])
 
     witness.process.send_signal(signal.SIGCONT)
@@ -258,7 +257,6 @@ def test_a_proxy_that_dies_kills_no_member(make_lab: MakeLab) -> None:
     await_datagrams(members[0], 6)
 
     proxy.kill()
-    proxy.wait()
     await_datagrams(members[0], 6)
 
     assert [member.events for member in members] == [[], [], []]

@@ -3,7 +3,6 @@
 import os
 import queue
 import signal
-import subprocess
 import sys
 import textwrap
 import threading
@@ -15,6 +14,7 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip._signal_mask import with_signals_blocked
+from rig.process import Process
 from support import DEADLINE, PYTHONPATH, Recorder, eventually, need, pool_config
 
 ENVIRONMENT = {**os.environ, "PYTHONPATH": PYTHONPATH}
@@ -42,17 +42,15 @@ def seed(make_node: MakeNode) -> gossip.Pool:
 
 
 @contextmanager
-def running(seed: gossip.Pool, tmp_path: Path, script: str, *command: str) -> Iterator[subprocess.Popen[str]]:
+def running(seed: gossip.Pool, tmp_path: Path, script: str, *command: str) -> Iterator[Process]:
     """Runs a script that joins the seed, and ends it with the block."""
     program = tmp_path / "program.py"
     program.write_text(textwrap.dedent(BOOT) + textwrap.dedent(script))
     arguments = [*(command or [sys.executable, "-X", "faulthandler", str(program)]), seed.local_node.endpoint]
-    with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True, env=ENVIRONMENT, cwd=tmp_path) as process:
-        try:
-            yield process
-            process.wait(DEADLINE)
-        finally:
-            process.kill()
+    with Process(*arguments, env=ENVIRONMENT, cwd=tmp_path) as process:
+        yield process
+        # Its children may keep the output open.
+        process.popen.wait(DEADLINE)
 
 
 def expect_goodbyes(news: gossip.Subscription[gossip.Event], count: int) -> None:
@@ -104,7 +102,7 @@ def test_a_worker_keeps_its_node_while_its_threads_run(seed: gossip.Pool, tmp_pa
     with running(seed, tmp_path, script) as program:
         assert messages.get(timeout=DEADLINE).data == b"from a thread"
         expect_goodbyes(news, 1)
-    assert program.returncode == 0
+    assert program.status() == 0
 
 
 # Python's own waits miss a signal that comes just before they begin: the programs look again after a moment.
@@ -166,11 +164,10 @@ def test_a_program_that_is_told_to_end_says_goodbye(
     news = seed.events(gossip.MemberLeft)
 
     with running(seed, tmp_path, "gossip.exit_on_signals()\n" + textwrap.dedent(WAYS_TO_WAIT[way])) as program:
-        assert program.stdout is not None
-        assert program.stdout.readline() == "ready\n"
+        assert program.line() == "ready"
         program.send_signal(number)
         expect_goodbyes(news, 1)
-    assert program.returncode == 0
+    assert program.status() == 0
 
 
 @pytest.mark.slow
@@ -218,7 +215,7 @@ def test_a_signal_breaks_off_no_goodbye_that_is_under_way(seed: gossip.Pool, tmp
     """
     with running(seed, tmp_path, script) as program:
         expect_goodbyes(news, 1)
-    assert program.returncode == 0
+    assert program.status() == 0
 
 
 @pytest.mark.slow
@@ -234,7 +231,7 @@ def test_workers_that_end_without_a_signal_say_goodbye(seed: gossip.Pool, tmp_pa
     """
     with running(seed, tmp_path, script) as program:
         expect_goodbyes(news, 2)
-    assert program.returncode == 0
+    assert program.status() == 0
 
 
 def test_ignored_signals_stay_ignored() -> None:
@@ -292,19 +289,16 @@ def test_the_threads_of_a_node_take_no_signals(make_node: MakeNode) -> None:
 
 
 def test_a_program_that_a_hook_starts_ends_at_sigterm(make_node: MakeNode) -> None:
-    started: queue.Queue[subprocess.Popen[bytes]] = queue.Queue()
+    started: queue.Queue[Process] = queue.Queue()
 
     class Starter(gossip.Delegate):
         def notify_join(self, member: gossip.Member) -> None:
-            started.put(subprocess.Popen(["sleep", "600"]))
+            started.put(Process("sleep", "600"))
 
     make_node("a").register_pool(pool_config(), Starter())
-    with started.get(timeout=DEADLINE) as program:
-        try:
-            program.terminate()
-            assert program.wait(DEADLINE) == -signal.SIGTERM
-        finally:
-            program.kill()
+    program = started.get(timeout=DEADLINE)
+    program.terminate()
+    assert program.wait() == -signal.SIGTERM
 
 
 def test_a_signal_that_comes_while_threads_begin_is_served_after_it() -> None:

@@ -6,15 +6,14 @@ import shutil
 import subprocess
 import sys
 import zlib
-from collections.abc import Iterator
-from contextlib import ExitStack
 from itertools import permutations
 from pathlib import Path
 from typing import Any
 
 import pytest
+from children import Evaluator, preloading
 from machine import code_path
-from support import DEADLINE, PACKAGE, eventually
+from support import PACKAGE, eventually
 
 __all__ = ["code_path"]
 
@@ -23,53 +22,31 @@ ENVIRONMENT = {**os.environ, "PYTHONPATH": str(PACKAGE / "src")}
 MONTH = 30 * 86400
 
 
-class Member:
+class Member(Evaluator):
     """A running `map_member.py`."""
 
-    def __init__(self, process: "subprocess.Popen[str]", log: Path) -> None:
-        self.process, self.log = process, log
-        self.address = "{}:{}".format(*self._answer())
-
-    def _answer(self) -> Any:
-        assert self.process.stdout
-        line = self.process.stdout.readline()
-        assert line, self.log.read_text()
-        return json.loads(line)
-
-    def __call__(self, expression: str) -> Any:
-        print(expression, file=self.process.stdin, flush=True)
-        return self._answer()
+    def __init__(self, *command: str | Path) -> None:
+        super().__init__(*command, env=ENVIRONMENT)
+        self.address = "{}:{}".format(*self.answer())
 
     def entries(self) -> Any:
         return self("{key: value.decode() for key, value in pool.map.items()}")
 
-    def counter(self, name: str) -> Any:
-        return self(f"pool.stats().counters[{name!r}]")
-
     def stop(self) -> None:
         """Lets it leave and shut down."""
-        self.process.communicate(timeout=DEADLINE)
-        assert self.process.returncode == 0, self.log.read_text()
+        self.process.finish()
 
 
 class Members:
     """Starts members whose files are in one folder."""
 
-    def __init__(self, folder: Path, stack: ExitStack) -> None:
-        self.volume, self._stack = folder.resolve() / "volume", stack
+    def __init__(self, folder: Path) -> None:
+        self.volume = folder.resolve() / "volume"
         self.volume.mkdir()
 
     def start(self, name: str, *seeds: Member, under: tuple[str, ...] = (), **settings: Any) -> Member:
         settings = {"map_size": 8 << 20, "tcp_timeout": 10, "seeds": [seed.address for seed in seeds], **settings}
-        program = (sys.executable, str(HERE / "map_member.py"))
-        command = [*under, *program, name, str(self.volume / name), json.dumps(settings)]
-        with (log := self.volume.with_name(f"{name}.err")).open("w") as errors:
-            process = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True, env=ENVIRONMENT
-            )
-        self._stack.enter_context(process)
-        self._stack.callback(process.kill)
-        return Member(process, log)
+        return Member(*under, sys.executable, HERE / "map_member.py", name, self.volume / name, json.dumps(settings))
 
     def cluster(self) -> dict[str, Member]:
         """Three members with three flags."""
@@ -81,19 +58,14 @@ class Members:
 
 
 @pytest.fixture
-def members(tmp_path: Path) -> Iterator[Members]:
-    with ExitStack() as stack:
-        yield Members(tmp_path, stack)
+def members(tmp_path: Path) -> Members:
+    return Members(tmp_path)
 
 
 @pytest.fixture
 def spy(members: Members, code_path: Path) -> tuple[str, ...]:
     """The start of a command that runs under `disk_spy.c`."""
-    if sys.platform != "linux" or not shutil.which("cc"):
-        pytest.skip("needs Linux and a C compiler")
-    subprocess.run(["cc", "-shared", "-fPIC", HERE / "disk_spy.c", "-o", code_path / "spy.so", "-ldl"], check=True)
-    # LD_PRELOAD can't hold a path with a space.
-    return "env", f"LD_LIBRARY_PATH={code_path}", "LD_PRELOAD=spy.so", f"SPIED={members.volume}"
+    return preloading(HERE / "disk_spy.c", code_path, f"SPIED={members.volume}")
 
 
 def all_have(running: dict[str, Member], entries: dict[str, str]) -> None:
@@ -145,7 +117,6 @@ def test_three_copies_start_in_all_orders_after_a_month_and_one_is_outdated(memb
         all_have(running, newest)
         for member in running.values():
             member.process.kill()
-            member.process.wait()
 
 
 @pytest.mark.slow
@@ -170,15 +141,15 @@ def test_a_hanging_disk_delays_only_the_save(members: Members, spy: tuple[str, .
     other = members.start("b", member)
     members.volume.with_suffix(".hang").touch()
     member("pool.map.put('first', b'1'), pool.serve('echo', lambda request: request.data)")
-    eventually(lambda: "a save of the map does not finish" in member.log.read_text())
+    eventually(lambda: "a save of the map does not finish" in member.log())
 
     member("pool.map.put('second', b'1')")
     all_have({"b": other}, {"first": "1", "second": "1"})
     assert other("pool.call('echo', b'hi', timeout=60).data.decode()") == "hi"
     assert member.counter("map_unsaved_seconds") >= 10 and member.counter("map_saves") == 0
-    assert "Timeout" in member("pool.leave(0.2)") and "map" not in other.log.read_text()
+    assert "Timeout" in member("pool.leave(0.2)") and "map" not in other.log()
     assert member("node.shutdown(5)") is None
-    eventually(lambda: "ended without saving its map" in member.log.read_text())
+    eventually(lambda: "ended without saving its map" in member.log())
     with pytest.raises(AssertionError, match="is in use"):
         members.start("a")
 
@@ -214,9 +185,9 @@ def test_a_file_system_in_trouble_loses_no_saved_entry(members: Members, trouble
 
     assert member(f"__import__('os').system({cause!r})") == 0
     member("pool.map.update({'large': bytes(1 << 20)})")
-    eventually(lambda: "the map cannot be saved" in member.log.read_text())
+    eventually(lambda: "the map cannot be saved" in member.log())
 
-    assert ("No space left" if trouble == "full" else "Read-only") in member.log.read_text()
+    assert ("No space left" if trouble == "full" else "Read-only") in member.log()
     assert member.counter("map_saves_failed") > 0 and (seen / "a").read_bytes() == before
     assert sorted(path.name for path in seen.iterdir()) == ["a", "a.lock"]
     assert member(f"__import__('os').system({cure!r})") == 0
@@ -234,6 +205,5 @@ def test_a_forked_child_does_not_keep_the_lock(members: Members) -> None:
         members.start("a")
 
     member.process.kill()
-    member.process.wait()
 
     assert members.start("a").entries() == {}

@@ -2,13 +2,13 @@
 
 import os
 import shutil
-import signal
 import subprocess
 from pathlib import Path
 
 import gossip
 import pytest
 from cli import COMMAND, environment
+from rig.process import Process
 from support import DEADLINE, eventually, pool_config
 
 from process.test_map_disks import Members, code_path, members, spy
@@ -45,7 +45,7 @@ def test_a_later_mount_or_chroot_does_not_redirect_a_save(
     member("pool.map.put('flag', b'on')")
 
     assert member("pool.leave(60)") is None
-    eventually(lambda: "no longer leads to the folder" in member.log.read_text())
+    eventually(lambda: "no longer leads to the folder" in member.log())
     assert [file.read_text() for file in late.iterdir()] == ["the volume's file"]
     assert b"flag" in (members.volume / "a").read_bytes()
 
@@ -66,7 +66,7 @@ def test_a_node_without_privileges_overwrites_only_its_own_unreadable_file(membe
     member("pool.map.put('second', b'')")
 
     if is_replaced:
-        eventually(lambda: "Permission denied" in member.log.read_text())
+        eventually(lambda: "Permission denied" in member.log())
         assert file.read_bytes() == b"a backup"
     else:
         eventually(lambda: b"second" in file.read_bytes())
@@ -99,11 +99,7 @@ def test_an_agent_on_a_hanging_volume_says_so_and_ends_on_sigterm(
 ) -> None:
     members.volume.with_suffix(".hang").touch()
     command = [*spy, *AGENT, "--pool", f"1,map_size=1MiB,map_file={members.volume}/map"]
-    log = tmp_path / "errors"
-    with log.open("w") as errors, subprocess.Popen(command, stderr=errors, env=environment(tmp_path)) as agent:
-        try:
-            eventually(lambda: f"still waiting for the map file '{members.volume}/map'" in log.read_text())
-            agent.send_signal(signal.SIGTERM)
-            assert agent.wait(DEADLINE) == 0
-        finally:
-            agent.kill()
+    agent = Process(*command, env=environment(tmp_path))
+    eventually(lambda: f"still waiting for the map file '{members.volume}/map'" in agent.log())
+    agent.terminate()
+    assert agent.wait() == 0

@@ -1,15 +1,14 @@
 """A link reads its peer's last frames, although writing to that peer has failed."""
 
 import os
-import shutil
-import subprocess
 import sys
 from pathlib import Path
 
 import gossip
-import pytest
+from children import preloading
 from conftest import MakeNode
 from machine import code_path
+from rig.process import Process
 from support import DEADLINE, PACKAGE
 
 __all__ = ["code_path"]
@@ -30,23 +29,11 @@ with gossip.Gossip(gossip.Config(name='server', bind_addr='127.0.0.1', bind_port
 def test_a_leave_gets_the_confirmation_of_a_caller_that_has_closed_its_link(
     make_node: MakeNode, code_path: Path
 ) -> None:
-    if sys.platform != "linux" or not shutil.which("cc"):
-        pytest.skip("needs Linux and a C compiler")
-    source = Path(__file__).with_name("closed_peer.c")
-    subprocess.run(["cc", "-shared", "-fPIC", source, "-o", code_path / "peer.so", "-ldl"], check=True)
-    variables = {"LD_LIBRARY_PATH": str(code_path), "LD_PRELOAD": "peer.so", "PEER_HAS_CLOSED": "0"}
-    variables = {**os.environ, **variables, "PYTHONPATH": str(PACKAGE / "src")}
+    under = preloading(Path(__file__).with_name("closed_peer.c"), code_path, "PEER_HAS_CLOSED=0")
     pool = make_node("caller").register_pool(gossip.PoolConfig.lan(1))
+    server = Process(*under, sys.executable, "-c", SERVER, env={**os.environ, "PYTHONPATH": str(PACKAGE / "src")})
 
-    with subprocess.Popen(
-        [sys.executable, "-c", SERVER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=variables
-    ) as server:
-        try:
-            assert server.stdout
-            pool.join([("127.0.0.1", int(server.stdout.readline()))], timeout=DEADLINE)
-            assert pool.call("price", b"", timeout=3600).data == b"3"
-            server.communicate(b"\n", timeout=DEADLINE)
-        finally:
-            server.kill()
-
-    assert server.returncode == 0
+    pool.join([("127.0.0.1", int(server.line()))], timeout=DEADLINE)
+    assert pool.call("price", b"", timeout=3600).data == b"3"
+    server.send("")
+    server.finish()

@@ -30,7 +30,7 @@ class Load:
 
     def __init__(self, pool: aio.Pool) -> None:
         self.pool = pool
-        self.timeout = DEADLINE
+        self.timeout: float = DEADLINE
         self.is_ending = False
         self.results: dict[tuple[str, str, int], str] = {}
         self.counts: Counter[tuple[str, str, str]] = Counter()

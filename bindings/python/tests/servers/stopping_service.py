@@ -5,7 +5,6 @@ is delayed while `hold` exists. With uvicorn, each request and the end of the li
 """
 
 import asyncio
-import os
 import signal
 import sys
 import time
@@ -91,8 +90,6 @@ def without_asyncio() -> None:
         gunicorn.run(app, listener, workers=2, worker_class=SERVER.split()[1], graceful_timeout=LIMIT, **options)
 
 
-# So that a test can signal all processes of the service, as systemd does.
-os.setpgid(0, 0)
 if SERVER.startswith("uvicorn"):
     asyncio.run(with_uvicorn())
 else:

@@ -4,7 +4,6 @@ import asyncio
 import os
 import socket
 import ssl
-import subprocess
 import sys
 import threading
 from collections.abc import AsyncIterator, Callable
@@ -20,6 +19,7 @@ from gossip.contrib._wind_down import Probes
 from loops import Main, until
 from loops import run as run_loop
 from process.test_signals_and_forks import ENVIRONMENT, run
+from rig.process import Process
 from support import DEADLINE, config, eventually, need, pool_config
 
 from servers.test_servers import asgi, certificate, get, thread, wsgi
@@ -196,14 +196,11 @@ def test_gunicorn_ends_with_its_listener(make_node: MakeNode) -> None:
     need("gunicorn")
     pool = make_node("b").register_pool(pool_config())
     service = str(Path(__file__).parent / "gunicorn_service.py")
-    with subprocess.Popen([sys.executable, service, pool.local_node.endpoint, "--brief"], env=ENVIRONMENT) as server:
-        try:
-            eventually(lambda: "web" in pool)
-            get(pool.member("web").address)
-            make_node("end").register_pool(pool_config()).join([pool.local_node], timeout=DEADLINE)
-            assert server.wait(DEADLINE) == 0
-        finally:
-            server.kill()
+    server = Process(sys.executable, service, pool.local_node.endpoint, "--brief", env=ENVIRONMENT, own_group=True)
+    eventually(lambda: "web" in pool)
+    get(pool.member("web").address)
+    make_node("end").register_pool(pool_config()).join([pool.local_node], timeout=DEADLINE)
+    assert server.wait(DEADLINE) == 0
 
 
 def test_sigterm_ends_an_application_that_hangs_at_its_start() -> None:
@@ -264,13 +261,10 @@ def test_uvicorn_servers_wait_for_each_other_at_sigterm(node: gossip.Gossip, ser
     need("uvicorn")
     pool = node.register_pool(gossip.PoolConfig.lan(1))
     program = TWO_SERVERS.format(seed=pool.local_node.endpoint, serving=serving)
-    with subprocess.Popen([sys.executable, "-c", program], env=ENVIRONMENT) as service:
-        try:
-            pool.wait_for(2, timeout=DEADLINE)
-            assert get(pool.member("web").address) == b"done"
-            assert service.wait(DEADLINE) == 0
-        finally:
-            service.kill()
+    service = Process(sys.executable, "-c", program, env=ENVIRONMENT)
+    pool.wait_for(2, timeout=DEADLINE)
+    assert get(pool.member("web").address) == b"done"
+    assert service.wait(DEADLINE) == 0
     eventually(lambda: pool.stats().members_left == 1)
 
 

@@ -7,8 +7,8 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, suppress
+from collections.abc import Callable
+from contextlib import closing, suppress
 from http.client import HTTPConnection
 from itertools import count
 from pathlib import Path
@@ -18,7 +18,8 @@ import gossip
 import pytest
 from examples.test_examples import ENVIRONMENT
 from gossip import aio
-from support import DEADLINE, PYTHONPATH, bound, config, eventually, need
+from rig.process import Process
+from support import DEADLINE, bound, config, eventually, need
 
 from servers.test_servers import asgi, get, wsgi
 
@@ -26,7 +27,7 @@ from servers.test_servers import asgi, get, wsgi
 class Service:
     """A process of `stopping_service.py`."""
 
-    def __init__(self, pool: gossip.Pool, folder: Path, process: subprocess.Popen[bytes]) -> None:
+    def __init__(self, pool: gossip.Pool, folder: Path, process: Process) -> None:
         self.pool, self.folder, self.process = pool, folder, process
         pool.wait_for(2, timeout=DEADLINE)
         self.member = pool.member("web")
@@ -54,27 +55,18 @@ Start = Callable[..., Service]
 
 
 @pytest.fixture
-def start(node: gossip.Gossip, tmp_path: Path) -> Iterator[Start]:
+def start(node: gossip.Gossip, tmp_path: Path) -> Start:
     pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=1 << 20))
     program = str(Path(__file__).with_name("stopping_service.py"))
-
-    def end(process: subprocess.Popen[bytes]) -> None:
-        with suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        process.kill()
-        process.wait()
 
     def start(server: str, limit: int = 60) -> Service:
         if server != "exit_on_signals":
             need(server.split()[0])
         command = [sys.executable, program, server, pool.local_node.endpoint, str(limit)]
-        # The service imports `support` too.
-        process = subprocess.Popen(command, env={**ENVIRONMENT, "PYTHONPATH": PYTHONPATH}, cwd=tmp_path)
-        stack.callback(end, process)
-        return Service(pool, tmp_path, process)
+        # With its own group, a test can signal all processes of the service, as systemd does.
+        return Service(pool, tmp_path, Process(*command, env=ENVIRONMENT, cwd=tmp_path, stdout="log", own_group=True))
 
-    with ExitStack() as stack:
-        yield start
+    return start
 
 
 @pytest.mark.parametrize("server", ["uvicorn", "uvicorn with a trigger", "gunicorn sync", "gunicorn gthread"])

@@ -4,7 +4,6 @@ import asyncio
 import re
 import socket
 import ssl
-import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
@@ -17,6 +16,7 @@ from gossip import aio
 from gossip.contrib.relay import Relay
 from loops import connections_closed
 from process.test_signals_and_forks import ENVIRONMENT
+from rig.process import Process
 from support import DEADLINE, ROOT, need
 
 from servers import test_servers
@@ -158,14 +158,10 @@ with gossip.Gossip(gossip.Config(name="a", bind_addr="127.0.0.1", bind_port=0)) 
 def test_gunicorn_serves_only_tls_also_with_reuse_port(certificate: Path, worker_class: str) -> None:
     need("gunicorn")
     command = [sys.executable, "-c", GUNICORN, str(certificate), worker_class, BODY.decode()]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=ENVIRONMENT) as server:
-        try:
-            assert server.stdout
-            check_only_tls(("127.0.0.1", int(server.stdout.readline())), certificate)
-        finally:
-            server.terminate()
-
-    assert server.returncode == 0
+    server = Process(*command, env=ENVIRONMENT, own_group=True)
+    check_only_tls(("127.0.0.1", int(server.line())), certificate)
+    server.terminate()
+    assert server.wait() == 0
 
 
 async def with_asyncio(listener: Any) -> None:

@@ -1,12 +1,10 @@
 """Worker processes that share a listener."""
 
-import io
 import multiprocessing
 import os
 import select
 import signal
 import socket
-import subprocess
 import sys
 import warnings
 from collections.abc import Callable, Iterator
@@ -19,6 +17,7 @@ from typing import Any
 import gossip
 import pytest
 from conftest import MakeNode
+from rig.process import Process
 from support import DEADLINE, PYTHONPATH, eventually, need, pool_config
 
 from servers import workers
@@ -132,11 +131,8 @@ def test_a_descriptor_can_be_passed_on(node: gossip.Gossip) -> None:
             "    connection.sendall(b'from a child')\n"
             "    connection.close()\n"
         )
-        child = subprocess.Popen(
-            [sys.executable, "-c", code, str(shared.fileno())],
-            pass_fds=[shared.fileno()],
-            env={**os.environ, "PYTHONPATH": PYTHONPATH},
-        )
+        variables = {**os.environ, "PYTHONPATH": PYTHONPATH}
+        child = Process(sys.executable, "-c", code, str(shared.fileno()), pass_fds=[shared.fileno()], env=variables)
         with gossip.dial(node.address, 0x0101, timeout=DEADLINE) as connection:
             connection.settimeout(DEADLINE)
             assert connection.makefile("rb").read() == b"from a child"
@@ -148,23 +144,15 @@ def test_gunicorn_workers_serve_and_the_arbiter_gossips(make_node: MakeNode) -> 
     need("gunicorn")
     other = make_node("b")
     pool = other.register_pool(pool_config())
-    server = subprocess.Popen(
-        [sys.executable, str(Path(__file__).parent / "gunicorn_service.py"), "{}:{}".format(*other.address)],
-        stdout=subprocess.PIPE, text=True, env={**os.environ, "PYTHONPATH": PYTHONPATH},
-    )  # fmt: skip
-    try:
-        eventually(lambda: len(pool) == 2)
-        get_many(pool.member("web").address)
-        assert pool.ping(pool.member("web"), timeout=DEADLINE) > 0
-        server.send_signal(signal.SIGTERM)
-        assert server.wait(DEADLINE) == 0
-        # The end of the block left: no member suspects a failure.
-        eventually(lambda: pool.stats().members_left == 1)
-    finally:
-        server.kill()
-        server.wait()
-        assert isinstance(server.stdout, io.TextIOWrapper)
-        server.stdout.close()
+    command = [sys.executable, str(Path(__file__).parent / "gunicorn_service.py"), "{}:{}".format(*other.address)]
+    server = Process(*command, env={**os.environ, "PYTHONPATH": PYTHONPATH}, own_group=True)
+    eventually(lambda: len(pool) == 2)
+    get_many(pool.member("web").address)
+    assert pool.ping(pool.member("web"), timeout=DEADLINE) > 0
+    server.send_signal(signal.SIGTERM)
+    assert server.wait(DEADLINE) == 0
+    # The end of the block left: no member suspects a failure.
+    eventually(lambda: pool.stats().members_left == 1)
 
 
 @pytest.mark.parametrize("acknowledge", [False, True], ids=["linux", "macos"])
