@@ -79,7 +79,7 @@ class Worker(Process):
 def kill(workers: Iterable[Worker]) -> None:
     workers = list(workers)
     for worker in workers:
-        worker.signal(signal.SIGKILL)
+        worker.send_signal(signal.SIGKILL)
     for worker in workers:
         worker.remove()
 

@@ -16,7 +16,7 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import COMMAND, FAST_POOL, KEYS, StartAgent, environment, get, key_file, run, run_here
+from cli import FAST_POOL, KEYS, StartAgent, environment, get, key_file, run, run_here, start_command
 from conftest import MakeNode
 from gossip_agent.config.keys import fingerprint
 from support import DEADLINE, PACKAGE, Recorder, eventually, pool_config, reserved_port
@@ -298,28 +298,19 @@ def test_no_agent_answers(tmp_path: Path) -> None:
 def test_watch_prints_events_and_ends_with_the_agent(agent: StartAgent, make_node: MakeNode) -> None:
     a = agent("a")
     watching = [
-        subprocess.Popen(
-            [*COMMAND, "watch", "--agent", a.ready["control"], *more],
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            text=True,
-            env=environment(a.folder),
-        )
+        start_command(a.folder, "watch", "--agent", a.ready["control"], *more)
         for more in ([], ["--json"], ["--json", "--all"])
     ]
     text, some, everything = watching
-    assert everything.stdout
-    # Without a buffer, because `communicate` would miss what is left in it.
-    with open(everything.stdout.fileno(), "rb", buffering=0, closefd=False) as pipe:
-        assert json.loads(pipe.readline())["event"] == "snapshot"
+    assert json.loads(everything.line())["event"] == "snapshot"
     # All three follow once this one has its snapshot and the others were told of the first event after it.
     eventually(lambda: json.loads(get(a.endpoint, "/members.json")[2])["followers"] == 3, "three follow")
     make_node("b").register_pool(pool_config()).join([a.endpoint], timeout=DEADLINE)
     a.event("join", name="b")
     a.stop()
     for process in watching:
-        out, err = process.communicate(timeout=DEADLINE)
-        assert process.returncode == 3 and "no agent answers" in err
+        out = process.finish(3)
+        assert "no agent answers" in process.log()
         lines = out.splitlines()
         if process is text:
             assert any(re.match(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \+ join +pool 1 +b +127", line) for line in lines), out
@@ -332,10 +323,8 @@ def test_watch_prints_events_and_ends_with_the_agent(agent: StartAgent, make_nod
 def on_a_terminal(folder: Path, *arguments: str, until: str, **more: str) -> str:
     """What a command writes to a terminal until it has written something."""
     leader, follower = pty.openpty()
-    process = subprocess.Popen(
-        [*COMMAND, *arguments], stdin=follower, stdout=follower, stderr=follower,
-        env=environment(folder, TERM="xterm-256color", LINES="40", **more),
-    )  # fmt: skip
+    variables = environment(folder, TERM="xterm-256color", LINES="40", **more)
+    process = start_command(folder, *arguments, stdin=follower, stdout=follower, stderr=follower, env=variables)
     os.close(follower)
     out = b""
     try:
@@ -359,10 +348,8 @@ def on_a_terminal(folder: Path, *arguments: str, until: str, **more: str) -> str
 def test_watch_restores_the_terminal_while_it_is_suspended(agent: StartAgent, tmp_path: Path) -> None:
     leader, follower = pty.openpty()
     # As a shell starts it: the kernel does not stop an orphaned process group.
-    process = subprocess.Popen(
-        [*COMMAND, "watch", "--agent", agent().ready["control"]], stdout=follower, process_group=0,
-        env=environment(tmp_path, TERM="xterm"),
-    )  # fmt: skip
+    words, variables = ["watch", "--agent", agent().ready["control"]], environment(tmp_path, TERM="xterm")
+    process = start_command(tmp_path, *words, stdin=subprocess.DEVNULL, stdout=follower, own_group=True, env=variables)
 
     def expect(text: bytes) -> None:
         out, until = b"", time.monotonic() + DEADLINE
@@ -380,7 +367,6 @@ def test_watch_restores_the_terminal_while_it_is_suspended(agent: StartAgent, tm
             expect(b"\x1b[?1049h\x1b[?25l")
     finally:
         process.kill()
-        process.wait()
         os.close(leader)
         os.close(follower)
 

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import gossip
 import pytest
-from cli import COMMAND, KEYS, AgentProcess, environment, get, key_file, run, run_here
+from cli import KEYS, AgentProcess, environment, get, key_file, run, run_here, start_command
 from gossip_agent.cli.parser import parse
 from gossip_agent.config.settings import load
 from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
-from rig.pausing import assert_quiet, without_pauses
+from rig.pausing import PAUSED, assert_quiet, without_pauses
 from support import DEADLINE
 
 
@@ -76,22 +76,16 @@ def test_each_command_joins_and_leaves(host: Host, shop: gossip.Pool) -> None:
 
 @pytest.mark.parametrize(("number", "status"), [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM)])
 def test_a_subscriber_leaves_after_a_signal(host: Host, shop: gossip.Pool, number: int, status: int) -> None:
-    command, variables = [*COMMAND, "subscribe", "news", "--app", "shop"], environment(host.folder, **host.variables)
-    process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=variables)
-    with process, shop.events(gossip.MemberLeft) as left:
-        try:
-            assert process.stdout
-            lines = filter(without_pauses, process.stdout)
-            assert "subscribed" in next(lines)
-            shop.publish("news", b"hello")
-            assert next(lines).endswith("hello\n")
-            process.send_signal(number)
-
-            assert process.wait(DEADLINE) == status
-            assert_quiet(process.stdout.read())
-            assert not left.get(DEADLINE).failed
-        finally:
-            process.kill()
+    variables = environment(host.folder, **host.variables)
+    process = start_command(host.folder, "subscribe", "news", "--app", "shop", stderr="lines", env=variables)
+    with shop.events(gossip.MemberLeft) as left:
+        not_a_pause = f"(?!.*{PAUSED}).*"
+        assert "subscribed" in process.says(not_a_pause)
+        shop.publish("news", b"hello")
+        assert process.says(not_a_pause).endswith("hello")
+        process.send_signal(number)
+        assert_quiet(process.finish(status))
+        assert not left.get(DEADLINE).failed
 
 
 @pytest.mark.slow

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import gossip
 import pytest
-from cli import COMMAND, KEYS, environment, key_file
+from cli import COMMAND, KEYS, environment, key_file, start_command
 from gossip_agent.cli.completion import subcommands
 from gossip_agent.cli.main import main
 from gossip_agent.cli.parser import build, parse
@@ -197,14 +197,12 @@ def test_a_non_blocking_standard_input_is_read_to_its_end(tmp_path: Path) -> Non
     reader, writer = os.pipe2(os.O_NONBLOCK)
     with open(reader, "rb") as source, open(writer, "wb", buffering=0) as sink:
         sink.write(key[:8])
-        process = subprocess.Popen(
-            [*COMMAND, "keys", "install", "-", "--agent", str(tmp_path / "none")], stdin=source,
-            stderr=subprocess.PIPE, text=True, env=environment(tmp_path),
-        )  # fmt: skip
+        process = start_command(tmp_path, "keys", "install", "-", "--agent", str(tmp_path / "none"), stdin=reader)
         eventually(lambda: not select.select([source], [], [], 0)[0])
         sink.write(key[8:])
     # The key is valid, so the command goes on to contact the agent.
-    assert process.communicate(timeout=DEADLINE)[1].startswith("gossip: no agent answers")
+    process.wait()
+    assert process.log().startswith("gossip: no agent answers")
 
 
 @pytest.mark.slow
@@ -263,13 +261,11 @@ def test_ctrl_c_ends_a_command_whose_output_is_not_read(tmp_path: Path) -> None:
         while full.write(bytes(4096)):
             pass
         os.set_blocking(writer, True)
-        process = subprocess.Popen(
-            [*COMMAND, "keys", "generate"], stdout=full, stderr=subprocess.PIPE, text=True,
-            env=environment(tmp_path, PYTHONUNBUFFERED=""),
-        )  # fmt: skip
+        variables = environment(tmp_path, PYTHONUNBUFFERED="")
+        process = start_command(tmp_path, "keys", "generate", stdout=full, env=variables)
         eventually(lambda: "(sleeping)" in Path(f"/proc/{process.pid}/status").read_text())
         process.send_signal(signal.SIGINT)
-        assert (process.communicate(timeout=DEADLINE)[1], process.returncode) == ("", 130)
+        assert (process.wait(), process.log()) == (130, "")
 
 
 def test_the_example_of_a_configuration_is_right(capsys: pytest.CaptureFixture[str]) -> None:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cli import COMMAND, StartAgent, environment, run, run_here
+from cli import COMMAND, StartAgent, environment, run, run_here, start_command
 from gossip_agent.cli import entries
 from gossip_agent.cli.completion import SCRIPTS, candidates
 from gossip_agent.cli.manual import page
@@ -142,17 +142,13 @@ def test_a_member_whose_name_the_terminal_cannot_show_is_listed(agent: StartAgen
 def test_the_demonstration_ends_in_good_order_whenever_it_is_interrupted(tmp_path: Path) -> None:
     chance = random.Random(5)
     for _ in range(6):
-        process = subprocess.Popen(
-            [*COMMAND, "demo", "--nodes", "3"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-            env=environment(tmp_path),
-        )  # fmt: skip
-        assert process.stdout
-        process.stdout.readline()
+        process = start_command(tmp_path, "demo", "--nodes", "3")
+        process.line()
         # Any moment of the scene: a point in time is what this is about.
         time.sleep(chance.random() * 1.5)
         process.send_signal(signal.SIGINT)
-        out, err = process.communicate(timeout=DEADLINE)
-        assert process.returncode == 0 and "Traceback" not in err and "wrong" not in err, out + err
+        out, err = process.finish(), process.log()
+        assert "Traceback" not in err and "wrong" not in err, out + err
 
 
 # Completion

@@ -9,34 +9,28 @@ import sys
 from pathlib import Path
 
 import pytest
-from cli import COMMAND, environment, get, run, run_here
+from cli import environment, get, run, run_here, start_command
 from support import DEADLINE
 
 
 @pytest.mark.slow
 def test_the_suggested_commands_reach_the_demo(tmp_path: Path) -> None:
-    with subprocess.Popen(
-        [*COMMAND, "demo", "--nodes", "2"], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
-        env=environment(tmp_path),
-    ) as demo:  # fmt: skip
-        try:
-            assert demo.stderr
-            dashboard = re.search(r"http://(.+):(\d+)/", demo.stderr.readline())
-            assert dashboard and "another terminal" in demo.stderr.readline()
-            (_, variable), *commands = (shlex.split(demo.stderr.readline()) for _ in range(6))
-            control = variable.removeprefix("GOSSIP_AGENT=")
+    demo = start_command(tmp_path, "demo", "--nodes", "2", stdout="log", stderr="lines", own_group=True)
+    dashboard = re.search(r"http://(.+):(\d+)/", demo.line())
+    assert dashboard and "another terminal" in demo.line()
+    (_, variable), *commands = (shlex.split(demo.line()) for _ in range(6))
+    control = variable.removeprefix("GOSSIP_AGENT=")
 
-            done = {words[1]: run_here(tmp_path, *words[1:], GOSSIP_AGENT=control) for words in commands}
+    done = {words[1]: run_here(tmp_path, *words[1:], GOSSIP_AGENT=control) for words in commands}
 
-            assert [result.stderr for result in done.values() if result.returncode] == []
-            assert "flags/dark-mode" in done["map"].stdout and "services/web" in done["map"].stdout
-            assert done["request"].stdout == "hello you, this is ben" and "greet" in done["topics"].stdout
-            for page in ("/doctor", "/map.json?pool=1"):
-                assert json.loads(get((dashboard[1], int(dashboard[2])), page)[2])["control"] == control
-            assert not list(tmp_path.glob("*.sock")), "commands for a real agent would find the demo"
-        finally:
-            demo.send_signal(signal.SIGINT)
-            demo.communicate(timeout=DEADLINE)
+    assert [result.stderr for result in done.values() if result.returncode] == []
+    assert "flags/dark-mode" in done["map"].stdout and "services/web" in done["map"].stdout
+    assert done["request"].stdout == "hello you, this is ben" and "greet" in done["topics"].stdout
+    for page in ("/doctor", "/map.json?pool=1"):
+        assert json.loads(get((dashboard[1], int(dashboard[2])), page)[2])["control"] == control
+    assert not list(tmp_path.glob("*.sock")), "commands for a real agent would find the demo"
+    demo.send_signal(signal.SIGINT)
+    demo.wait()
     assert not Path(control).parent.exists()
 
 

@@ -1,14 +1,12 @@
 """An agent ends on SIGTERM, whichever of its files hangs."""
 
 import signal
-import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 from cli import KEYS, environment, key_file
+from rig.process import Process
 from support import DEADLINE, eventually
 
 pytestmark = pytest.mark.slow
@@ -34,28 +32,22 @@ sys.exit(main())
 """
 
 
-@contextmanager
-def started(folder: Path) -> Iterator["subprocess.Popen[bytes]"]:
+def started(folder: Path) -> Process:
     (folder / "config").write_text('[node]\nname = "a"\n')
     options = ["--config", "config", "--key-file", key_file(folder, KEYS[0]), "--control", "control"]
     command = [sys.executable, "-c", PROGRAM, "agent", "--bind", "127.0.0.1:0", *options]
-    with (folder / "log").open("w") as log:
-        with subprocess.Popen(command, stdout=log, stderr=log, cwd=folder, env=environment(folder)) as process:
-            try:
-                yield process
-            finally:
-                process.kill()
+    return Process(*command, stdout="log", cwd=folder, env=environment(folder))
 
 
-def wait_for(folder: Path, word: str) -> None:
-    eventually(lambda: word in (folder / "log").read_text(), word)
+def wait_for(agent: Process, word: str) -> None:
+    eventually(lambda: word in agent.log(), word)
 
 
 @pytest.mark.parametrize("file", ["config", "control"])
 def test_at_the_start(tmp_path: Path, file: str) -> None:
     (tmp_path / f"{file}.hang").touch()
     with started(tmp_path) as agent:
-        wait_for(tmp_path, "hanging")
+        wait_for(agent, "hanging")
         agent.terminate()
 
         assert agent.wait(DEADLINE) == 0
@@ -64,12 +56,12 @@ def test_at_the_start(tmp_path: Path, file: str) -> None:
 @pytest.mark.parametrize("file", ["keys", "control"])
 def test_in_a_reload_and_at_the_exit(tmp_path: Path, file: str) -> None:
     with started(tmp_path) as agent:
-        wait_for(tmp_path, "ready")
+        wait_for(agent, "ready")
         (tmp_path / f"{file}.hang").touch()
         agent.send_signal(signal.SIGHUP)
-        wait_for(tmp_path, "hanging" if file == "keys" else "reloaded")
+        wait_for(agent, "hanging" if file == "keys" else "reloaded")
         agent.terminate()
 
         assert agent.wait(DEADLINE) == 0
-    log = (tmp_path / "log").read_text()
+    log = agent.log()
     assert "leaving" in log and "check the volumes" in log

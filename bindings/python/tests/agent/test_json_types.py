@@ -4,9 +4,8 @@ import asyncio
 import json
 import os
 import signal
-import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack, closing
+from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 from types import NoneType
@@ -14,11 +13,12 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import COMMAND, KEYS, AgentProcess, StartAgent, environment, get, key_file, run
+from cli import KEYS, AgentProcess, StartAgent, get, key_file, run, start_command
 from connect.hosts import Host, new_address
 from connect.hosts import host as host
 from gossip_agent.state import View
 from gossip_agent.state.view import _Hooks
+from rig.process import Process
 from support import DEADLINE, eventually, pool_config
 
 # A shape is a type, a tuple of alternatives, a list with the shape of its items, or a dict with those of its fields.
@@ -215,12 +215,8 @@ def dead_rows(agent: AgentProcess) -> list[dict[str, Any]]:
     return objects(agent.tell("members", "--json", "--state", "dead").stdout)
 
 
-def follow(stack: ExitStack, agent: AgentProcess, *words: str) -> "subprocess.Popen[bytes]":
-    command = [*COMMAND, *words, "--json", "--agent", agent.ready["control"]]
-    process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment(agent.folder))
-    stack.enter_context(process)
-    stack.callback(process.kill)
-    return process
+def follow(agent: AgentProcess, *words: str) -> Process:
+    return start_command(agent.folder, *words, "--json", "--agent", agent.ready["control"])
 
 
 def reject(_: object) -> bytes:
@@ -313,14 +309,13 @@ def test_commands_and_routes(agent: StartAgent, node: gossip.Gossip, tmp_path: P
     lines = objects(get(a.endpoint, "/map.jsonl?pool=1")[2])
     check(lines, [{**head, "count": int}, WHOLE_ENTRY, WHOLE_ENTRY, WHOLE_ENTRY])
 
-    with ExitStack() as stack:
-        subscriber, watcher = follow(stack, a, "subscribe", "news"), follow(stack, a, "watch", "--all")
-        assert subscriber.stdout and subscriber.stderr and watcher.stdout
-        assert b"subscribed" in subscriber.stderr.readline()
+    with follow(a, "subscribe", "news") as subscriber, follow(a, "watch", "--all") as watcher:
+        eventually(lambda: "subscribed" in subscriber.log())
         check_command(a, {**sized, "subject": str}, "publish", "news", "hello", "--header", "by=ada")
         check_command(a, {**sized, "subject": str, "lines": int}, "publish", "news", "--lines", input="hello\n")
-        check(json.loads(subscriber.stdout.readline()), EVENTS["publication"])
-        check(next(each for each in map(json.loads, watcher.stdout) if each["event"] == "numbers"), EVENTS["numbers"])
+        check(json.loads(subscriber.line()), EVENTS["publication"])
+        events = map(json.loads, iter(watcher.line, None))
+        check(next(each for each in events if each["event"] == "numbers"), EVENTS["numbers"])
 
     (tmp_path / "new").mkdir()
     new = key_file(tmp_path / "new", KEYS[1])

@@ -2,11 +2,10 @@
 
 import io
 import json
-import subprocess
 from pathlib import Path
 
 import pytest
-from cli import COMMAND, StartAgent, environment
+from cli import StartAgent, environment, start_command
 from conftest import MakeNode
 from gossip_agent.output.lines import Lines
 from support import DEADLINE, ROOT, eventually, pool_config
@@ -40,18 +39,14 @@ def test_where_the_text_of_a_message_is_printed(output: str, message_text: str) 
 @pytest.mark.slow
 @pytest.mark.parametrize(("variables", "is_shown"), [({}, False), ({"GOSSIP_MESSAGE_TEXT": "always"}, True)])
 def test_the_log_of_an_agent(tmp_path: Path, make_node: MakeNode, variables: dict[str, str], is_shown: bool) -> None:
-    pool, log = make_node("b").register_pool(pool_config()), tmp_path / "log"
-    command = [*COMMAND, "agent", "--name", "a", "--bind", "127.0.0.1:0", "--seed", pool.local_node.endpoint]
+    pool = make_node("b").register_pool(pool_config())
+    words = ["agent", "--name", "a", "--bind", "127.0.0.1:0", "--seed", pool.local_node.endpoint]
+    with start_command(tmp_path, *words, stdout="log", env=environment(tmp_path, **variables)) as agent:
+        pool.wait_for(2, timeout=DEADLINE)
+        pool.send("a", SECRET.encode(), reliable=True, timeout=DEADLINE)
+        eventually(lambda: "19 bytes from b" in agent.log())
 
-    with log.open("w") as file, subprocess.Popen(command, stdout=file, env=environment(tmp_path, **variables)) as agent:
-        try:
-            pool.wait_for(2, timeout=DEADLINE)
-            pool.send("a", SECRET.encode(), reliable=True, timeout=DEADLINE)
-            eventually(lambda: "19 bytes from b" in log.read_text())
-        finally:
-            agent.kill()
-
-    assert (SECRET in log.read_text()) == is_shown
+    assert (SECRET in agent.log()) == is_shown
 
 
 @pytest.mark.slow
@@ -59,23 +54,19 @@ def test_the_log_of_an_agent(tmp_path: Path, make_node: MakeNode, variables: dic
     "options", [["--message-text", "auto"], ["--json", "--all", "--message-text", "never"]], ids=["plain", "json"]
 )
 def test_a_watch_whose_output_is_a_log(agent: StartAgent, tmp_path: Path, options: list[str]) -> None:
-    a, log = agent("a"), tmp_path / "log"
+    a = agent("a")
     b = agent("b", "--seed", a.address)
     b.event("join", name="a")
-    command = [*COMMAND, "watch", "--agent", a.ready["control"], *options]
 
     def is_seen() -> bool:
-        assert watch.poll() is None
+        assert watch.status() is None
         assert b.tell("send", "a", SECRET, "--reliable").returncode == 0
-        return any(part in log.read_text() for part in ("19 bytes from b", '"size":19'))
+        return any(part in watch.log() for part in ("19 bytes from b", '"size":19'))
 
-    with log.open("w") as file, subprocess.Popen(command, stdout=file, env=environment(tmp_path)) as watch:
-        try:
-            eventually(is_seen)
-        finally:
-            watch.kill()
+    with start_command(tmp_path, "watch", "--agent", a.ready["control"], *options, stdout="log") as watch:
+        eventually(is_seen)
 
-    assert SECRET not in log.read_text() and a.event("message")["text"] == SECRET
+    assert SECRET not in watch.log() and a.event("message")["text"] == SECRET
 
 
 def test_the_shipped_deployments_log_no_text() -> None:

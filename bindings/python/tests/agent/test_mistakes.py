@@ -2,7 +2,6 @@
 
 import signal
 import socket
-import subprocess
 import sys
 from pathlib import Path
 
@@ -12,7 +11,7 @@ from gossip_agent.cli.client import Agent
 from gossip_agent.cli.parser import parse
 from gossip_agent.config.settings import TABLES, Settings, load
 from gossip_agent.status import USAGE, Failure
-from support import DEADLINE
+from rig.process import Process
 
 
 def settings(folder: Path, text: str, *options: str, **environ: str) -> Settings:
@@ -147,10 +146,8 @@ def test_a_signal_during_the_import(tmp_path: Path, command: list[str], number: 
     variables = environment(tmp_path)
     variables["PYTHONPATH"] += f":{tmp_path}"
     options = ["agent", "--bind", "127.0.0.1:0", "--control", "off", "--json"]
-    limited = ["timeout", "--foreground", "--signal=KILL", str(DEADLINE), *command, *options]
-
-    with subprocess.Popen(limited, env=variables, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
-        if number == signal.SIGHUP:
-            assert any('"reloaded"' in line for line in process.stdout or ())
-            process.send_signal(signal.SIGINT)
-        assert (process.communicate()[1], process.returncode) == ("", status)
+    process = Process(*command, *options, env=variables)
+    if number == signal.SIGHUP:
+        process.says('.*"reloaded".*')
+        process.send_signal(signal.SIGINT)
+    assert (process.wait(), process.log()) == (status, "")

@@ -2,24 +2,21 @@
 
 import base64
 import json
-import os
 import signal
 import socket
 import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
-from select import select
-from typing import IO, Any
+from typing import Any
 
 import gossip
 import pytest
-from cli import COMMAND, AgentProcess, StartAgent, environment, run_here, serving
+from cli import COMMAND, AgentProcess, StartAgent, environment, run_here, serving, start_command
 from conftest import MakeNode
 from gossip_agent.cli.parser import parse
 from gossip_agent.dashboard import Access
 from gossip_agent.dashboard.http import HttpError
 from gossip_agent.status import DONE, FAILED, INTERRUPTED, REFUSED, UNREACHABLE, USAGE
+from rig.process import Process
 from support import DEADLINE, eventually
 
 PATIENT = "1,suspicion_mult=100"
@@ -40,26 +37,12 @@ def subscriptions(agent: AgentProcess) -> int:
     return int(line.split()[-1])
 
 
-def next_line(pipe: IO[bytes] | None) -> str:
-    assert pipe
-    line = bytearray()
-    while not line.endswith(b"\n"):
-        assert select([pipe], [], [], DEADLINE)[0] and (part := os.read(pipe.fileno(), 1 << 16)), line
-        line += part
-    return line.decode()
-
-
-@contextmanager
-def subscribed(agent: AgentProcess, *arguments: str) -> Iterator["subprocess.Popen[bytes]"]:
+def subscribed(agent: AgentProcess, *arguments: str, **options: Any) -> Process:
     """`gossip subscribe`, from the time when it says that the subscription is in effect."""
-    command = [*COMMAND, "subscribe", "--agent", agent.ready["control"], *arguments]
-    pipe = subprocess.PIPE
-    with subprocess.Popen(command, stdout=pipe, stderr=pipe, env=environment(agent.folder)) as process:
-        try:
-            assert next_line(process.stderr).startswith("subscribed to ")
-            yield process
-        finally:
-            process.kill()
+    process = start_command(agent.folder, "subscribe", "--agent", agent.ready["control"], *arguments, **options)
+    eventually(lambda: "\n" in process.log())
+    assert process.log().startswith("subscribed to ")
+    return process
 
 
 def test_a_program_receives_what_the_command_publishes(agent: StartAgent, make_node: MakeNode) -> None:
@@ -102,12 +85,12 @@ def test_a_subscriber_prints_foreign_text_with_escapes(agent: StartAgent, make_n
     with subscribed(a, "--prefix", "--", "-é /?%\n") as process:
         pool.publish("other", b"not this", timeout=DEADLINE)
         pool.publish('-é /?%\n"\x1b[2J', b"one\ntwo\x1b[0m\xff", {"id": 'x" y="\u202e'}, timeout=DEADLINE)
-        line = next_line(process.stdout)
+        line = process.line()
         process.send_signal(signal.SIGINT)
         assert process.wait(DEADLINE) == INTERRUPTED
 
     expected = r'"-é /?%\n\"\x1b[2J" id="x\" y=\"\u202e"  12 bytes from b\u202e  one\ntwo\x1b[0m\xff'
-    assert line.partition(" > ")[2] == f"{expected}\n"
+    assert line.partition(" > ")[2] == expected
 
 
 @pytest.mark.slow
@@ -118,11 +101,11 @@ def test_json_has_the_exact_data_until_the_agent_stops(agent: StartAgent, make_n
     with subscribed(a, "room", "--json") as process:
         pool.publish("room:1", b"not this", timeout=DEADLINE)
         pool.publish("room", b"secret\xff", {"id": "secret"}, timeout=DEADLINE)
-        small = json.loads(next_line(process.stdout))
+        small = json.loads(process.line())
         pool.publish("room", LARGEST, timeout=DEADLINE)
-        large = json.loads(next_line(process.stdout))
+        large = json.loads(process.line())
         assert a.stop() == DONE
-        assert process.wait(DEADLINE) == UNREACHABLE and "was lost" in next_line(process.stderr)
+        assert process.wait(DEADLINE) == UNREACHABLE and "was lost" in process.log()
 
     assert small == {
         "time": small["time"], "event": "publication", "pool": 1, "subject": "room", "sender": "b",
@@ -136,11 +119,11 @@ def test_json_has_the_exact_data_until_the_agent_stops(agent: StartAgent, make_n
 @pytest.mark.slow
 def test_a_subscription_without_publications_ends_with_its_reader(agent: StartAgent) -> None:
     a = agent()
-    with subscribed(a, "quiet") as killed, subscribed(a, "quiet") as piped:
+    with subscribed(a, "quiet") as killed, subscribed(a, "quiet", stdout=subprocess.PIPE) as piped:
         assert subscriptions(a) == 2
         killed.kill()
-        assert piped.stdout
-        piped.stdout.close()
+        assert piped.popen.stdout
+        piped.popen.stdout.close()
         assert piped.wait(DEADLINE) == DONE
         eventually(lambda: subscriptions(a) == 0)
 
@@ -153,11 +136,11 @@ def test_a_loss_is_printed(agent: StartAgent, options: tuple[str, ...], text: st
 
     with subscribed(a, "room", *options) as process:
         publisher.tell("publish", "room", "first")
-        assert "first" in next_line(process.stdout)
+        assert "first" in process.line()
         publisher.process.kill()
-        assert text in next_line(process.stdout)
+        assert text in process.line()
         a.tell("publish", "room", "next")
-        assert "next" in next_line(process.stdout)
+        assert "next" in process.line()
 
 
 @pytest.mark.slow

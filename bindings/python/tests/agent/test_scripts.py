@@ -6,13 +6,14 @@ import json
 import shlex
 import subprocess
 from collections.abc import Iterator
+from contextlib import suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
 import gossip
 import pytest
-from cli import COMMAND, StartAgent, environment, run_here, serving
+from cli import StartAgent, run_here, serving, start_command
 from gossip_agent.daemon.publications import Publications
 from gossip_agent.dashboard import Access
 from gossip_agent.dashboard.http import HttpError
@@ -102,20 +103,21 @@ def test_a_wrong_pool_is_reported_before_the_first_line(agent: StartAgent) -> No
 def test_lines_arrive_while_the_input_is_open(agent: StartAgent, node: gossip.Gossip) -> None:
     a, pool = agent("agent", pool=PATIENT), patient_pool(node)
     pool.join([a.address], timeout=DEADLINE)
-    command = [*COMMAND, "publish", "--lines", "log", "--header", "host=a", "--agent", a.ready["control"]]
-    pipe, env = subprocess.PIPE, environment(a.folder)
-    with pool.subscribe("log") as log, subprocess.Popen(command, 0, stdin=pipe, stderr=pipe, env=env) as process:
-        assert process.stdin
+    process = start_command(a.folder, "publish", "--lines", "log", "--header", "host=a", "--agent", a.ready["control"])
+
+    with pool.subscribe("log") as log:
         for written, line in [(b"one\ntw", b"one"), (b"o\xff\n", b"two\xff")]:
-            process.stdin.write(written)
+            process.write(written)
             event = log.get(DEADLINE)
             assert isinstance(event, gossip.Publication) and (event.data, event.headers) == (line, {"host": "a"})
         burst = [b"%d" % number for number in range(1000)]
-        process.stdin.write(b"\n".join([*burst, b""]))
+        process.write(b"\n".join([*burst, b""]))
         assert [getattr(log.get(DEADLINE), "data", None) for _ in burst] == burst
         a.stop()
-        assert b"stopped at line 1003" in process.communicate(b"three\n", DEADLINE)[1]
-        assert process.returncode == UNREACHABLE
+        with suppress(BrokenPipeError):
+            process.send("three")
+        process.finish(UNREACHABLE)
+        assert "stopped at line 1003" in process.log()
 
 
 @pytest.mark.slow

@@ -21,6 +21,7 @@ from conftest import MakeNode
 from gossip_agent.config import control_socket
 from gossip_agent.daemon.systemd import notify
 from gossip_agent.output.writer import Output
+from rig.process import Process
 from support import DEADLINE, ROOT, bound, eventually, pool_config
 
 pytestmark = pytest.mark.slow
@@ -112,21 +113,17 @@ def test_sockets_of_a_socket_unit_are_taken(tmp_path: Path, make_node: MakeNode)
         address = "{}:{}".format(*tcp.getsockname())
         numbers = f"{tcp.fileno()},{udp.fileno()}"
         arguments = [*COMMAND, "agent", "--json", "--name", "a", "--pool", FAST_POOL]
-        process = subprocess.Popen(
-            [sys.executable, "-c", SOCKET_UNIT, numbers, *arguments],
-            pass_fds=(tcp.fileno(), udp.fileno()), stdout=subprocess.PIPE, env=environment(tmp_path),
-        )  # fmt: skip
-    try:
-        assert process.stdout
-        ready = json.loads(process.stdout.readline())
-        assert (ready["event"], ready["address"]) == ("ready", address)
-        pool = make_node("b").register_pool(pool_config())
-        pool.join([address], timeout=DEADLINE)
-        pool.wait_for(2, timeout=DEADLINE)
-    finally:
-        process.terminate()
-        process.communicate(timeout=DEADLINE)
-    assert process.returncode == 0
+        sockets = tcp.fileno(), udp.fileno()
+        process = Process(
+            sys.executable, "-c", SOCKET_UNIT, numbers, *arguments, pass_fds=sockets, env=environment(tmp_path)
+        )
+    ready = json.loads(process.line())
+    assert (ready["event"], ready["address"]) == ("ready", address)
+    pool = make_node("b").register_pool(pool_config())
+    pool.join([address], timeout=DEADLINE)
+    pool.wait_for(2, timeout=DEADLINE)
+    process.terminate()
+    assert process.wait() == 0
 
 
 def test_no_child_gets_the_variables_of_a_socket_unit(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -213,44 +210,35 @@ def test_an_agent_that_starts_before_the_network_tells_its_address_later(tmp_pat
         pytest.skip("cannot make a network namespace")
     control = str(tmp_path / "a.sock")
     arguments = [*COMMAND, "agent", "--json", "--name", "a", "--control", control, "--pool", FAST_POOL]
-    process = subprocess.Popen(
-        ["unshare", "--net", "sh", "-c", 'ip link set lo up; exec "$@"', "sh", *arguments],
-        stdout=subprocess.PIPE, env=environment(tmp_path),
-    )  # fmt: skip
-    try:
-        assert process.stdout and json.loads(process.stdout.readline())["event"] in ("ready", "join", "log")
+    isolated = ["unshare", "--net", "sh", "-c", 'ip link set lo up; exec "$@"', "sh"]
+    process = Process(*isolated, *arguments, env=environment(tmp_path))
+    assert json.loads(process.line())["event"] in ("ready", "join", "log")
 
-        def endpoint() -> str:
-            told = run_here(tmp_path, "members", "--json", "--agent", control).stdout
-            return str(json.loads(told)["endpoint"]) if told else ""
+    def endpoint() -> str:
+        told = run_here(tmp_path, "members", "--json", "--agent", control).stdout
+        return str(json.loads(told)["endpoint"]) if told else ""
 
-        eventually(lambda: endpoint() == "127.0.0.1:7946")
-        card = "ip link add eth0 type veth peer name far; ip link set eth0 up; ip link set far up"
-        script = f"{card}; ip addr add {address} dev eth0 $0"
-        nodad = "nodad" if ":" in address else ""
-        subprocess.run(["nsenter", "-t", str(process.pid), "-n", "sh", "-ec", script.replace("$0", nodad)], check=True)
-        host = address.partition("/")[0]
-        eventually(lambda: endpoint() == (f"[{host}]:7946" if nodad else f"{host}:7946"))
-    finally:
-        process.terminate()
-        process.communicate(timeout=DEADLINE)
-    assert process.returncode == 0
+    eventually(lambda: endpoint() == "127.0.0.1:7946")
+    card = "ip link add eth0 type veth peer name far; ip link set eth0 up; ip link set far up"
+    script = f"{card}; ip addr add {address} dev eth0 $0"
+    nodad = "nodad" if ":" in address else ""
+    subprocess.run(["nsenter", "-t", str(process.pid), "-n", "sh", "-ec", script.replace("$0", nodad)], check=True)
+    host = address.partition("/")[0]
+    eventually(lambda: endpoint() == (f"[{host}]:7946" if nodad else f"{host}:7946"))
+    process.terminate()
+    assert process.wait() == 0
 
 
 def test_closed_standard_streams_do_no_harm(tmp_path: Path, make_node: MakeNode) -> None:
     node = make_node("b")
     pool = node.register_pool(pool_config())
     seed = "{}:{}".format(*node.address)
-    process = subprocess.Popen(
-        ["sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh", *COMMAND, "agent", "--name", "a", "--bind", "127.0.0.1:0",
-         "--pool", FAST_POOL, "--seed", seed], env=environment(tmp_path),
-    )  # fmt: skip
-    try:
-        pool.wait_for(2, timeout=DEADLINE)
-        pool.broadcast(b"x" * 100)
-    finally:
-        process.terminate()
-        assert process.wait(DEADLINE) == 0
+    arguments = [*COMMAND, "agent", "--name", "a", "--bind", "127.0.0.1:0", "--pool", FAST_POOL, "--seed", seed]
+    process = Process("sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh", *arguments, env=environment(tmp_path))
+    pool.wait_for(2, timeout=DEADLINE)
+    pool.broadcast(b"x" * 100)
+    process.terminate()
+    assert process.wait() == 0
     for stream in ("<&-", ">&-", "2>&-"):
         command = f"exec {sys.executable} -m gossip --version {stream}"
         assert subprocess.run(["sh", "-c", command], env=environment(tmp_path), check=False).returncode == 0

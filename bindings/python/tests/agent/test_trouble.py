@@ -19,7 +19,7 @@ from unittest.mock import Mock
 import cli
 import gossip
 import pytest
-from cli import COMMAND, FAST_POOL, KEYS, AgentProcess, StartAgent, environment, get, key_file
+from cli import COMMAND, FAST_POOL, KEYS, AgentProcess, StartAgent, environment, get, key_file, start_command
 from conftest import MakeNode
 from gossip_agent.cli.client import Agent
 from gossip_agent.cli.commands import MESSAGE_LIMIT
@@ -141,26 +141,17 @@ def test_the_longest_message_is_sent(agent: StartAgent) -> None:
 
 def test_watch_follows_one_pool_and_refuses_an_unknown_one(agent: StartAgent) -> None:
     a = agent("a", "--pool", "2")
-    command = [*COMMAND, "watch", "--json", "--pool", "2", "--agent", a.ready["dashboard"]]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment(a.folder)) as watch:
-        try:
-            eventually(lambda: json.loads(get(a.endpoint, "/members.json")[2])["followers"] == 1)
-            for id in (1, 2):
-                a.tell("meta", "new", "--pool", str(id))
-                a.event("update", pool=id)
-            assert watch.stdout
-            assert next(event for event in map(json.loads, watch.stdout) if event["event"] == "update")["pool"] == 2
-        finally:
-            watch.terminate()
+    watch = start_command(a.folder, "watch", "--json", "--pool", "2", "--agent", a.ready["dashboard"])
+    eventually(lambda: json.loads(get(a.endpoint, "/members.json")[2])["followers"] == 1)
+    for id in (1, 2):
+        a.tell("meta", "new", "--pool", str(id))
+        a.event("update", pool=id)
+    assert next(event for event in map(json.loads, iter(watch.line, None)) if event["event"] == "update")["pool"] == 2
     assert "has no pool 9; it has 1, 2" in a.tell_apart("watch", "--pool", "9").stderr
 
 
 def test_a_text_log_has_dates(tmp_path: Path) -> None:
-    command = [*COMMAND, "agent", "--bind", "127.0.0.1:0"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment(tmp_path)) as process:
-        assert process.stdout
-        line = process.stdout.readline()
-        process.terminate()
+    line = start_command(tmp_path, "agent", "--bind", "127.0.0.1:0").line()
     assert re.match(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \* ready", line)
 
 

@@ -1,7 +1,6 @@
 """Sites that are built from the manual's recipes, and run by the commands that users type."""
 
 import re
-import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -10,6 +9,7 @@ from typing import Any
 
 import pytest
 from examples.test_examples import ENVIRONMENT
+from rig.process import Process
 from support import DEADLINE, ROOT, eventually, need
 
 from frameworks.deployment import Deployment
@@ -105,16 +105,16 @@ class Migration(migrations.Migration):
 
 
 class Program:
-    """A process whose two output streams go to one file."""
+    """A process whose two output streams go to one log."""
 
-    def __init__(self, process: subprocess.Popen[bytes], log: Path) -> None:
-        self.process, self._log = process, log
+    def __init__(self, process: Process) -> None:
+        self.process = process
 
     def output(self) -> str:
-        return self._log.read_text()
+        return self.process.log()
 
     def says(self, pattern: str) -> str:
-        eventually(lambda: re.search(pattern, self.output()) or self.process.poll() is not None, pattern)
+        eventually(lambda: re.search(pattern, self.output()) or self.process.status() is not None, pattern)
         assert (found := re.search(pattern, self.output())), self.output()
         return found[0]
 
@@ -142,14 +142,10 @@ class Site(Deployment):
             (folder / name).write_text(text)
 
     def python(self, *arguments: str, inside: list[str] | None = None, **changes: Any) -> Program:
-        log = self.folder / f"{len(self.programs)}.log"
         environment = ENVIRONMENT | {"DJANGO_SETTINGS_MODULE": "settings", "BACKEND": repr(self.settings | changes)}
-        with log.open("w") as file:
-            command = [*(inside or []), sys.executable, *arguments]
-            process = subprocess.Popen(command, stdout=file, stderr=file, cwd=self.folder, env=environment)
-        self.stack.callback(process.wait)
+        process = Process(*(inside or []), sys.executable, *arguments, stdout="log", cwd=self.folder, env=environment)
         self.stack.callback(process.kill)
-        self.programs.append(Program(process, log))
+        self.programs.append(Program(process))
         return self.programs[-1]
 
     def command(self, view: str, **changes: Any) -> Program:
