@@ -82,11 +82,6 @@ impl Record {
         self.features & feature::BROADCAST_SYNC != 0
     }
 
-    /// Whether it relays broadcasts, but doesn't take part in comparisons.
-    pub(crate) fn only_relays(&self) -> bool {
-        self.relays() && !self.compares_broadcasts()
-    }
-
     /// Whether it is known to take part in the shared map.
     pub fn has_map(&self) -> bool {
         self.features & feature::MAP != 0

@@ -167,8 +167,8 @@ pub struct Suspect<'a> {
     pub from: Text<'a>,
 }
 
-/// The bits of the key `Relay` in a node's record. Unknown bits are passed on. Nodes that know only `RELAY` read any
-/// bit as that one, so a node sets the others only together with it.
+/// The bits of the key `Relay` in a node's record. Unknown bits are passed on. Nodes read any
+/// bit as `RELAY`, so a node sets the others only together with it.
 pub mod feature {
     /// The node relays broadcasts.
     pub const RELAY: u8 = 1;
@@ -182,6 +182,11 @@ pub mod feature {
     pub(crate) const COMMAND: u8 = 16;
     /// Only in the dead record of a lost host's worker: its crash has been proved.
     pub(crate) const CRASHED: u8 = 64;
+
+    /// Whether these are the bits of a build that relays broadcasts, but can't compare them. No rule repairs its gaps.
+    pub(crate) fn are_too_old(bits: u8) -> bool {
+        bits & (RELAY | BROADCAST_SYNC) == RELAY
+    }
 }
 
 /// The address, metadata and versions of a node.
@@ -201,7 +206,7 @@ pub struct Alive<'a> {
     pub features: u8,
     /// A random number that the node drew when it started; 0 if unknown. memberlist drops it, too.
     pub boot_id: u64,
-    /// The hashes of the topics that the node serves; `None` if the key is absent. memberlist and version 0.1.1 drop it.
+    /// The hashes of the topics that the node serves; `None` if the key is absent. memberlist drops it.
     pub topics: Blob<'a>,
     /// Six bytes: pmin, pmax, pcur, dmin, dmax, dcur.
     pub versions: Blob<'a>,

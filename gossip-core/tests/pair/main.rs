@@ -8,6 +8,7 @@ mod garbage;
 mod hosts;
 mod member_log;
 mod merges;
+mod old_builds;
 mod security;
 mod strangers;
 mod topics;

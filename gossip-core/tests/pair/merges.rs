@@ -39,7 +39,7 @@ fn after(id: &str) -> Hosts {
 }
 
 /// Sends host 0 the bytes of a push/pull.
-fn send_state(hosts: &mut Hosts, bytes: &[u8]) {
+pub(crate) fn send_state(hosts: &mut Hosts, bytes: &[u8]) {
     let mut reader = FrameReader::request(Arc::new(Wire::plain()));
     let Ok(Some(Frame::PushPull(state))) = reader.push(bytes) else { panic!("no push/pull") };
     assert!(!state.is_empty());
@@ -93,7 +93,7 @@ fn a_state_larger_than_a_slice_is_merged_completely() {
 }
 
 /// A record that lists a host as alive.
-fn record_of(host: usize) -> NodeRecord<'static> {
+pub(crate) fn record_of(host: usize) -> NodeRecord<'static> {
     let IpAddr::V4(ip) = addr(host).ip() else { panic!("the hosts use IPv4") };
     NodeRecord {
         name: format!("n{host}").into_bytes().into(),

@@ -479,10 +479,10 @@ fn support_for_relaying_is_learnt_late_and_reset_by_a_new_announcement() {
     };
 
     assert_eq!(deaf_after(1, 0), 1, "memberlist does not pass on what it does not know");
-    assert_eq!(deaf_after(1, 1), 0, "the same facts from one of ours");
+    assert_eq!(deaf_after(1, 5), 0, "the same facts from one of ours");
     assert_eq!(deaf_after(1, 0), 0, "and again by way of memberlist");
     assert_eq!(deaf_after(2, 0), 1, "newer facts count alone");
-    assert_eq!(deaf_after(3, 0x81), 0, "a later version has more features");
+    assert_eq!(deaf_after(3, 0x85), 0, "a later version has more features");
 }
 
 #[test]
@@ -501,7 +501,7 @@ fn a_user_message_counts_as_an_envelope_only_if_its_sender_relays() {
     };
 
     assert_eq!(told(&mut lone), [(Bytes::from_static(relayed), None)], "memberlist meant what it said");
-    lone.hear_from(addr(1), &alive_with(1, 1));
+    lone.hear_from(addr(1), &alive_with(1, 5));
     assert_eq!(told(&mut lone), [(Bytes::from_static(b"hi"), Some(1))]);
     assert_eq!(told(&mut lone), [], "once");
     let stats = lone.machine.stats();
@@ -511,14 +511,14 @@ fn a_user_message_counts_as_an_envelope_only_if_its_sender_relays() {
 #[test]
 fn envelopes_that_make_no_sense_are_counted_and_change_nothing() {
     let mut lone = Lone::among(1, PoolConfig::lan(1));
-    lone.hear_from(addr(1), &alive_with(1, 1));
+    lone.hear_from(addr(1), &alive_with(1, 5));
     lone.sent();
 
     for envelope in [
         &b"\xf7rly"[..],
         b"\xf7rly\x01\0",
         b"\xf7rly\x02\0\0",
-        b"\xf7rly\x07",
+        b"\xf7rly\x06",
         b"\xf7rly\x01\0\0\0\0\0\0\0\0",
     ] {
         lone.hear_from(addr(1), &Message::User(envelope));
@@ -544,7 +544,7 @@ fn a_member_can_refute_the_highest_incarnation_that_is_accepted() {
 #[test]
 fn a_member_that_is_replaced_by_a_program_without_boot_ids_has_restarted() {
     let mut lone = Lone::new(PoolConfig::lan(1));
-    let Message::Alive(alive) = alive_with(1, 1) else { unreachable!() };
+    let Message::Alive(alive) = alive_with(1, 5) else { unreachable!() };
     lone.hear_from(addr(1), &Message::Alive(Alive { boot_id: 7, ..alive }));
     for (from, expected) in [(2, 0), (2, 0), (1, 1), (1, 0)] {
         lone.hear_from(addr(from), &alive_with(2, 0));

@@ -95,7 +95,7 @@ fn sealed(wire: &Wire) -> Vec<u8> {
 
 /// The only warning since the last, which must contain each of `parts`.
 #[track_caller]
-fn assert_warned(parts: &[&str]) {
+pub(crate) fn assert_warned(parts: &[&str]) {
     let lines = capture::take("WARN");
     assert!(lines.len() == 1, "{lines:#?}");
     for part in parts {

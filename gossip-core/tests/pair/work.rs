@@ -38,7 +38,7 @@ fn alive(number: u32, incarnation: u32) -> Vec<u8> {
         addr: Some(ip.as_slice().into()),
         port: 7946,
         meta: None,
-        features: 1,
+        features: 5,
         boot_id: 0,
         versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
         topics: None,

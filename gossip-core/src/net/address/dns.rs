@@ -32,7 +32,7 @@ pub(super) struct Addresses {
 
 /// The addresses of `host`, from the servers of the file at `path`.
 ///
-/// Unlike in [`search`], a domain that fails never hides the next one, because released programs rely on that. A silent
+/// Unlike in [`search`], a domain that fails never hides the next one. A silent
 /// domain gets 2 s before the next one is asked: the file's `timeout` could use up the time of a join.
 pub(super) async fn lookup(path: &str, host: &str, port: u16) -> io::Result<Addresses> {
     let file = ResolvConf::read(Some(path))?;

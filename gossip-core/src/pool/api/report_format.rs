@@ -1,5 +1,5 @@
 //! The reports on metrics and on lost members. They share their topic and their rows with the
-//! [report on topics](super::topic_format), which older versions send instead. `design/LINKS.md` has the format.
+//! [report on topics](super::topic_format). `design/LINKS.md` has the format.
 
 // Only the runtime asks for these reports.
 #![cfg_attr(not(feature = "net"), allow(dead_code))]
@@ -51,7 +51,7 @@ pub(crate) fn encode_metrics(text: &str) -> Vec<u8> {
     out
 }
 
-/// `None` if the reply is malformed, or comes from an older version.
+/// `None` if the reply is malformed, or is another report.
 pub(crate) fn decode_metrics(reply: &[u8]) -> Option<String> {
     let mut row = rows(reply, METRICS).next()?;
     let (mut text, mut previous) = (Vec::new(), 0);

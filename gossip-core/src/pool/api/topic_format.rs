@@ -66,13 +66,13 @@ impl TopicReport {
                         overdue: number(row)?,
                         is_stuck: row.try_get_u8().ok()? != 0,
                     };
-                    read_end(row, &mut topic.counts);
+                    read_end(row, &mut topic.counts)?;
                     report.topics.push(topic);
                 }
                 CALLED_MEMBER => {
                     let mut called =
                         CalledMember { topic: text(row)?, counts: counts(row)?, member: field(row)?.into() };
-                    read_end(row, &mut called.counts);
+                    read_end(row, &mut called.counts)?;
                     report.failing.push(called);
                 }
                 MAP_SIZE => report.map_size = number(row)?,
@@ -92,15 +92,16 @@ fn begin_row(topic: &str, counts: CallCounts) -> Vec<u8> {
     row
 }
 
-/// Version 0.1.1 doesn't send these counts.
+/// These counts end a row, apart from the other counts.
 fn end_row(row: &mut Vec<u8>, counts: CallCounts) {
     row.put_u64(counts.rejected);
     row.put_u64(counts.cancelled);
 }
 
-fn read_end(row: &mut &[u8], counts: &mut CallCounts) {
-    counts.rejected = number(row).unwrap_or(0);
-    counts.cancelled = number(row).unwrap_or(0);
+fn read_end(row: &mut &[u8], counts: &mut CallCounts) -> Option<()> {
+    counts.rejected = number(row)?;
+    counts.cancelled = number(row)?;
+    Some(())
 }
 
 pub(super) fn put_field(out: &mut Vec<u8>, field: &[u8]) {

@@ -96,7 +96,7 @@ pub struct TopicReport {
     pub topics: Vec<ServedTopic>,
     /// The members and topics to which its calls keep failing: the 16 with the most failures.
     pub failing: Vec<CalledMember>,
-    /// Its `map_size`, which commands need before they write. Zero without a map, and from versions before 0.1.7.
+    /// Its `map_size`, which commands need before they write. Zero without a map.
     #[doc(hidden)]
     pub map_size: u64,
 }

@@ -24,7 +24,7 @@ interruptible!(
     /// the worker's port as the label `worker`. Any pool of the node returns the same text.
     ///
     /// The workers' libraries answer, even before they are ready. A worker is left out if it doesn't answer within
-    /// `timeout`, for which a second is enough. From version 0.1.8, and from nodes that aren't workers, it gets only the
+    /// `timeout`, for which a second is enough. From nodes that aren't workers, it gets only the
     /// pools that this node has too. The call fails only after an interrupt, or if the pool isn't running.
     pub async fn all_metrics(&self, timeout: Duration) -> Result<String, Error> {
         let deadline = self.0.resources.clock.now() + timeout;

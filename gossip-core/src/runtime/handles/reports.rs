@@ -20,7 +20,7 @@ interruptible!(
     /// `worker`. Serve this text if several workers share one HTTP port.
     ///
     /// The workers' libraries answer, even before they are ready. A worker is left out if it doesn't answer within
-    /// `timeout`, for which a second is enough, or if it runs version 0.1.7 or older. The call fails only after an
+    /// `timeout`, for which a second is enough. The call fails only after an
     /// interrupt, or if the pool isn't running.
     pub async fn host_metrics(&self, timeout: Duration) -> Result<String, Error> {
         let (sender, own) = oneshot::channel();

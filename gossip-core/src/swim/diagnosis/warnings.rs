@@ -138,6 +138,14 @@ impl Alarms {
         );
     }
 
+    /// The announcement of the node `name` was refused, because of the build that it runs.
+    pub(in crate::swim) fn on_old_build(&mut self, now: Time, name: &[u8], addr: NodeAddr) {
+        warn_limited!(
+            self.limiter, now, "a node is refused, because its version of this library is too old",
+            hint: "upgrade that node", member = %NodeName::from(name), %addr
+        );
+    }
+
     fn check_health(&mut self, now: Time, awareness: &Awareness) {
         let score = awareness.score();
         let max = awareness.max();

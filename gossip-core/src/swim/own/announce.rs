@@ -70,7 +70,7 @@ impl Swim {
         self.own.incarnation = self.own.incarnation.saturating_add(1);
         let topics = self.own.topics.clone();
         let mut features = self.tuning.features();
-        // Older nodes read any bit as `RELAY`, so a node that doesn't relay sets none.
+        // Members read any bit as `RELAY`, so a node that doesn't relay sets none.
         if features != 0 && topics.is_some() {
             features |= feature::TOPICS;
         }

@@ -25,7 +25,7 @@ use crate::swim::pings::PingFor;
 use crate::swim::suspicions::DeathReport;
 use crate::swim::swim::Swim;
 use crate::swim::updates::alive::alive_from;
-use crate::wire::message::{Dead, NodeRecord, Suspect};
+use crate::wire::message::{Dead, NodeRecord, Suspect, feature};
 
 /// Members that are checked at a time. Beyond that, leave messages are accepted, and deaths become suspicions.
 const ASKED_MAX: usize = 256;
@@ -238,6 +238,12 @@ impl Swim {
             }
             // A suspect is still listed, so this node's leave must cover its incarnation too.
             Some(State::Suspect) if self.has_announced_leave() && *node == *self.name.as_bytes() => {
+                self.handle_alive(now, alive_from(record));
+            }
+            // It is refused like a record that says alive.
+            Some(State::Suspect)
+                if feature::are_too_old(record.features) && *node != *self.name.as_bytes() =>
+            {
                 self.handle_alive(now, alive_from(record));
             }
             // A suspect is still a member, so this node lists it if it responds.

@@ -77,6 +77,7 @@ fn rows_a_to_e_depend_on_name_and_address() {
     let outside = [192, 0, 2, 1];
     for (row, state, alive, meaning) in [
         ('a', State::Alive, Alive { addr: None, ..alive(HIGHER, SAME) }, Meaning::Invalid),
+        ('a', State::Alive, Alive { features: 1, ..alive(HIGHER, SAME) }, Meaning::TooOld(addr(HOME).into())),
         ('a', State::Alive, alive(u32::MAX, SAME), Meaning::Invalid),
         ('a', State::Alive, named("eve", outside), Meaning::NotAllowed(addr(outside).into())),
         ('a', State::Left, named("bob", outside), Meaning::NotAllowed(addr(outside).into())),
@@ -141,7 +142,7 @@ fn rows_f_to_l_cover_every_boot_id_and_incarnation() {
 #[test]
 fn row_j_restores_topics_and_features() {
     let with_topics = Alive { topics: Some(vec![1; 8].into()), ..alive(EQUAL, SAME) };
-    let with_features = Alive { features: 1, ..alive(EQUAL, UNKNOWN) };
+    let with_features = Alive { features: 5, ..alive(EQUAL, UNKNOWN) };
     for (boot_ids, alive) in [(COMPLETE, with_topics), (NEVER_KNOWN, with_features)] {
         let mut swim = node(State::Alive, boot_ids);
         assert_eq!(swim.classify(NOW, &alive, false), Meaning::Completion);

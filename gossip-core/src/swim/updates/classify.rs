@@ -6,13 +6,15 @@ use crate::swim::arrivals::takeover::Claim;
 use crate::swim::boot_ids::Process;
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
-use crate::wire::message::Alive;
+use crate::wire::message::{Alive, feature};
 
 /// The letters are the rows of the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::swim) enum Meaning {
     /// a: No working node sends it.
     Invalid,
+    /// a: The node runs a build that this one has no rules for.
+    TooOld(NodeAddr),
     /// a: The address is outside `cidrs_allowed`.
     NotAllowed(NodeAddr),
     /// a: The table has `max_members` records.
@@ -50,6 +52,7 @@ impl Swim {
         match self.roster.get(&alive.node).map(|record| (record, self.claim(now, record, addr))) {
             _ if is_own && self.has_announced_leave() && !outranks_leave => Meaning::Nothing,
             Some((_, Claim::Same)) if is_own => Meaning::Own,
+            _ if feature::are_too_old(alive.features) => Meaning::TooOld(addr),
             Some((record, Claim::Same)) => record.classify(alive, addr, is_direct),
             _ if !self.allows(addr.ip) => Meaning::NotAllowed(addr),
             Some((_, Claim::Takeover)) if !is_own => Meaning::Update(addr),

@@ -1,8 +1,8 @@
 //! The topics in a member's record, and the rule for copies of the record that have lost them.
 //!
 //! The key `Topics` of a record has a hash for each topic. A process sends the key from its first topic on, even if the
-//! list is empty again, and sets [`feature::TOPICS`]. Version 0.1.1 drops the key when it passes a record on, and Go
-//! drops the feature bits too. Such a copy never takes a topic away: the last list of the same process
+//! list is empty again, and sets [`feature::TOPICS`]. Go drops the key and the bits when it passes a record on, and a
+//! node that has got such a copy passes it on without the key. Such a copy never takes a topic away: the last list of the same process
 //! stays, and this node asks the member for its complete announcement.
 
 use std::sync::Arc;

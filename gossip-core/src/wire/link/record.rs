@@ -28,7 +28,7 @@ pub(super) mod flag {
     pub(in crate::wire::link) const LAST: u8 = 2;
     /// The round trip is long enough for compression to be worth its time.
     pub(in crate::wire::link) const DISTANT: u8 = 4;
-    /// The failures that begin in this frame are rejections. Older versions ignore a flag, but would refuse a status.
+    /// The failures that begin in this frame are rejections.
     pub(in crate::wire::link) const REJECTS: u8 = 8;
 }
 

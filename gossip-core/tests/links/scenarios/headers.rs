@@ -86,7 +86,7 @@ fn a_key_hides_headers_on_the_wire() {
 }
 
 #[test]
-fn a_receiver_that_announces_no_headers_gets_the_request_without_them() {
+fn a_receiver_that_announces_no_headers_takes_no_request() {
     let world = &mut World::new(1);
     let (from, to) = two(world, &PoolConfig { enable_compression: false, ..quiet() }, SECOND);
     // The welcome then has an unknown key instead of `Can`.
@@ -99,13 +99,11 @@ fn a_receiver_that_announces_no_headers_gets_the_request_without_them() {
         bytes.into()
     });
 
-    for headers in [traced(), Headers::default(), traced()] {
+    for headers in [traced(), Headers::default()] {
         let task = request(world, from, to, headers);
 
-        assert!(respond(world, to, Ok("done".into())).is_empty());
-        assert_eq!(result(world, from, to, task), Ok("done".into()));
+        assert_eq!(result(world, from, to, task), Err(RequestError::NotTaken(Refusal::NoLinks)));
     }
-    assert_eq!(world.machine(from).stats().headers_dropped, 2);
 }
 
 #[test]

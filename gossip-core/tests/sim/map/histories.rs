@@ -1,7 +1,7 @@
 //! Ordinary histories of a cluster whose nodes have files, and what they lose or bring back. The seed chooses the order
 //! of the starts, the length of a stop, and how a node ends.
 //!
-//! Nodes are named by letters. Capitals have no file, and so forget deletions as 0.1.3 does. `reconnect_timeout` is a
+//! Nodes are named by letters. Capitals have no file, and so forget deletions. `reconnect_timeout` is a
 //! minute instead of a day, so that minutes can stand for a week while nodes run.
 
 use std::collections::{BTreeMap, BTreeSet};

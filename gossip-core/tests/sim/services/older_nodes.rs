@@ -1,4 +1,4 @@
-//! Records that have passed through a Go node or a node of version 0.1.1, which drop the topics.
+//! Records that have passed through a Go node, and so have lost the topics.
 
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::{HostId, World};

@@ -61,7 +61,8 @@ impl Exchange {
         if seq != greeting.seq {
             return self.end(Err(ExchangeError::WrongSeq { expected: greeting.seq, found: seq }));
         }
-        if payload.is_empty() {
+        // A Go node sends an ordinary ack. A receiver that can't read headers would change what a request means.
+        if payload.is_empty() || abilities & CAN_READ_HEADERS == 0 {
             self.news.push_back(ExchangeNews::Link(LinkNews::Unsupported));
             return self.end(Ok(()));
         }
@@ -71,8 +72,8 @@ impl Exchange {
         // A busy host makes either of the two longer than the path.
         let rtt = now.since(greeting.sent).min(greeting.connecting);
         let Welcome { echo, random, link, highest, name } = welcome;
-        let (key, reads_headers) = (self.reader.key().cloned(), abilities & CAN_READ_HEADERS != 0);
-        let welcomed = Welcomed { link, highest, name, boot_id, reads_headers, key, rtt };
+        let key = self.reader.key().cloned();
+        let welcomed = Welcomed { link, highest, name, boot_id, key, rtt };
         self.news.push_back(ExchangeNews::Link(LinkNews::Welcomed(welcomed.into())));
         self.begin_link(now, [echo, random], Some(if self.is_near { Duration::ZERO } else { rtt }));
     }

@@ -1,5 +1,5 @@
 //! The one case in which a node reports a loss without knowing of one: after a long absence, no member can say what
-//! was broadcast meanwhile. Either a member doesn't take part in comparisons, or the processes that knew are gone.
+//! was broadcast meanwhile, because the processes that knew are gone.
 //!
 //! A loss is also reported again when its sender returns, because a program can't reload data across a partition.
 
@@ -119,9 +119,6 @@ impl Broadcast {
             self.absences.stayed =
                 compact::collect(names.filter(|name| *name != context.swim.name()).cloned());
             self.absences.has_replaced = false;
-            if context.swim.roster().iter().any(|record| record.state.is_live() && record.only_relays()) {
-                self.lose(context);
-            }
         }
     }
 
@@ -147,13 +144,10 @@ impl Broadcast {
             return;
         }
         let is_same_process = absence.boot_id != 0 && absence.boot_id == record.last_boot_id();
-        // Half, because the silence began before the suspicion.
-        let was_long = context.now().since(absence.since) > stored_for(context) / 2;
         let was_isolated = Some(absence.since) <= self.absences.unsure_until;
-        let cannot_tell = record.only_relays() && (was_isolated || was_long && is_same_process);
         // When a partition heals, a gap may be found and reported just before the sender is listed.
         let was_reported_early = absence.lost.is_some_and(|found| context.now().since(found) > LOST_PAUSE);
-        if cannot_tell || was_reported_early {
+        if was_reported_early {
             self.lose(context);
         } else if was_isolated && !is_same_process {
             self.absences.has_replaced = true;

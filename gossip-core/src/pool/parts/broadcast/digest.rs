@@ -1,6 +1,6 @@
 //! Lists of messages, as digests, requests, receipts and push/pulls carry them.
 //!
-//! On the wire, the other facts of a list are entries without bits, which older nodes skip. Only this file knows that.
+//! On the wire, the other facts of a list are entries without bits. Only this file knows that.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ pub(crate) struct Digest {
     pub(crate) checksum: Option<u64>,
     /// For each origin, its last message before the receiver joined. In a receipt, the last message that it covers.
     pub(crate) join_marks: Vec<Id>,
-    /// The instance for which the sender wants a receipt, or the reasons for its gaps.
+    /// The instance for which the sender wants a receipt.
     pub(crate) asks_about: Option<u64>,
     /// In a push/pull, the boot id of the process that its messages are for.
     pub(crate) receiver: Option<u64>,

@@ -38,8 +38,6 @@ pub(crate) enum Envelope<'a> {
     Request(Digest),
     /// The response to the digest of a leaving node: how far the digest went, and which of its messages the sender lacks.
     Receipt(Digest),
-    /// The response to a request about gaps: the messages that were replaced, and where those for the receiver begin.
-    GapReasons(Digest),
 }
 
 impl<'a> Envelope<'a> {
@@ -58,7 +56,6 @@ impl<'a> Envelope<'a> {
             2 => Digest::decode(rest, DigestPlace::Datagram).map(Self::Digest),
             3 => Digest::decode(rest, DigestPlace::Datagram).map(Self::Request),
             5 => Digest::decode(rest, DigestPlace::Datagram).map(Self::Receipt),
-            6 => Digest::decode(rest, DigestPlace::Datagram).map(Self::GapReasons),
             _ => None,
         }
     }
@@ -78,7 +75,6 @@ impl<'a> Envelope<'a> {
             Self::Digest(digest) => (2, digest),
             Self::Request(digest) => (3, digest),
             Self::Receipt(digest) => (5, digest),
-            Self::GapReasons(digest) => (6, digest),
         };
         out.push(kind);
         digest.write(DigestPlace::Datagram, out);

@@ -85,11 +85,8 @@ impl Broadcast {
             Some(Envelope::Request(digest)) if is_known => {
                 self.on_request(context, from, &digest);
             }
-            Some(Envelope::GapReasons(digest)) if is_known => {
-                self.on_gap_reasons(&digest);
-            }
             // From non-members, these are ignored.
-            Some(Envelope::Digest(_) | Envelope::Request(_) | Envelope::GapReasons(_)) => {}
+            Some(Envelope::Digest(_) | Envelope::Request(_)) => {}
             None => on_invalid(context, from),
         }
         None
@@ -177,18 +174,13 @@ impl Broadcast {
     /// Handles the gap that a new message may have opened. `before` is the row as it was.
     fn on_new_number(&mut self, context: &mut Context, body: &RelayedBody<'_>, before: Option<SenderRow>) {
         let unstored = Id { sequence: body.id.sequence.saturating_sub(MESSAGES_MAX as u64), ..body.id };
-        match before {
-            // This node has fallen further behind than any member can store. Named messages may have been replaced.
-            Some(row)
-                if row.dropped < row.highest && row.highest < unstored.sequence && body.name.is_empty() =>
-            {
-                self.table.drop_up_to(unstored, context.now());
-            }
-            // Only the origin can explain its earlier numbers, and it may be about to leave.
-            None if context.swim.roster().get(body.origin).is_some_and(Record::only_relays) => {
-                self.repair_after(context, Duration::ZERO, None);
-            }
-            _ => {}
+        // This node has fallen further behind than any member can store. Named messages may have been replaced.
+        if let Some(row) = before
+            && row.dropped < row.highest
+            && row.highest < unstored.sequence
+            && body.name.is_empty()
+        {
+            self.table.drop_up_to(unstored, context.now());
         }
     }
 
@@ -236,9 +228,6 @@ impl Broadcast {
             member.silent_rounds = 0;
         }
         self.answer(context, from, digest);
-        if let Some(instance) = digest.asks_about {
-            self.explain_gaps(context, from, instance, digest);
-        }
     }
 
     /// Sends the messages that the member at `from` lacks, and says which it may not have, because they were sent
@@ -387,9 +376,7 @@ impl Broadcast {
         };
         let Some(record) = context.swim.roster().get(section.name.as_bytes()) else { return Vec::new() };
         let from = record.node.addr.socket_addr();
-        // A seed's digest doesn't say which messages preceded the join. Its comparison does.
-        let compares = record.compares_broadcasts();
-        let at = context.now();
+        let (compares, at) = (record.compares_broadcasts(), context.now());
         let has_same_rows = section.digest.checksum.unwrap_or(0) == self.table.checksum();
         if !has_same_rows && (joined || at.since(self.table.changed()) >= self.pace.period()) {
             self.compare_all(context, from);
@@ -405,6 +392,8 @@ impl Broadcast {
             Transport { from, at, existed: at, in_stream: Some(relay.is_encrypted), range: HashRange::NONE };
         let bodies = section.bodies.iter();
         let messages = bodies.filter_map(|body| self.on_relayed(context, transport, body)).collect();
+        // A seed's digest doesn't say which messages preceded the join. Its comparison does, unless a Go node has stripped
+        // the seed's record.
         if !joined || !compares {
             self.on_digest(context, from, &section.digest);
         }

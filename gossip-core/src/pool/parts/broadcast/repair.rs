@@ -122,7 +122,7 @@ impl Broadcast {
     }
 
     /// Runs the comparison that is due, if gaps are still open or news has to travel over TCP.
-    pub(super) fn advance_repair(&mut self, context: &mut Context, asked: &[SocketAddr]) {
+    pub(super) fn advance_repair(&mut self, context: &mut Context) {
         let now = context.now();
         if self.repair.due.take_if(|due| *due <= now).is_none() || context.swim.has_announced_leave() {
             return;
@@ -143,7 +143,6 @@ impl Broadcast {
         {
             self.compare(context, &member, Some(self.active_rows()));
         }
-        self.ask_origins(context, asked);
         self.repair.listings -= u32::from(replaces_gossip);
         self.repair.set_due(now + if replaces_gossip { self.pace.period() } else { SETTLING });
     }

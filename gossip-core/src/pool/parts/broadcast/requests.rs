@@ -50,8 +50,8 @@ impl Broadcast {
         self.requests_due = Some(self.requests_due.map_or(due, |set| set.min(due)));
     }
 
-    /// Sends the requests that are due, one to each member, and returns their addresses.
-    pub(super) fn request_wanted(&mut self, context: &mut Context) -> Vec<SocketAddr> {
+    /// Sends the requests that are due, one to each member.
+    pub(super) fn request_wanted(&mut self, context: &mut Context) {
         let (now, patience) = (context.now(), self.patience());
         let mut requests: BTreeMap<_, Vec<Id>> = BTreeMap::new();
         self.wanted.retain(|instance, wanted| {
@@ -65,28 +65,17 @@ impl Broadcast {
             is_open
         });
         self.requests_due = self.wanted.values().map(|wanted| wanted.due).min();
-        for (to, ids) in &requests {
-            self.request(context, *to, ids.iter().copied(), None);
+        for (to, ids) in requests {
+            self.request(context, to, ids.into_iter());
         }
-        requests.into_keys().collect()
     }
 
-    /// Requests as many of these messages as a datagram takes, and perhaps the reasons for the gaps of an instance.
-    pub(super) fn request(
-        &mut self,
-        context: &mut Context,
-        to: SocketAddr,
-        ids: impl Iterator<Item = Id>,
-        asks_about: Option<u64>,
-    ) {
+    /// Requests as many of these messages as a datagram takes.
+    fn request(&mut self, context: &mut Context, to: SocketAddr, ids: impl Iterator<Item = Id>) {
         let Some(crc) = context.peer_at(to).map(|(node, _)| node.understands(5)) else { return };
         let mut fits = within(room_for_entries(context, 2));
         let entries = DigestEntry::listing(ids).take(ENTRIES_MAX - 2).take_while(|entry| fits(entry.len()));
-        let request = Digest {
-            member_age: Some(self.member_age(context)),
-            asks_about,
-            ..Digest::of(entries.collect())
-        };
+        let request = Digest { member_age: Some(self.member_age(context)), ..Digest::of(entries.collect()) };
         self.push(context, to, crc, RelayPacket::of(&Envelope::Request(request)));
     }
 }

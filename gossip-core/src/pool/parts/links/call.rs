@@ -62,9 +62,8 @@ impl Call {
         self.data.len() + self.headers.bytes() + OVERHEAD
     }
 
-    /// Headers would make an older receiver close the connection, so it gets the request without them.
-    pub(super) fn record(&self, number: u64, reads_headers: bool) -> LinkRecord {
-        let headers = if reads_headers { self.headers.clone() } else { Headers::default() };
+    pub(super) fn record(&self, number: u64) -> LinkRecord {
+        let headers = self.headers.clone();
         let head = Head::Call { topic: self.topic.clone(), deadline: self.deadline, headers };
         LinkRecord { number, head, data: self.data.clone() }
     }

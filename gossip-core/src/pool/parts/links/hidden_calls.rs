@@ -22,8 +22,7 @@ use crate::wire::publications::{HIDDEN_TOPIC, HiddenRequest};
 impl Links {
     /// Makes a request to the first of `members` that takes it.
     ///
-    /// A batch is written only to the listed process. Its successor would wait in vain for a goodbye, and an older version
-    /// would close the connection at a long batch.
+    /// A batch is written only to the listed process. Its successor would wait in vain for a goodbye.
     pub(crate) fn request_hidden(
         &mut self,
         context: &mut Context,

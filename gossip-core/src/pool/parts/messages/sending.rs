@@ -86,8 +86,6 @@ struct PendingMessage {
     reuses: bool,
     /// How often the receiver closed a new connection without a response, and the last error of any connection.
     closed: (u32, Option<ExchangeError>),
-    /// The boot id of the member at the address when the message was first sent; 0 if unknown.
-    boot_id: u64,
 }
 
 impl PendingMessage {
@@ -150,17 +148,8 @@ impl Sending {
         let ticket = context.next_ticket();
         let sent = context.now();
         let addr = to.addr;
-        let pending = PendingMessage {
-            task,
-            to,
-            message,
-            ticket,
-            deadline,
-            sent,
-            reuses: false,
-            closed: (0, None),
-            boot_id: 0,
-        };
+        let pending =
+            PendingMessage { task, to, message, ticket, deadline, sent, reuses: false, closed: (0, None) };
         self.places.insert(task, Place::Queued(addr));
         self.turns.wait(addr, task, pending);
         self.send_queued(context);
@@ -175,7 +164,6 @@ impl Sending {
             context.timers.cancel(Timer::TaskEnd(pending.task));
             if context.now() < pending.deadline {
                 pending.ticket = self.ticket_for(context, &pending.to);
-                pending.boot_id = boot_id_at(context, pending.to.addr);
                 self.start(context, pending);
             } else {
                 self.end_turn(&pending);
@@ -206,7 +194,6 @@ impl Sending {
     /// Sends a message again with the epoch that the receiver asks for. It stays on its connection, because a
     /// load balancer may lead a new one to another node.
     fn readdress(&mut self, context: &mut Context, id: ExchangeId, mut pending: PendingMessage, epoch: u64) {
-        pending.boot_id = boot_id_at(context, pending.to.addr);
         pending.closed.1 = None;
         pending.ticket.to.iter_mut().for_each(|to| to.epoch = epoch);
         pending.closed.0 += 1;
@@ -324,7 +311,7 @@ impl Sending {
             }
             // After a normal close the receiver has not accepted the message. After an error it may have.
             pending.closed.1 = error.or(pending.closed.1);
-            return self.repeat(context, pending, Self::connect);
+            return self.connect(context, pending);
         }
         // If a node running this library closes without a response, it has not accepted the message.
         let runs_this_library = context.record_at(pending.to.addr).is_some_and(Record::runs_this_library);
@@ -352,25 +339,6 @@ impl Sending {
             }
         };
         context.finish(pending.task, outcome);
-        self.end_turn(&pending);
-        self.send_queued(context);
-    }
-
-    /// Sends a message again in this `way`, unless the member has restarted. Without encryption, a node
-    /// that checks the epoch only in encrypted messages wouldn't notice that the message is for its predecessor.
-    fn repeat(
-        &mut self,
-        context: &mut Context,
-        pending: PendingMessage,
-        way: fn(&mut Self, &mut Context, PendingMessage),
-    ) {
-        let boot_id = boot_id_at(context, pending.to.addr);
-        let has_restarted = pending.boot_id != 0 && boot_id != 0 && boot_id != pending.boot_id;
-        let Some(error) = pending.uncertain_error().filter(|_| has_restarted) else {
-            return way(self, context, pending);
-        };
-        context.stats.sends_failed += 1;
-        context.finish(pending.task, Outcome::Failed(error));
         self.end_turn(&pending);
         self.send_queued(context);
     }
@@ -415,7 +383,7 @@ impl Sending {
         match self.places.remove(&task) {
             Some(Place::Paused(pending)) if context.now() < pending.deadline => {
                 context.stats.sends_retried += 1;
-                return self.repeat(context, *pending, Self::start);
+                return self.start(context, *pending);
             }
             Some(Place::Paused(pending)) => self.end_turn(&pending),
             Some(Place::Queued(to)) => drop(self.turns.take(to, task)),
@@ -430,15 +398,12 @@ impl Sending {
         let closed = self.idle.extract_if(.., |(_, to)| peer.is_none_or(|peer| *to == peer));
         closed.for_each(|(id, _)| context.close(id));
         // The member table knows better if the peer has restarted.
-        if let Some(peer) = peer.filter(|peer| boot_id_at(context, *peer) != 0) {
+        if let Some(peer) = peer
+            && context.record_at(peer).is_some_and(|record| record.boot_id != 0)
+        {
             self.epochs.remove(&peer);
         }
     }
-}
-
-/// The boot id of the live member at `addr`; 0 if unknown.
-fn boot_id_at(context: &Context, addr: SocketAddr) -> u64 {
-    context.record_at(addr).map_or(0, |record| record.boot_id)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Rule 2: a new subscriber asks each member until that lists it as a subscriber.
 //!
 //! The question is a request over a link. In a large pool, the notification of the subscription asks it first, and the ack
-//! has the answer. A link opens only if an ack lacks the answer, as that of an older version does, or is overdue.
+//! has the answer. A link opens only if an ack lacks the answer, or is overdue.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -5,6 +5,7 @@ use crate::base::printable::Line;
 use crate::swim::node::{State, Versions};
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
+use crate::wire::message::feature;
 use crate::wire::push_pull::RemoteState;
 
 /// One of the two protocols: its name, and how to find its lowest, highest and spoken version.
@@ -17,6 +18,12 @@ type Speaker = (State, Versions);
 
 /// Why the pool and `state` have no common version, or `None` if they have one.
 pub(super) fn incompatibility(swim: &Swim, state: &RemoteState) -> Option<String> {
+    if let Some(sender) = state.sender()
+        && feature::are_too_old(sender.features)
+    {
+        let name = Line(NodeName::from(&*sender.name));
+        return Some(format!("member `{name}` runs a version of this library that is too old"));
+    }
     let known = |record: &Record| (record.state, record.node.versions);
     let remote = |state, versions: &[u8]| Some((State::from_wire(state)?, Versions::from_bytes(versions)?));
     let kinds = state.kinds().iter().filter_map(|(state, versions)| remote(*state, versions));

@@ -70,8 +70,8 @@ impl Duty {
         self.predecessors.clear();
         for record in swim.roster().iter() {
             let name = &record.node.name;
-            // Go nodes don't reconnect, and nodes that only relay broadcasts don't have this schedule.
-            let keeps_schedule = record.last_boot_id() != 0 && !record.only_relays();
+            // Go nodes don't reconnect.
+            let keeps_schedule = record.last_boot_id() != 0;
             if record.state != State::Alive || !keeps_schedule || name == swim.name() {
                 continue;
             }

@@ -39,7 +39,7 @@ use crate::wire::link::{LinkRecord, TUNNEL_ACCEPTED, TUNNEL_INSTANCE};
 const DESCRIPTORS_DIVISOR: usize = 16;
 const CONNECTIONS_MAX: usize = 256;
 
-/// How long the datagrams for an older version stay on UDP. It may be updated, and then opens a tunnel itself.
+/// How long the datagrams for a node that has declined a tunnel stay on UDP. If that changes, it opens a tunnel itself.
 const DECLINED_FOR: Duration = Duration::from_secs(300);
 
 /// How long an answer of `allow_tcp_ping` is valid.

@@ -49,8 +49,8 @@ impl World {
         self.hosts[host.index()].has_links = has_links;
     }
 
-    /// Sets whether a host has tunnels, from its next start on. Without them it treats members that UDP doesn't reach
-    /// as version 0.1.8 does.
+    /// Sets whether a host has tunnels, from its next start on. Without them it treats every member that UDP doesn't
+    /// reach like a Go member.
     pub fn set_tunnels(&mut self, host: HostId, has_tunnels: bool) {
         self.hosts[host.index()].link_limits.has_tunnels = has_tunnels;
     }
