@@ -15,7 +15,7 @@ use crate::run::Run;
 
 /// The share of seeds with a firewall, and of those in which some or all hosts run a version without tunnels.
 const FIREWALLS: f64 = 0.15;
-const OLDER_VERSIONS: f64 = 0.25;
+const WITHOUT_TUNNELS: f64 = 0.25;
 
 #[derive(Default)]
 pub struct Firewall {
@@ -112,7 +112,7 @@ fn let_nodes_notice(run: &mut Run) {
 /// Decides which version a new host runs. Older versions have other rules for members without UDP, and those need tests too.
 pub fn equip(run: &mut Run, host: HostId) {
     let rng = &mut generator(run.findings.seed, 3);
-    let (has_older, every) = (rng.chance(OLDER_VERSIONS), pick(&[1, 1, 2], rng));
+    let (has_older, every) = (rng.chance(WITHOUT_TUNNELS), pick(&[1, 1, 2], rng));
     if !run.network.firewall.all_have_tunnels {
         run.world.set_tunnels(host, !has_older || !host.index().is_multiple_of(every));
     } else if run.network.firewall.is_scarce {

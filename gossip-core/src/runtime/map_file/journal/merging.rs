@@ -166,7 +166,7 @@ pub(crate) fn forget_bases(map: &LockedFile) -> io::Result<()> {
     replace_bases(map, |_| true, None)
 }
 
-/// Ties the journals to a save of version 0.1.6, which seals none. An older copy of the file would otherwise get their entries.
+/// Ties the journals to a save that has sealed none, as after a crash of the saver. An older copy of the file would otherwise get their entries.
 pub(crate) fn advance_bases(map: &LockedFile) {
     if let Some(time) = base_of(map) {
         // The next call tries again.
