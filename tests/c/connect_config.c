@@ -28,6 +28,7 @@ static void an_own_node_has_the_variables_and_warnings_of_connect(void)
     OK(gossip_connect_config("shop", NULL, &config, &first, &err));
     OK(gossip_pool_config_further_pool(first, 2, &further, &err));
     OK(gossip_pool_config_new(3, GOSSIP_PRESET_LAN, &keyless, &err));
+    OK(gossip_pool_config_set(keyless, "allow_unencrypted", "true", &err));
     OK(gossip_new(config, &node, &err));
     OK(gossip_set_log_queue(node, GOSSIP_LOG_WARN, log, 0, &err));
     OK(gossip_register_pool(node, first, NULL, &pool, &err));

@@ -52,7 +52,9 @@ pub(crate) fn run(name: &str, addr: SocketAddr, seed: &str) {
         ..Config::default()
     };
     let node = Gossip::new(config).expect("a node");
-    let pool = node.register_pool(PoolConfig::lan(1), Some(Arc::new(Observer))).expect("a pool");
+    // The Go nodes of the comparison have no key either.
+    let lan = PoolConfig { allow_unencrypted: true, ..PoolConfig::lan(1) };
+    let pool = node.register_pool(lan, Some(Arc::new(Observer))).expect("a pool");
     node.start().expect("a start");
     while seed != addr.to_string() && pool.join(&[seed], PATIENCE).is_err() {
         thread::sleep(AGAIN);

@@ -7,6 +7,7 @@
  *     shared_preload_libraries = 'gossip'          # postgresql.conf
  *     gossip.database = 'postgres'                 # where the tables are
  *     gossip.seeds = '10.0.0.2,10.0.0.3'           # this and all other keys: docs/configuration.md
+ *     gossip.key_file = 'pool.key'                 # in the data directory; the same key on all hosts
  *
  *     SELECT * FROM gossip.members;
  *     INSERT INTO gossip.outbox VALUES ('hello');  -- goes to every other member, within a second of the commit

@@ -2,7 +2,7 @@
  * Redis servers that know each other: members and messages as commands and channels. Redis 7 or later.
  *
  *     cc -shared -fPIC gossip.c -o gossip.so $(pkg-config --cflags --libs gossip)
- *     redis-server --loadmodule ./gossip.so name red bind_port 7946 seeds 10.0.0.2,10.0.0.3
+ *     redis-server --loadmodule ./gossip.so name red bind_port 7946 seeds 10.0.0.2,10.0.0.3 key_file pool.key
  *
  *     GOSSIP.MEMBERS               name, address, state and metadata of each member
  *     GOSSIP.SEND text             to every other member

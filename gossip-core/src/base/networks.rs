@@ -58,6 +58,28 @@ impl Networks {
     }
 }
 
+/// The addresses that lead to this host: loopback, and those of its interfaces.
+#[derive(Debug, Clone, Default)]
+pub struct OwnHost {
+    /// Sorted.
+    interfaces: Vec<IpAddr>,
+}
+
+impl OwnHost {
+    /// Takes the addresses of the interfaces, in any order.
+    pub fn new(mut interfaces: Vec<IpAddr>) -> Self {
+        compact::sort_by_key(&mut interfaces, |ip| *ip);
+        Self { interfaces }
+    }
+
+    /// A packet for the wildcard stays on the host too.
+    #[inline]
+    pub fn contains(&self, ip: IpAddr) -> bool {
+        let ip = ip.to_canonical();
+        ip.is_loopback() || ip.is_unspecified() || self.interfaces.binary_search(&ip).is_ok()
+    }
+}
+
 fn quoted(texts: &[String]) -> String {
     texts.iter().map(|text| format!("{text:?}")).collect::<Vec<_>>().join(", ")
 }

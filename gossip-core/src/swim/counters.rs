@@ -25,7 +25,7 @@ pub struct Counters {
     pub inquiries_refused: u64,
     /// Updates ignored because of an invalid address, version, incarnation or size.
     pub facts_invalid: u64,
-    /// Updates refused because the address is outside of `cidrs_allowed`.
+    /// Updates refused because the address is outside of `cidrs_allowed`, or on another host while the pool has no key.
     pub not_allowed: u64,
     /// Probes begun.
     pub probes: u64,

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use gossip_core::net::address::source::AdvertisedSource;
 use gossip_core::{Config, Finding, Gossip, LogLevel, Pool, PoolConfig, Record};
 use gossip_testing::uninterrupted;
-use support::{PATIENCE, eventually, join, loopback, on_message, quick, started};
+use support::{PATIENCE, eventually, join, loopback, on_message, started};
 
 /// Names the test whose process is in a namespace already.
 const INSIDE: &str = "GOSSIP_TEST_NAMESPACE";
@@ -60,6 +60,11 @@ fn on_a_host(test: &str, setup: &str, body: impl FnOnce()) {
 
 fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
+}
+
+/// Many of these tests name addresses that the host lacks.
+fn quick(id: u8) -> PoolConfig {
+    PoolConfig { allow_unencrypted: true, ..support::quick(id) }
 }
 
 /// A started node on every address of the host, and its pool.

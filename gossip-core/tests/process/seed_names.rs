@@ -72,7 +72,7 @@ fn start(bind: Option<&str>, port: u16, pool: PoolConfig) -> (Gossip, Pool, Rece
     let (log, warnings) = channel();
     node.set_log(LogLevel::Warn, Some(Arc::new(move |record: &Record| _ = log.send(record.to_string()))))
         .unwrap();
-    let pool = node.register_pool(pool, None).unwrap();
+    let pool = node.register_pool(PoolConfig { allow_unencrypted: true, ..pool }, None).unwrap();
     node.start().unwrap();
     (node, pool, warnings)
 }

@@ -17,7 +17,7 @@ use super::support::*;
 fn the_advertised_address_is_separate_from_the_bound_one_and_has_the_real_port() {
     let told = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 7));
     let gossip = Gossip::new(Config { advertise_addr: Some(told), ..loopback("a") }).unwrap();
-    let pool = gossip.register_pool(quick(1), None).unwrap();
+    let pool = gossip.register_pool(PoolConfig { allow_unencrypted: true, ..quick(1) }, None).unwrap();
     gossip.start().unwrap();
 
     let bound = gossip.local_addr();

@@ -20,7 +20,7 @@ use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::calls::pool_config::gossip_pool_config_t;
 use crate::calls::queue::{Attachment, gossip_queue_t};
 
-const OWN_KEYS: [&str; 3] = [connect::OWN_KEYS[0], connect::OWN_KEYS[1], "log_level"];
+const OWN_KEYS: [&str; 2] = [connect::OWN_KEYS[0], "log_level"];
 
 /// Connects this process to the other processes of the application `name`, and waits until it is
 /// ready. Any number of processes can call this with the same arguments. Each becomes a *worker*,
@@ -30,10 +30,10 @@ const OWN_KEYS: [&str; 3] = [connect::OWN_KEYS[0], connect::OWN_KEYS[1], "log_le
 /// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
 /// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`
 ///
-/// The settings are those of `gossip_open`, except `id` and `preset`. There are two more: `keys`,
-/// for encryption keys in base64, and `allow_unencrypted`. A setting overrides its environment
-/// variable. Without seeds, the worker listens only on loopback. With seeds on the network, it
-/// needs an encryption key, unless you set `allow_unencrypted`.
+/// The settings are those of `gossip_open`, except `id` and `preset`. There is one more: `keys`, for
+/// encryption keys in base64. A setting overrides its environment variable. Without seeds, the
+/// worker listens only on loopback. With seeds on the network, it needs an encryption key, unless
+/// you set `allow_unencrypted`.
 ///
 /// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: all types except
 /// SUSPECT and PING_COMPLETE. To receive events as callbacks, use `gossip_connect_config` instead.

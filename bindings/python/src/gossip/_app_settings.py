@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from . import _core
-from ._config import CONFIG_KEYS, POOL_KEYS, Config, Key, PoolConfig
+from ._config import CONFIG_KEYS, POOL_KEYS, Config, PoolConfig
 from ._log_records import get_logger, log
 from ._logging import print_warnings
 
@@ -31,7 +31,7 @@ LEAVE_TIMEOUT = 3.5
 logger = get_logger("gossip.connect")
 print_warnings(logger)
 
-_KEYS = {key.name: key for key in [*POOL_KEYS, *CONFIG_KEYS, Key("allow_unencrypted", "flag", "", "", "false")]}
+_KEYS = {key.name: key for key in [*POOL_KEYS, *CONFIG_KEYS]}
 
 _DEPLOYMENT = "seeds keys key_file min_hosts min_members worker_ports advertise_addr cidrs_allowed".split()
 """The settings that an isolated test ignores."""

@@ -69,7 +69,11 @@ def main(options: dict[str, Any]) -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (count + 1000, count + 1000))
         kept.extend(socket.socket() for _ in range(count))
     kept.append(b"x" * options.get("memory", 0))
-    settings = {**options["settings"], "keys": [bytes(16)] if options.get("encrypted") else []}
+    settings = {
+        **options["settings"],
+        "keys": [bytes(16)] if options.get("encrypted") else [],
+        "allow_unencrypted": True,
+    }
     pools = [node.register_pool(gossip.PoolConfig.lan(id, **settings)) for id in range(options.get("pools", 1))]
     for pool in pools:
         events = pool.events(gossip.MemberLeft, gossip.MemberRestarted, gossip.DeclaredDead)

@@ -200,7 +200,8 @@ findings! {
     20 DatagramsRefused "datagrams_refused"
         "the peer's datagrams arrive but cannot be read: its label, keys or pool differ from this node's"
     21 NotAllowed "not_allowed"
-        "the peer's address is outside cidrs_allowed, so its packets are ignored: allow its network"
+        "this pool ignores the peer's address: add its network to cidrs_allowed, or, if the pool has no encryption key, \
+         give it one or set allow_unencrypted"
     22 NotListed "not_listed"
         "the peer responds but does not list this node as a member: its application or its cidrs_allowed refuses \
          this node, it cannot reach this node's advertise_addr (GOSSIP_ADVERTISE), or it knows the name at another \

@@ -219,6 +219,10 @@ pub struct Broken {
 }
 
 impl Broken {
+    /// Why a pool without a key has opened no connection to an address.
+    pub(crate) const OTHER_HOST: &str = "that address is not on this host, and the pool has no encryption key; give all \
+        nodes the same key, or set allow_unencrypted if you trust every host of the network";
+
     /// Whether the host refused the connection because nothing listens on the port.
     pub(in crate::pool) fn is_refusal(&self) -> bool {
         match self.kind() {
@@ -250,6 +254,16 @@ impl From<Refused> for ExchangeError {
 }
 
 impl ExchangeError {
+    /// The pool has no key, so it has opened no connection to another host.
+    #[cfg(feature = "net")]
+    pub(crate) fn other_host() -> Self {
+        Self::Connect(Broken::OTHER_HOST.into())
+    }
+
+    pub(crate) fn is_other_host(&self) -> bool {
+        matches!(self, Self::Connect(broken) if broken.text == Broken::OTHER_HOST)
+    }
+
     /// The `errno`, if the operating system reported the failure.
     pub fn os_error(&self) -> Option<i32> {
         match self {

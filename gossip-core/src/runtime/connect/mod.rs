@@ -18,7 +18,7 @@ pub use settings::{ConnectSettings, OWN_KEYS, clean};
 /// that with the same arguments. `docs/lifecycle.md` lists the defaults and the environment variables.
 ///
 /// `settings` are keys of [`Config`](crate::Config) and [`PoolConfig`](crate::PoolConfig) with their values as text, or
-/// `keys` in base64, or `allow_unencrypted`. They override the environment.
+/// `keys` in base64. They override the environment.
 ///
 /// After `timeout`, it fails with [`Error::NotReady`], which names the cause. With a timeout of zero it doesn't wait;
 /// call [`Pool::wait_ready`] then, because until then the map may be outdated. After an error nothing stays open.

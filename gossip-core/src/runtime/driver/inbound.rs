@@ -37,6 +37,9 @@ impl Driver {
     /// its large stack frame off the path of datagrams.
     #[inline(never)]
     pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
+        if self.is_other_host(now, inbound.peer.ip()) {
+            return self.core.machine.refuse_other_host(now, inbound.peer);
+        }
         let choice = self.address.on_connection(now, &mut self.core.machine, inbound.peer);
         if choice == AddressChoice::Open {
             self.look_up_seeds();

@@ -11,7 +11,7 @@ use crate::base::time::Time;
 use crate::net::error::NetError;
 use crate::pool::api::action::kinds::EventKind;
 use crate::pool::api::action::{Action, Notice};
-use crate::pool::exchange::{Broken, Exchange, Opening, Refusal};
+use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeNews, Opening, Refusal};
 use crate::runtime::driver::{Driver, nonces};
 use crate::runtime::events::subscriber::PendingNotice;
 use crate::runtime::node::pool::PoolInner;
@@ -30,6 +30,9 @@ impl Driver {
     }
 
     fn transmit(&mut self, now: Time, to: SocketAddr) {
+        if self.is_other_host(now, to.ip()) {
+            return self.core.machine.refuse_other_host(now, to);
+        }
         let source = match self.reply_route {
             // A response is sent from the address at which the request arrived.
             Some((peer, asked)) if peer == to => Some(asked),
@@ -116,6 +119,14 @@ impl Driver {
     /// Not inlined, to keep the large stack frame of an exchange off the path of datagrams.
     #[inline(never)]
     fn open(&mut self, now: Time, id: ExchangeId, to: SocketAddr, opening: Opening, deadline: Time) {
+        if self.is_other_host(now, to.ip()) {
+            self.core.machine.refuse_other_host(now, to);
+            return self.core.machine.handle_exchange(
+                now,
+                id,
+                ExchangeNews::Failed(ExchangeError::other_host()),
+            );
+        }
         let timeout = self.shared.config.tuning().stream_timeout;
         let wire = Arc::clone(self.core.machine.wire_of(id, to));
         self.streams.connect(id, Exchange::outbound(now, wire, nonces(), opening, deadline, timeout), to);

@@ -24,6 +24,7 @@ use crate::net::error::NetError;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::Machine;
 use crate::runtime::config::Config;
+use crate::runtime::node::own_host;
 use crate::swim::node::Member;
 
 /// How often a pool checks that the host still has its address: while it is busy, and while it is idle.
@@ -76,7 +77,7 @@ pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAdd
             "the port does not listen on the family of the advertised address"
         );
     }
-    if !config.keyring.is_empty() && config.gossip_verify_outgoing {
+    if own_host::is_keyless(config) || config.is_encrypted() && config.gossip_verify_outgoing {
         return;
     }
     if is_public(ip) {
@@ -264,17 +265,17 @@ impl OwnAddress {
         Time::ZERO + Duration::from_secs(seconds)
     }
 
-    /// Checks that the host still has the address, and otherwise chooses another or warns. Returns false if no check is
-    /// due.
-    pub(crate) fn check(&mut self, now: Time, machine: &mut Machine) -> bool {
-        if now.since(self.checked) < CHECK_INTERVAL {
-            return false;
-        }
+    pub(crate) fn is_check_due(&self, now: Time) -> bool {
+        now.since(self.checked) >= CHECK_INTERVAL
+    }
+
+    /// Checks that the host still has the address, and otherwise chooses another or warns.
+    pub(crate) fn check(&mut self, now: Time, machine: &mut Machine) {
         self.checked = now;
         let ip = self.advertised.ip.ip();
         let was_here = self.is_here;
         let is_reached = mem::take(&mut self.is_reached).then_some(true);
-        let Some(is_here) = is_reached.or_else(|| self.latest.is_here(now, ip)) else { return true };
+        let Some(is_here) = is_reached.or_else(|| self.latest.is_here(now, ip)) else { return };
         self.is_here = if is_here { Some(true) } else { was_here.map(|_| false) };
         let is_back = is_here && was_here != Some(true);
         if (is_back || now >= self.source_until)
@@ -302,7 +303,6 @@ impl OwnAddress {
                 "this host no longer has its advertised address"
             );
         }
-        true
     }
 
     /// Moves to the best address that the pool allows, unless members use the current one.

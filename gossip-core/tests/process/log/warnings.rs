@@ -21,7 +21,7 @@ fn a_public_address_without_encryption_is_logged_at_the_start() {
 
     for (advertise_addr, config, warnings) in cases {
         let (gossip, kept) = logging(Config { advertise_addr, ..loopback("a") }, LogLevel::Warn);
-        gossip.register_pool(config, None).unwrap();
+        gossip.register_pool(PoolConfig { allow_unencrypted: true, ..config }, None).unwrap();
         gossip.start().unwrap();
         gossip.shutdown(PATIENCE).unwrap();
         assert_eq!(kept.find("public address without encryption").len(), warnings, "{advertise_addr:?}");
@@ -125,7 +125,9 @@ fn datagrams_that_find_the_inbox_full_are_logged_with_pool_and_setting() {
 
 #[test]
 fn datagrams_that_cannot_be_sent_are_logged_with_the_reason() {
-    let (_gossip, pool, kept) = started("a", LogLevel::Warn);
+    let (gossip, kept) = logging(loopback("a"), LogLevel::Warn);
+    let pool = gossip.register_pool(PoolConfig { allow_unencrypted: true, ..quick(1) }, None).unwrap();
+    gossip.start().unwrap();
 
     pool.send_to_address("[2001:db8::1]:7946".parse().unwrap(), b"x").unwrap();
 

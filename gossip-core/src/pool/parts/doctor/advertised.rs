@@ -81,10 +81,15 @@ fn excused(check: Check, excuse: Option<&str>) -> Check {
     }
 }
 
-/// The result for a node that advertises an address outside of `cidrs_allowed`, which is never contacted.
+/// The result for a node that advertises an address that the pool refuses, and so never contacts.
 pub(super) fn check_not_allowed(context: &Context, node: &Node) -> (Check, Finding) {
+    let place = if context.swim.is_other_host(node.addr.ip.ip()) {
+        "on another host, while this pool has neither a key nor allow_unencrypted"
+    } else {
+        "outside cidrs_allowed"
+    };
     let detail = format!(
-        "{} advertises {}, which is outside cidrs_allowed; set its advertise_addr (GOSSIP_ADVERTISE) if that is wrong",
+        "{} advertises {}, which is {place}; set its advertise_addr (GOSSIP_ADVERTISE) if that is wrong",
         Line(&node.name),
         node.addr
     );

@@ -8,6 +8,7 @@ use crate::pool::exchange::ExchangeError;
 
 pub(super) fn seed_hint(error: &ExchangeError) -> &'static str {
     match error {
+        _ if error.is_other_host() => "give all nodes the same encryption key, or set allow_unencrypted",
         ExchangeError::Connect(broken) if broken.is_refusal() => {
             "check that the seed is running, and its port"
         }
@@ -15,7 +16,7 @@ pub(super) fn seed_hint(error: &ExchangeError) -> &'static str {
             "check the seed's address, the route and the firewalls"
         }
         ExchangeError::Closed | ExchangeError::Reset(_) => {
-            "compare the pool id, framing and label with the seed's, and check its cidrs_allowed, and that no load balancer sends the PROXY protocol"
+            "compare the pool id, framing and label with the seed's, and check its cidrs_allowed, that it has a key or allow_unencrypted, and that no load balancer sends the PROXY protocol"
         }
         ExchangeError::Foreign(_) => {
             "check the seed's port, and that no load balancer sends the PROXY protocol"
@@ -32,6 +33,7 @@ pub(super) fn worker_hint(
 ) -> Option<&'static str> {
     let own = context.own_host();
     Some(match error {
+        _ if error.is_other_host() => return None,
         ExchangeError::Connect(_) if own.is_loopback() && !addr.ip().is_loopback() => {
             "this worker has only a loopback address; check the network of this host, bind_addr (GOSSIP_BIND) and advertise_addr"
         }
