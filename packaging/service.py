@@ -27,11 +27,10 @@ from rig.waiting import eventually
 until = partial(eventually, seconds=180, every=0.5)
 KEY = "/var/lib/gossip/pool-1.key"
 CONFIGURE = """
-sed 's/^# key_file/key_file/' /usr/share/doc/gossip-agent/examples/agent.toml >/etc/gossip/agent.toml
-for id in 1 2; do
-    gossip keys generate >/tmp/key
-    install -o gossip -g gossip -m 600 /tmp/key /var/lib/gossip/pool-$id.key
-done
+cp /usr/share/doc/gossip-agent/examples/agent.toml /etc/gossip/
+sed -i 's/^# key_file/key_file/; s/seed-1.example.com/10.0.0.1/' /etc/gossip/agent.toml
+(umask 077; gossip keys generate >/tmp/key)
+install -o gossip -g gossip -m 600 /tmp/key /var/lib/gossip/pool-1.key
 runuser -u gossip -- gossip agent --config /etc/gossip/agent.toml --check
 systemctl enable gossip-agent
 : >/etc/machine-id
@@ -110,7 +109,7 @@ def booted(root: Path) -> Iterator[Host]:
 
 
 def connect(ada: Host, bob: Host) -> None:
-    """Links two hosts whose agents already run. 10.0.0.1 is a seed in the example configuration."""
+    """Links two hosts whose agents already run. 10.0.0.1 is one of their seeds."""
     for host in (ada, bob):
         host.wait_for("running")
     run(f"ip link add eth0 netns {ada.pid} type veth peer name eth0 netns {bob.pid}".split())

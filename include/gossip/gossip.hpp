@@ -34,7 +34,7 @@
  *
  *         gossip::listener http = node.listen_tcp();                  // all other connections
  *         node.start();                                               // serves
- *         pool.join({"10.0.0.2", "10.0.0.3:7946"}, 5s);
+ *         pool.join({"127.0.0.1:7947"}, 5s);                          // other hosts need a key
  *         pool.broadcast("hello, everyone");
  *         while (gossip::connection got = http.accept())
  *             serve(got.fd.release());                                // an ordinary socket

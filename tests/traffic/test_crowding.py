@@ -53,7 +53,7 @@ def send_buffer(sock: socket.socket) -> int:
 def beside_a_member(node: gossip.Gossip) -> Iterator[gossip.Pool]:
     """The node's pool, with the member "bob"."""
     with node, gossip.Gossip(gossip.Config(name="bob", bind_addr=HERE, bind_port=0)) as bob:
-        pool = node.register_pool(gossip.PoolConfig.lan(1))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True))
         bob.register_pool(gossip.PoolConfig.lan(1)).join([(HERE, PORT)], timeout=DEADLINE)
         eventually(lambda: len(pool) == 2, "bob is listed")
         yield pool
@@ -105,7 +105,7 @@ def expect_room(tcp: socket.socket, udp: socket.socket, room: int) -> None:
     """The program can queue this many datagrams, before and after the pool has found the buffer full."""
     node = node_on(tcp, udp)
     with node, node.packets() as packets:
-        pool = node.register_pool(gossip.PoolConfig.lan(1))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True))
         assert fill(packets, 200) == room
         pool.send((HERE, 9), b"hello")
         eventually(lambda: node.stats().packets_sent > room or pool.stats().send_dropped, "the pool has tried")

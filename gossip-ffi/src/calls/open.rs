@@ -191,9 +191,12 @@ pub(super) fn start(
 /// Creates a node with one pool and starts it. It doesn't wait until the node has joined.
 ///
 /// `settings` alternates keys and values, and ends with NULL:
-/// `const char *settings[] = {"name", "ada", "seeds", "10.0.0.2", NULL};`. It accepts the keys of
-/// `gossip_config_set` and `gossip_pool_config_set`, each once, and three more: `id` (1 by default),
-/// `preset` (`lan`, `wan` or `local`), and `log_level` for standard error (`warn` by default). Here
+/// `const char *settings[] = {"seeds", "10.0.0.2", "key_file", "pool.key", NULL};`. For other hosts, the
+/// pool needs a key or `allow_unencrypted`.
+///
+/// The function accepts the keys of `gossip_config_set` and `gossip_pool_config_set`, each once, and
+/// three more: `id` (1 by default), `preset` (`lan`, `wan` or `local`), and `log_level` for standard
+/// error (`warn` by default). Here
 /// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
 /// metadata and labels. A NULL value and an empty `key_file` are errors, so an unset variable can't
 /// turn encryption off.

@@ -90,6 +90,7 @@ class PresetChanges(TypedDict, total=False):
     subscription_queue_size: int
     map_save_interval: Seconds
     min_hosts: int
+    allow_unencrypted: bool
 
 
 class PoolChanges(PresetChanges, total=False):
@@ -100,5 +101,3 @@ class PoolChanges(PresetChanges, total=False):
 
 class ConnectSettings(ConfigChanges, PresetChanges, total=False):
     """The keywords of `connect`."""
-
-    allow_unencrypted: bool

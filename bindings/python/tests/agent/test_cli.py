@@ -270,7 +270,7 @@ def test_ctrl_c_ends_a_command_whose_output_is_not_read(tmp_path: Path) -> None:
 
 def test_the_example_of_a_configuration_is_right(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["agent", "--check", "--config", str(EXAMPLE)]) == 0
-    assert capsys.readouterr().out == "the configuration is valid: node (host name), pools 1, 2\n"
+    assert capsys.readouterr().out == "the configuration is valid: node (host name), pools 1\n"
 
 
 def test_flags_go_before_the_environment_and_that_before_the_file(tmp_path: Path) -> None:

@@ -40,7 +40,8 @@ impl Joined {
                 // This is all that a node does with a connection for an unknown pool.
                 ExchangeError::Closed | ExchangeError::Reset(_) => {
                     format!(
-                        "{error}; check that no load balancer on the way sends the PROXY protocol; \
+                        "{error}; check that the seed has a key or allow_unencrypted, and that no load balancer on the way \
+                         sends the PROXY protocol; \
                          is there a pool of this id, framing and label?"
                     )
                 }
@@ -79,7 +80,8 @@ impl Joined {
 
 /// What to check if a node at `own` can't connect to a seed of the other address family.
 pub(crate) fn family_hint(own: SocketAddr, seed: SocketAddr, error: &ExchangeError) -> Option<&'static str> {
-    let is_unconnected = matches!(error, ExchangeError::Connect(_) | ExchangeError::ConnectTimeout);
+    let is_unconnected =
+        matches!(error, ExchangeError::Connect(_) | ExchangeError::ConnectTimeout) && !error.is_other_host();
     match (own.is_ipv4(), seed.is_ipv4()) {
         (true, false) if is_unconnected => Some(
             "the seed's address is IPv6, and this node uses IPv4; check that the seed is running, \

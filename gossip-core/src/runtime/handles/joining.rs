@@ -20,7 +20,7 @@ use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
-use crate::runtime::node::worker;
+use crate::runtime::node::{own_host, worker};
 use crate::runtime::threads::callers::ShutdownWait;
 
 interruptible!(
@@ -30,7 +30,8 @@ interruptible!(
     /// All seeds are resolved at once and their addresses are tried eight at a time, at most a random 64 for each name.
     /// Once another member has been reached, names that take more than two seconds to resolve fail. Nothing continues
     /// after `timeout`. The error is [`Error::Join`] if no seed was reached, or [`Error::Timeout`] if `timeout` is
-    /// zero. [`add_seeds`](Self::add_seeds) joins without blocking.
+    /// zero. [`add_seeds`](Self::add_seeds) joins without blocking. A pool that has neither a key nor
+    /// `allow_unencrypted` fails at once if a seed is the address of another host.
     ///
     /// The call also waits, within `timeout`, until [`merge_remote_state`](crate::Delegate::merge_remote_state) has
     /// returned for the seeds' states, unless it is made from a callback of this pool. Event queues contain the states
@@ -126,10 +127,14 @@ immediate!(
     /// again.
     ///
     /// [`Notice::SeedsTried`](crate::Notice::SeedsTried) reports the first attempt within three times `tcp_timeout`.
-    /// Fails with [`Error::Config`] for an invalid seed, and with [`Error::NotStarted`] before the start.
+    /// Fails with [`Error::Config`] for an invalid seed or one that needs a key, and with
+    /// [`Error::NotStarted`] before the start.
     pub fn add_seeds<S: AsRef<str>>(&self, seeds: &[S]) -> Result<(), Error> {
         let seeds: Vec<_> = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
         PoolConfig { seeds: seeds.clone(), ..self.config().clone() }.check()?;
+        if self.0.keeps_to_host.load(Relaxed) {
+            own_host::check_seeds(&seeds, self.0.resources.port.local_addrs())?;
+        }
         let pool = self.clone();
         let leaves = self.0.leaves();
         let added = seeds.clone();
@@ -174,6 +179,13 @@ impl AsyncPool {
         self.0.runtime()?;
         if timeout.is_zero() {
             return Err(Error::Timeout(timeout));
+        }
+        if self.0.keeps_to_host.load(Relaxed)
+            && let Some(seed) = own_host::seed_elsewhere(&seeds, self.0.resources.port.local_addrs())
+        {
+            let error = ExchangeError::other_host();
+            let failed = SeedError { seed: seed.clone(), reason: error.to_string(), exchange: Some(error) };
+            return Err(Error::Join(vec![failed]));
         }
         let deadline = self.0.resources.clock.now() + timeout;
         let pool = self.clone();
@@ -256,9 +268,11 @@ impl AsyncPool {
                 }
             }
         }
-        let is_name_in_use =
-            report.failed.iter().any(|seed| matches!(seed.exchange, Some(ExchangeError::NameInUse(_))));
-        if is_name_in_use && self.num_members() <= 1 {
+        let is_mistake =
+            |error: &ExchangeError| matches!(error, ExchangeError::NameInUse(_)) || error.is_other_host();
+        if report.failed.iter().any(|seed| seed.exchange.as_ref().is_some_and(is_mistake))
+            && self.num_members() <= 1
+        {
             // The node has reached only itself, which must not hide the error.
             report.reached.clear();
         }

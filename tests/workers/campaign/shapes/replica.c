@@ -76,6 +76,7 @@ static void start_plain_node(const char *name, const char *seed)
     OK(gossip_new(config, &node, &err));
     OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
     OK(gossip_pool_config_set(lan, "seeds", seed, &err));
+    OK(gossip_pool_config_set(lan, "allow_unencrypted", "true", &err));
     OK(gossip_register_pool(node, lan, NULL, &pool, &err));
     OK(gossip_start(node, &err));
 }

@@ -216,6 +216,7 @@ def _add_agent(commands: Any) -> None:
         metavar="FILE",
         help="keys of all pools in base64, one per line, the primary key first; overrides --pool",
     )
+    pools.add_argument("--allow-unencrypted", action="store_true", help="let pools without a key talk to any host")
     shown = agent.add_argument_group("access and output")
     shown.add_argument(
         "--http",

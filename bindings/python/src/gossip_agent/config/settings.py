@@ -32,7 +32,6 @@ OF_WORKERS = {
     "GOSSIP_WORKER_PORTS": "with --app: the ports of a host's workers",
     "GOSSIP_MAP_FILE": "with --app: the file in which they save the map",
     "GOSSIP_MIN_HOSTS": "with --app: the number of hosts whose maps a worker needs",
-    "GOSSIP_ALLOW_UNENCRYPTED": "with --app: true allows seeds on other hosts without a key",
 }
 
 ENVIRONMENT = {
@@ -44,6 +43,7 @@ ENVIRONMENT = {
     "GOSSIP_META": "metadata in all pools",
     "GOSSIP_KEY": "keys of all pools in base64, separated by commas, the primary key first",
     "GOSSIP_KEY_FILE": "a file with these keys",
+    "GOSSIP_ALLOW_UNENCRYPTED": "true lets pools without a key talk to other hosts",
     "GOSSIP_HTTP": "who may read over HTTP on the gossip port",
     "GOSSIP_TOKEN": "token that allows reading and commands over HTTP",
     "GOSSIP_TOKEN_FILE": "a file with this token",
@@ -189,8 +189,9 @@ def _drop_overridden(tables: Iterable[dict[str, Any]], environ: Mapping[str, str
 def one_pool(text: str, key_file: str | None, environ: Mapping[str, str]) -> PoolConfig:
     """A pool without seeds, from an `--as` argument and the agent's usual sources of keys."""
     pools: dict[int, dict[str, Any]] = {}
-    arguments = argparse.Namespace(key_file=key_file, seed=[], meta=None)
-    _put_pools(pools, [_pool_flag(text, "--as")], arguments, {key: environ[key] for key in KEYS_IN if key in environ})
+    arguments = argparse.Namespace(key_file=key_file, seed=[], meta=None, allow_unencrypted=False)
+    variables = {name: environ[name] for name in (*KEYS_IN, "GOSSIP_ALLOW_UNENCRYPTED") if name in environ}
+    _put_pools(pools, [_pool_flag(text, "--as")], arguments, variables)
     [values] = pools.values()
     return _pool(values).replace(seeds=(), map_file="")
 
@@ -376,6 +377,8 @@ def _put_pools(
     common = {}
     if arguments.meta is not None:
         common["meta"] = arguments.meta
+    if arguments.allow_unencrypted:
+        common["allow_unencrypted"] = True
     if file := given(arguments.key_file, "", {}, "--key-file"):
         common["key_file"] = file
     for values in pools.values():
@@ -399,7 +402,9 @@ def _common_of_environment(environ: Mapping[str, str], with_keys: bool) -> dict[
             common["keys"] = keys_of_variable(text, "GOSSIP_KEY")
         elif file:
             common["key_file"] = file
-    # These two may be blank, which counts as not set.
+    # These may be blank, which counts as not set.
+    if text := environ.get("GOSSIP_ALLOW_UNENCRYPTED", "").strip():
+        common["allow_unencrypted"] = value_of(KEYS_OF_POOLS["allow_unencrypted"], text, "GOSSIP_ALLOW_UNENCRYPTED")
     if seeds := _split_seeds(environ.get("GOSSIP_SEEDS", "")):
         common["seeds"] = seeds
     if meta := environ.get("GOSSIP_META", "").rstrip("\r\n"):
