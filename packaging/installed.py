@@ -45,7 +45,7 @@ AGENTS = """
 gossip agent --name ada --bind 127.0.0.1:7946 --json >/run/gossip/ada.log & ada=$!
 gossip agent --name bob --bind 127.0.0.1:7947 --seed 127.0.0.1:7946 --json >/run/gossip/bob.log & bob=$!
 timeout 60 sh -c 'until grep -q "\\"bob\\"" /run/gossip/ada.log; do sleep 0.2; done'
-gossip members --agent 127.0.0.1:7946 --json
+gossip members --agent /run/gossip/agent-7946.sock --json
 kill $bob; wait $bob; kill $ada; wait $ada
 """
 

@@ -5,7 +5,7 @@ pub(crate) fn is_base64(character: char) -> bool {
 }
 
 /// Replaces each key of 16, 24 or 32 bytes in base64.
-pub(crate) fn hide_keys(text: &str) -> String {
+pub fn hide_keys(text: &str) -> String {
     let mut shown = String::new();
     for piece in text.split_inclusive(|it| !is_base64(it)) {
         let (word, end) = piece.split_at(piece.find(|it| !is_base64(it)).unwrap_or(piece.len()));

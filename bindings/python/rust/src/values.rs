@@ -33,3 +33,9 @@ pub(crate) fn parse_log_level(text: Text<'_, '_>) -> Option<u8> {
 pub(crate) fn parse_word(text: Text<'_, '_>) -> String {
     keys::word(&text.to_string_lossy())
 }
+
+/// Replaces the encryption keys in a message.
+#[pyfunction]
+pub(crate) fn hide_keys(text: Text<'_, '_>) -> String {
+    gossip_core::hide_keys(&text.to_string_lossy())
+}

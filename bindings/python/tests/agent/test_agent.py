@@ -148,7 +148,7 @@ def test_members(agent: StartAgent, make_node: MakeNode) -> None:
     a.event("leave")
     assert json.loads(a.tell("members", "--json", "--state", "left").stdout)["name"] == "b\x1b[31m"
     # Over its port, and found by itself.
-    assert run(a.folder, "members", "--agent", a.address).stdout.split()[:1] == ["pool"]
+    assert run(a.folder, "members", "--agent", a.url).stdout.split()[:1] == ["pool"]
     assert run_here(a.folder, "members").returncode == 0
 
 
@@ -277,7 +277,7 @@ def test_metrics_and_what_the_port_serves(agent: StartAgent) -> None:
     assert "\ngossip_agent_lines_dropped_total 0\n" in metrics
     assert f'\ngossip_build_info{{version="{gossip.__version__}",python="' in metrics
     assert re.search(r'^[a-z_]+\{[^}]*pool="1"[^}]*\} \d', metrics, re.MULTILINE)
-    code, headers, body = get(a.endpoint, "/metrics")
+    code, headers, body = a.get("/metrics")
     assert code == 200 and headers["content-type"].startswith("text/plain; version=0.0.4")
     names, over_http = ({line.split()[0] for line in text.splitlines()} for text in (metrics, body.decode()))
     assert names == over_http
@@ -304,7 +304,7 @@ def test_watch_prints_events_and_ends_with_the_agent(agent: StartAgent, make_nod
     text, some, everything = watching
     assert json.loads(everything.line())["event"] == "snapshot"
     # All three follow once this one has its snapshot and the others were told of the first event after it.
-    eventually(lambda: json.loads(get(a.endpoint, "/members.json")[2])["followers"] == 3, "three follow")
+    eventually(lambda: json.loads(a.get("/members.json")[2])["followers"] == 3, "three follow")
     make_node("b").register_pool(pool_config()).join([a.endpoint], timeout=DEADLINE)
     a.event("join", name="b")
     a.stop()
@@ -381,10 +381,10 @@ def test_a_terminal_is_used_with_rich_and_without(agent: StartAgent, tmp_path: P
     path = str(PACKAGE / "src") if with_rich else f"{tmp_path / 'norich'}:{PACKAGE / 'src'}"
     a = agent("a")
     for command in ("members", "watch"):
-        out = on_a_terminal(tmp_path, command, "--agent", a.address, until=a.address, PYTHONPATH=path)
+        out = on_a_terminal(tmp_path, command, "--agent", a.url, until=a.address, PYTHONPATH=path)
         assert "\x1b[" in out and a.address in out
     assert "\x1b[" not in on_a_terminal(
-        tmp_path, "members", "--agent", a.address, until=a.address, PYTHONPATH=path, NO_COLOR="1"
+        tmp_path, "members", "--agent", a.url, until=a.address, PYTHONPATH=path, NO_COLOR="1"
     )
 
 

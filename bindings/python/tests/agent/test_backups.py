@@ -32,7 +32,7 @@ def lines(prefix: str, count: int, text: str = "on") -> str:
 
 
 def total(a: AgentProcess) -> int:
-    return int(json.loads(get(a.endpoint, "/map.json?limit=0")[2])["total"])
+    return int(json.loads(a.get("/map.json?limit=0")[2])["total"])
 
 
 def test_whole_files_load_and_cut_ones_do_not(agent: StartAgent) -> None:

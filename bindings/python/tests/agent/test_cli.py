@@ -28,7 +28,7 @@ EXAMPLE = ROOT / "examples" / "agent.toml"
 SUBCOMMANDS = [
     [], ["agent"], ["members"], ["watch"], ["send"], ["broadcast"], ["ping"], ["explain"], ["forget"], ["doctor"], ["join"],
     ["meta"], ["leave"], ["metrics"], ["demo"], ["keys"], ["keys", "generate"], ["keys", "list"], ["keys", "install"], ["keys", "use"],
-    ["keys", "remove"], ["keys", "rotate"], ["completion"], ["man"], ["map"], ["topics"], ["request"],
+    ["keys", "remove"], ["keys", "rotate"], ["completion"], ["man"], ["map"], ["topics"], ["request"], ["dashboard"],
 ]  # fmt: skip
 
 
@@ -104,8 +104,7 @@ def test_the_entry_point_is_the_same() -> None:
         (["agent", "--set", "threads=0"], {}, 'threads is "0", must be'),
         (["agent", "--config", "/nowhere.toml"], {}, "/nowhere.toml cannot be read: no such file or directory"),
         (["agent"], {"GOSSIP_META": "x" * 513}, "pool 1: meta is 513 bytes"),
-        (["agent"], {"GOSSIP_HTTP": "public"}, "http is 'public', must be one of local, token, open, off"),
-        (["agent", "--http", "token"], {}, "http is token, but no token is set"),
+        (["agent"], {"GOSSIP_HTTP": "public"}, "http is 'public', must be one of token, local, open, off"),
         (["agent"], {"GOSSIP_TOKEN": "short"}, "the token has 5 characters, must be 16 or more"),
         (["agent"], {"GOSSIP_READ_TOKEN": "short"}, "the read token has 5 characters, must be 16 or more"),
         (

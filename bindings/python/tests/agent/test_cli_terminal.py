@@ -163,7 +163,7 @@ def test_what_may_come_next(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
         monkeypatch.delenv(name)
     assert words("me") == ["members", "metrics", "meta"] or sorted(words("me")) == ["members", "meta", "metrics"]
     assert set(words("keys", "")) == {"generate", "list", "install", "use", "remove", "rotate"}
-    assert words("agent", "--http", "") == ["local", "token", "open", "off"]
+    assert words("agent", "--http", "") == ["token", "local", "open", "off"]
     assert words("agent", "--ke") == ["--key-file"] and words("agent", "--key-file", "") == [":files"]
     assert words("--ver") == ["--version"] and words("keys", "install", "x") == [":files"]
     assert words("keys", "generate", "--bits", "1") == ["128", "192"]

@@ -16,7 +16,7 @@ from support import DEADLINE
 @pytest.mark.slow
 def test_the_suggested_commands_reach_the_demo(tmp_path: Path) -> None:
     demo = start_command(tmp_path, "demo", "--nodes", "2", stdout="log", stderr="lines", own_group=True)
-    dashboard = re.search(r"http://(.+):(\d+)/", demo.line())
+    dashboard = re.search(r"http://(.+):(\d+)/\?token=(\w+)", demo.line())
     assert dashboard and "another terminal" in demo.line()
     (_, variable), *commands = (shlex.split(demo.line()) for _ in range(6))
     control = variable.removeprefix("GOSSIP_AGENT=")
@@ -27,7 +27,9 @@ def test_the_suggested_commands_reach_the_demo(tmp_path: Path) -> None:
     assert "flags/dark-mode" in done["map"].stdout and "services/web" in done["map"].stdout
     assert done["request"].stdout == "hello you, this is ben" and "greet" in done["topics"].stdout
     for page in ("/doctor", "/map.json?pool=1"):
-        assert json.loads(get((dashboard[1], int(dashboard[2])), page)[2])["control"] == control
+        address = dashboard[1], int(dashboard[2])
+        assert get(address, page)[0] == 401
+        assert json.loads(get(address, page, f"Authorization: Bearer {dashboard[3]}")[2])["control"] == control
     assert not list(tmp_path.glob("*.sock")), "commands for a real agent would find the demo"
     demo.send_signal(signal.SIGINT)
     demo.wait()

@@ -10,7 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from cli import FAST_POOL, KEYS, StartAgent, environment, get, key_file, run, run_here
+from cli import FAST_POOL, KEYS, StartAgent, environment, key_file, run, run_here
 from conftest import MakeNode
 from gossip_agent.output.lines import render
 from support import DEADLINE, eventually, pool_config
@@ -32,7 +32,7 @@ def test_a_process_that_stood_still_for_longer_than_it_is_remembered_is_found_ag
 
     def dead() -> int:
         """The dead that it remembers."""
-        count: int = json.loads(get(a.endpoint, "/members.json")[2])["pools"][0]["stats"]["members_dead"]
+        count: int = json.loads(a.get("/members.json")[2])["pools"][0]["stats"]["members_dead"]
         return count
 
     eventually(lambda: dead() == 0)

@@ -13,7 +13,7 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import KEYS, AgentProcess, StartAgent, get, key_file, run, start_command
+from cli import KEYS, AgentProcess, StartAgent, key_file, run, start_command
 from connect.hosts import Host, new_address
 from connect.hosts import host as host
 from gossip_agent.state import View
@@ -208,7 +208,7 @@ def objects(lines: str | bytes) -> list[dict[str, Any]]:
 
 
 def page(agent: AgentProcess, path: str) -> Any:
-    return json.loads(get(agent.endpoint, path)[2])
+    return json.loads(agent.get(path)[2])
 
 
 def dead_rows(agent: AgentProcess) -> list[dict[str, Any]]:
@@ -306,7 +306,7 @@ def test_commands_and_routes(agent: StartAgent, node: gossip.Gossip, tmp_path: P
     check_command(a, keyed, "map", "--delete", "flag")
     check_command(a, {"pool": int, "loaded": int, "expired": int, "own": int, "complete": bool}, "map", "--load", dump)
     check(page(a, "/map.json?pool=1"), {**head, "entries": [ENTRY], "with_token": bool})
-    lines = objects(get(a.endpoint, "/map.jsonl?pool=1")[2])
+    lines = objects(a.get("/map.jsonl?pool=1")[2])
     check(lines, [{**head, "count": int}, WHOLE_ENTRY, WHOLE_ENTRY, WHOLE_ENTRY])
 
     with follow(a, "subscribe", "news") as subscriber, follow(a, "watch", "--all") as watcher:

@@ -28,7 +28,7 @@ def joined(agent: StartAgent, writer: gossip.Pool) -> AgentProcess:
     pool = f"{FAST_POOL},map_size=16MiB,suspicion_mult=1000,seed={writer.local_node.endpoint}"
     a = agent("a", "--pool", "2", pool=pool, GOSSIP_TOKEN=TOKEN, GOSSIP_READ_TOKEN=READ_TOKEN)
     wanted = {"complete": True, "total": len(writer.map.entries())}
-    eventually(lambda: wanted.items() <= json.loads(get(a.endpoint, "/map.json?limit=0")[2]).items())
+    eventually(lambda: wanted.items() <= json.loads(a.get("/map.json?limit=0")[2]).items())
     return a
 
 
@@ -67,13 +67,13 @@ def test_it_shows_who_wrote_what_and_when(agent: StartAgent, writer: gossip.Pool
 def test_values_require_the_token(agent: StartAgent, writer: gossip.Pool) -> None:
     writer.map["password"] = b"hunter2"
     a = joined(agent, writer)
-    for token in ("wrong", READ_TOKEN, TOKEN):
+    for token in (READ_TOKEN, TOKEN):
         listed = run_here(a.folder, "map", "--json", "--agent", a.address, GOSSIP_TOKEN=token)
         assert json.loads(listed.stdout)["text"] == ("hunter2" if token == TOKEN else None)
         got = run_here(a.folder, "map", "--get", "password", "--agent", a.address, GOSSIP_TOKEN=token)
         assert (got.returncode, got.stdout) == ((0, "hunter2") if token == TOKEN else (4, ""))
     for path in ("/map.json", "/members.json"):
-        assert b"hunter2" not in get(a.endpoint, path)[2]
+        assert b"hunter2" not in a.get(path)[2] and a.get(path)[0] == 200
 
 
 @pytest.mark.slow
@@ -84,7 +84,7 @@ def test_large_maps_and_values_come_in_bounded_pages(agent: StartAgent, writer: 
 
     assert len(get(a.endpoint, "/map.json", f"Authorization: Bearer {TOKEN}")[2]) < 20_000
     for query in ("limit=1001", "start=-1", "start=" + "9" * 5000):
-        assert get(a.endpoint, f"/map.json?{query}")[0] == 400
+        assert a.get(f"/map.json?{query}")[0] == 400
     assert json.loads(a.tell("map", keys[1], "--json").stdout)["text"] == "日" * 85
     assert "showing 1000 of 1100 entries" in a.tell("map").stderr
     assert [json.loads(row)["key"] for row in a.tell("map", "--json", "--limit", "5000").stdout.splitlines()] == keys
@@ -137,7 +137,7 @@ def test_changes_and_dumps_require_the_token(agent: StartAgent, writer: gossip.P
         for token in ("wrong", READ_TOKEN):
             done = run_here(a.folder, "map", *arguments, "--agent", a.address, GOSSIP_TOKEN=token)
             assert (done.returncode, done.stdout) == (4, "")
-    assert json.loads(get(a.endpoint, "/map.jsonl")[2].splitlines()[1])["value_base64"] is None
+    assert json.loads(a.get("/map.jsonl")[2].splitlines()[1])["value_base64"] is None
     assert get(a.endpoint, "/control/set", "Content-Length: 100000", method="POST")[0] == 413
     assert [json.loads(line)["key"] for line in a.tell("map", "--dump").stdout.splitlines()] == ["password"]
 

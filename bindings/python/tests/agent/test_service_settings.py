@@ -29,7 +29,7 @@ def test_an_agent_says_how_many_members_are_missing(agent: StartAgent, make_node
         assert "min_members" in a.warning("missing=2")
         missing = "pool {} is missing {} of {} members (min_members)".format
         assert readiness(a) == (503, f"joining; {missing(1, 2, 3)}; {missing(2, 1, 2)}")
-        assert [get(a.endpoint, route)[0] for route in ("/healthz", "/", "/topics.json?pool=1")] == [200] * 3
+        assert [a.get(route)[0] for route in ("/healthz", "/", "/topics.json?pool=1")] == [200] * 3
         assert "has not joined" in a.tell("call", "work", "", "--pool", "1", "--timeout", "0.05").stderr
         join("b", 1)
         join("c", 2)

@@ -11,7 +11,7 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import COMMAND, AgentProcess, StartAgent, environment, get, run_here
+from cli import COMMAND, AgentProcess, StartAgent, environment, run_here
 from conftest import MakeNode
 from gossip_agent.cli.topics import HEAD
 from gossip_agent.daemon.requests import RUNNING, Requests
@@ -80,8 +80,8 @@ def test_the_longest_data_passes_through_pipes_unchanged(a: AgentProcess, shop: 
 def test_a_reader_sees_topics_but_makes_no_request(a: AgentProcess, shop: gossip.Pool, tmp_path: Path) -> None:
     assert shop.stats().links_inbound == 0, "an agent that nobody asks sends nothing"
     assert run_here(tmp_path, "request", "shop", "echo", "--agent", a.address).returncode == 4
-    assert "echo" in run_here(tmp_path, "topics", "--agent", a.address).stdout
-    assert get(a.endpoint, "/topics.json?pool=2")[0] == 404
+    assert "echo" in run_here(tmp_path, "topics", "--agent", a.url).stdout
+    assert a.get("/topics.json?pool=2")[0] == 404
     assert shop.stats().served_replied == 0
 
 

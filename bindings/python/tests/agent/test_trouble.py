@@ -19,7 +19,7 @@ from unittest.mock import Mock
 import cli
 import gossip
 import pytest
-from cli import COMMAND, FAST_POOL, KEYS, AgentProcess, StartAgent, environment, get, key_file, start_command
+from cli import COMMAND, FAST_POOL, KEYS, AgentProcess, StartAgent, environment, key_file, start_command
 from conftest import MakeNode
 from gossip_agent.cli.client import Agent
 from gossip_agent.cli.commands import MESSAGE_LIMIT
@@ -46,9 +46,7 @@ def test_a_dead_member_is_listed_until_it_is_forgotten(
     a.event("join", name="b")
     b.shutdown()
     eventually(lambda: a.tell("members", "--state", "dead").returncode == 0)
-    eventually(
-        lambda: json.loads(get(a.endpoint, "/members.json")[2])["pools"][0]["stats"]["members_dead"] == remembered
-    )
+    eventually(lambda: json.loads(a.get("/members.json")[2])["pools"][0]["stats"]["members_dead"] == remembered)
 
     table = a.tell("members")
     assert [row.split()[1:4:2] for row in table.stdout.splitlines()[1:]] == [["b", "dead"], ["a", "alive"]]
@@ -141,8 +139,8 @@ def test_the_longest_message_is_sent(agent: StartAgent) -> None:
 
 def test_watch_follows_one_pool_and_refuses_an_unknown_one(agent: StartAgent) -> None:
     a = agent("a", "--pool", "2")
-    watch = start_command(a.folder, "watch", "--json", "--pool", "2", "--agent", a.ready["dashboard"])
-    eventually(lambda: json.loads(get(a.endpoint, "/members.json")[2])["followers"] == 1)
+    watch = start_command(a.folder, "watch", "--json", "--pool", "2", "--agent", a.url)
+    eventually(lambda: json.loads(a.get("/members.json")[2])["followers"] == 1)
     for id in (1, 2):
         a.tell("meta", "new", "--pool", str(id))
         a.event("update", pool=id)

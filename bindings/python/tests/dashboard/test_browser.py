@@ -99,6 +99,15 @@ def start(tmp_path: Path) -> Iterator[Any]:
         agent.close()
 
 
+@pytest.fixture
+def read_token(tmp_path: Path) -> list[str]:
+    """The options for a read token that survives a restart, and needs escapes in a URL."""
+    file = tmp_path / "read-token"
+    file.touch(0o600)
+    file.write_text("a+token/with&signs==\n")
+    return ["--read-token-file", str(file)]
+
+
 class Watched:
     """A page, and everything that must not happen on it."""
 
@@ -117,6 +126,8 @@ class Watched:
         self.page.on("request", self._requested)
         self.page.add_init_script(OBSERVE)
         self.page.clock.install()
+        if isinstance(agent, AgentProcess) and "?" in agent.url:
+            query = f"?{agent.url.partition('?')[2]}{query.replace('?', '&')}"
         self.page.goto(self.origin + query)
         self.page.locator("#link[data-state=live]").wait_for()
 
@@ -150,6 +161,11 @@ class Watched:
     def picture(self, name: str) -> None:
         PICTURES.mkdir(parents=True, exist_ok=True)
         self.page.screenshot(path=PICTURES / f"{name}.png", full_page=True)
+
+    def forgive(self, *parts: str) -> None:
+        """Closes the page, which has logged the requests that failed on purpose."""
+        self.context.close()
+        self.wrong = [text for text in self.wrong if not any(part in text for part in parts)]
 
     def close(self) -> None:
         self.context.close()
@@ -263,9 +279,9 @@ def test_it_is_used_with_a_keyboard(served: Served, watch: Any) -> None:
     assert page.evaluate("document.activeElement.className") == "name"
 
 
-def test_it_is_stale_until_the_agent_answers_again(start: Any, watch: Any) -> None:
+def test_it_is_stale_until_the_agent_answers_again(start: Any, watch: Any, read_token: list[str]) -> None:
     # No other test can take the port on this address.
-    a = start("a", bind="127.0.0.35:0" if sys.platform == "linux" else "127.0.0.1:0")
+    a = start("a", *read_token, bind="127.0.0.35:0" if sys.platform == "linux" else "127.0.0.1:0")
     page = watch(a)
     assert page.page.title() == "a · gossip"
     stale = page.page.get_by_role("alert")
@@ -279,7 +295,7 @@ def test_it_is_stale_until_the_agent_answers_again(start: Any, watch: Any) -> No
     stale.wait_for()
     assert page.page.title() == "no answer: a · gossip"
     assert page.page.locator("body.stale #link[data-state=lost]").count() == 1
-    start("again", bind=a.address)
+    start("again", *read_token, bind=a.address)
     page.page.locator("#link[data-state=live]").wait_for()
     page.row("again", "alive")
     assert stale.count() == 0
@@ -586,7 +602,7 @@ def test_details_say_why_and_who_has_the_token_runs_the_doctor(
         assert dialog.locator(".checks .ok").count() > 5
         # The page polls for topics, and would report the request that the end of this block cuts off.
         page.page.close()
-        page.wrong = [text for text in page.wrong if read == "token" or "401" not in text]
+        page.wrong = [text for text in page.wrong if "401" not in text]
 
 
 def test_it_is_readable_everywhere(served: Served, watch: Any, make_node: MakeNode) -> None:

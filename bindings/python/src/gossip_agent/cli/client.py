@@ -9,7 +9,7 @@ import socket
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import parse_qs, urlencode
 
 from ..binding import split
 from ..config.control_socket import found_sockets
@@ -43,8 +43,12 @@ class Agent:
     """A running agent, by the path of its control socket or by its address."""
 
     def __init__(self, where: str, token: str | None, *, is_known: bool = True) -> None:
+        if "://" in where:
+            # The address of the dashboard, as the agent or `gossip dashboard` prints it.
+            where, _, query = where.partition("?")
+            if in_url := parse_qs(query).get("token"):
+                token = token or parse_token(in_url[0], "the agent's URL")
         if where.startswith("http://"):
-            # The address of the dashboard, as `ready` prints it.
             where = where.removeprefix("http://").partition("/")[0]
         if "://" in where:
             raise Failure(f"agent: {where} is not supported; use ADDR:PORT or the path of a control socket", USAGE)
@@ -133,7 +137,7 @@ class Agent:
     def command(self, command: str, *, extra_time: float = 0.0, **fields: Any) -> dict[str, Any]:
         """Sends a command and returns its result. `extra_time` extends the timeout, in seconds."""
         answer = self._read(self._post(command, fields, TIMEOUT + extra_time))
-        return self._object(answer, "leaving" if command == "leave" else "pool")
+        return self._object(answer, {"leave": "leaving", "dashboard": "url"}.get(command, "pool"))
 
     def subscribe(self, **fields: Any) -> Iterator[dict[str, Any] | None]:
         """The events of a subscription, and `None` for each second without one. Raises when the agent has stopped."""
@@ -196,9 +200,18 @@ class Agent:
             if response.status == 503 and "Retry-After" in response.headers:
                 raise Busy(f"{self.title} says: {text}")
             refused = response.status in (401, 403, 421)
-            hint = "; give it with --token-file or GOSSIP_TOKEN" if response.status == 401 else ""
+            hint = f"; {self._how_to_give_token()}" if response.status == 401 else ""
             raise Failure(f"{self.title} says: {text}{hint}", REFUSED if refused else FAILED)
         return response
+
+    def _how_to_give_token(self) -> str:
+        how = "give it with --token-file or GOSSIP_TOKEN"
+        if self._is_known:
+            return how
+        return (
+            f"no control socket was found, so run the command as the agent's user or as root, or {how}, "
+            f"and add --agent {self.where} to confirm that this is your agent"
+        )
 
     def _connection(self, timeout: float) -> http.client.HTTPConnection:
         if self._path is not None:
@@ -251,7 +264,7 @@ def find(where: str | None, token_file: str | None) -> Agent:
     """Finds the agent: by the option or `GOSSIP_AGENT`, by its control socket, or on the default port."""
     token = None
     if path := given(token_file, "GOSSIP_TOKEN_FILE", os.environ):
-        token = read_token(path)
+        token = read_token(path, "--token-file" if token_file else "GOSSIP_TOKEN_FILE")
     elif text := given(None, "GOSSIP_TOKEN", os.environ):
         token = parse_token(text, "GOSSIP_TOKEN")
     if where := given(where, "GOSSIP_AGENT", os.environ):
@@ -260,4 +273,5 @@ def find(where: str | None, token_file: str | None) -> Agent:
     if len(sockets) > 1:
         listed = ", ".join(map(str, sockets))
         raise Failure(f"several agents are running; choose one with --agent: {listed}", USAGE)
-    return Agent(str(sockets[0]), token) if sockets else Agent(DEFAULT, token, is_known=False)
+    # A control socket needs no token, and any user's program may listen on the default port.
+    return Agent(str(sockets[0]), None) if sockets else Agent(DEFAULT, None, is_known=False)

@@ -12,17 +12,19 @@ from select import select as wait_until_ready
 from typing import Any
 
 from ..config.keys import ROTATION_LONGEST, ROTATION_TIMEOUT, keys_in, read_keys
+from ..output.files import make_output_private
 from ..output.table import print_table
 from ..output.terminal import STATES, clean, complain, spinner
 from ..status import DONE, FAILED, USAGE, Failure
 from .client import Agent, agent_of
 
 __all__ = [
-    "broadcast", "done", "explain", "forget", "generate", "join", "keys", "leave", "lines_of", "members", "meta", "metrics", "ping", "read_input", "read_some", "rotate", "send",
+    "broadcast", "dashboard", "done", "explain", "forget", "generate", "join", "keys", "leave", "lines_of", "members", "meta", "metrics", "ping", "read_input", "read_some", "rotate", "send",
 ]  # fmt: skip
 
 HEAD = ("pool", "name", "address", "state", "rtt", "meta")
 LIVE = ("alive", "suspect")
+FINGERPRINT = re.compile(r"[0-9a-fA-F]{0,16}")
 MESSAGE_LIMIT = 48 << 10
 
 
@@ -192,8 +194,19 @@ def metrics(arguments: argparse.Namespace) -> int:
     return DONE
 
 
+def dashboard(arguments: argparse.Namespace) -> int:
+    """`gossip dashboard`"""
+    agent = agent_of(arguments)
+    answer = agent.command("dashboard")
+    make_output_private()
+    return done(arguments, answer, clean(answer["url"]))
+
+
 def keys(arguments: argparse.Namespace) -> int:
     """`gossip keys list`, `install`, `use`, `remove`"""
+    if arguments.action in ("use", "remove") and not FINGERPRINT.fullmatch(arguments.fingerprint):
+        # The text may be the key itself, so it is neither quoted nor sent.
+        raise Failure("a fingerprint has at most 16 hexadecimal digits; see: gossip keys list", USAGE)
     agent = agent_of(arguments)
     if arguments.action != "list":
         agent.check_known()
@@ -277,6 +290,7 @@ def _key(file: str, agent: Agent) -> str:
 
 def generate(arguments: argparse.Namespace) -> int:
     """`gossip keys generate`"""
+    make_output_private()
     print(_base64(os.urandom(arguments.bits // 8)))
     return DONE
 

@@ -72,7 +72,7 @@ async def _play(arguments: argparse.Namespace, lines: Lines, control: str) -> in
     except GossipError as error:
         raise Failure(str(error), USAGE) from None
     settings = Settings(config, (pool_of(0),), control=control, json=arguments.json)
-    agent = Agent(settings, lines, lambda: settings, bind_option="--port")
+    agent = Agent(settings, lines, lambda: settings, is_demo=True)
     running = asyncio.create_task(agent.run())
     started = asyncio.create_task(agent.started.wait())
     await asyncio.wait([running, started], return_when=asyncio.FIRST_COMPLETED)
@@ -133,8 +133,8 @@ class Cluster:
             return self.ending
 
     def _play(self, once: bool) -> bool:
-        host, port = self._first.address
-        self._say(f"dashboard: http://{host}:{port}/ (press Ctrl-C to stop)")
+        assert self._agent.link
+        self._say(f"dashboard: {self._agent.link.with_token} (press Ctrl-C to stop)")
         entries = self._first.pool(1).map
         entries["flags/dark-mode"] = b"on"
         entries["limits/requests-per-second"] = b"500"

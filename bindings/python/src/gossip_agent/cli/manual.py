@@ -27,7 +27,8 @@ EVENTS = {
     "Format": "With --json, gossip agent prints one object per line. All have time (UTC) and event, and most have pool. "
     "The events and their further fields are:",
     "ready": "name, address, pools, dashboard, control, serving. It is always the first line. If serving is false, "
-    "/readyz does not succeed yet, and the plain output says starting",
+    "/readyz does not succeed yet, and the plain output says starting. On a terminal, dashboard includes the read "
+    "token if the agent has generated it",
     "serving": "name, address, pools, dashboard, control. An agent that had to wait has become ready, and the plain "
     "output says ready",
     "join, update, restart, suspect, refuted": "name, endpoint, state, meta, meta_base64, incarnation, protocol, since, "
@@ -94,6 +95,9 @@ SAVED_MAPS = {
 }
 
 HTTP = {
+    "Tokens": "By default, every route except the probes and the dashboard's static files needs a token. Send it as "
+    "Authorization: Bearer, or for reading also as the password of Basic. The read token can also be the query "
+    "parameter token. The control socket needs no token.",
     "GET /members.json": "a snapshot of the members, counters and recent events",
     "GET /events": "the same snapshot, then every event, as server-sent events",
     "GET /metrics, /healthz, /readyz": "the metrics and the probes",
@@ -131,6 +135,7 @@ HTTP = {
     "POST /control/keys": "action: list; install with key; use or remove with fingerprint; rotate with optional key, "
     "timeout, without_lost and without_crashed; rotate_held (--never-send) also with by_hand (--shut-out); "
     "rotate_until and rotate_held_until also with until",
+    "POST /control/dashboard": "no fields; the response has url, and token, which is the read token or null",
     "POST /control/leave": "no fields",
     "Limits": "The server accepts one HTTP/1.1 request per connection: up to 8 KiB of headers and 72 KiB of body "
     "(2 MiB for calls, publications and writes to the map), within 5 s. It allows 128 connections, 32 per address, and 64 followers of "

@@ -3,6 +3,7 @@
 import argparse
 import sys
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 from typing import Any, NoReturn
 
 from gossip import Step, __version__
@@ -28,7 +29,7 @@ __all__ = ["build", "parse"]
 
 GROUPS = {
     "run": ("agent", "demo"),
-    "inspect": ("members", "watch", "topics", "metrics", "ping", "explain", "doctor"),
+    "inspect": ("members", "watch", "dashboard", "topics", "metrics", "ping", "explain", "doctor"),
     "send": ("send", "broadcast", "request", "call", "publish", "subscribe", "map"),
     "administer": ("join", "leave", "meta", "forget", "keys", "completion", "man"),
 }
@@ -78,8 +79,12 @@ class Parser(argparse.ArgumentParser):
 def parse(argv: Sequence[str] | None) -> argparse.Namespace:
     """Parses the arguments. `run` is the function that executes the command."""
     words = list(sys.argv[1:] if argv is None else argv)
-    arguments, rest = build().parse_known_args(words)
     second = Parser(prog="gossip", add_help=False)
+    # The usual error for an unknown option would quote the token.
+    for word in takewhile(lambda word: word != "--", words):
+        if (option := word.partition("=")[0]) in ("--token", "--read-token"):
+            second.error(f"there is no {option}, because all users can see a command line; use {option}-file")
+    arguments, rest = build().parse_known_args(words)
     # In `send NAME --reliable TEXT`, Python 3.11 stops looking for TEXT at the option.
     follows_name = any(name in arguments for name in ("to", "topic", "subject"))
     if follows_name and "message" in arguments and arguments.message is None:
@@ -222,10 +227,12 @@ def _add_agent(commands: Any) -> None:
         "--http",
         type=str.lower,
         choices=ACCESS,
-        help="who may read the dashboard on the gossip port (default: local, only through loopback)",
+        help="who may read the dashboard on the gossip port (default: token; see gossip dashboard)",
     )
     shown.add_argument("--token-file", metavar="FILE", help="token that allows reading and commands over HTTP")
-    shown.add_argument("--read-token-file", metavar="FILE", help="token that allows only reading over HTTP")
+    shown.add_argument(
+        "--read-token-file", metavar="FILE", help="token that allows only reading over HTTP (default: a random one)"
+    )
     shown.add_argument(
         "--ready-timeout",
         metavar="DURATION",
@@ -265,6 +272,15 @@ def _add_members(commands: Any) -> None:
     _add_json(watch, "print events as JSON, one per line")
     _add_message_text(watch, "always")
     watch.add_argument("--all", action="store_true", help="with --json: also print snapshots, pings and statistics")
+    dashboard = _command(
+        commands,
+        "dashboard",
+        handlers.dashboard,
+        "print the URL of a running agent's dashboard",
+        "The URL contains the read token. Unless the agent has --read-token-file, each start changes it.",
+    )
+    _add_target(dashboard, pool=False)
+    _add_json(dashboard, "print a JSON object with url and token")
     metrics = _command(
         commands,
         "metrics",
@@ -458,7 +474,14 @@ def _add_keys(commands: Any) -> None:
         formatter_class=_Formatter,
     )
     actions = keys.add_subparsers(title="actions", metavar="ACTION", required=True, parser_class=Parser)
-    generate = _command(actions, "generate", handlers.generate, "print a new key, for a key file", statuses=LOCAL)
+    generate = _command(
+        actions,
+        "generate",
+        handlers.generate,
+        "print a new key, for a key file",
+        "If the output is a file, other users lose their access to it first.",
+        LOCAL,
+    )
     generate.add_argument("--bits", type=int, choices=(128, 192, 256), default=256, help="key size (default: 256)")
     rotate = _command(
         actions,

@@ -79,7 +79,7 @@ def read_secret(path: str, what: str) -> bytes:
 def resolve_path(path: str, config: str) -> str:
     """A path from a configuration file: relative to the working directory, or else to that file."""
     if "\0" in path:
-        raise Failure(f"{path} of {config} cannot be read: the path contains a NUL character", USAGE)
+        raise Failure(f"a path in {config} cannot be read: the path contains a NUL character", USAGE)
     own = Path(os.path.expanduser(path))
     if own.is_absolute() or os.path.exists(own):
         return str(own)

@@ -1,6 +1,7 @@
 """AES keys: read from files and the environment, never from the command line."""
 
 import hashlib
+import os
 from collections.abc import Iterable
 
 from gossip import PoolConfig
@@ -26,7 +27,21 @@ ROTATION_LONGEST = 3600.0
 
 def read_keys(path: str) -> tuple[bytes, ...]:
     """The keys of a file, the primary key first."""
+    if not os.path.lexists(path) and _ends_with_key(path):
+        raise Failure(
+            "a key file cannot be found, and its name looks like an encryption key; "
+            "save the key in a file, and give the path of that file",
+            USAGE,
+        )
     return keys_in(read_secret(path, "key file"), f"key file {path}")
+
+
+def _ends_with_key(path: str) -> bool:
+    """`hide_keys` recognises a key by its capitals, but the output of `openssl rand -hex 16` is a valid key too."""
+    try:
+        return bool(parse_keys(os.path.basename(path).encode(errors="replace")))
+    except ValueError:
+        return False
 
 
 def keys_in(data: bytes, where: str) -> tuple[bytes, ...]:

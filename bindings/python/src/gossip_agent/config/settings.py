@@ -22,7 +22,7 @@ from .volumes import real_path
 
 __all__ = ["ACCESS", "ENVIRONMENT", "MESSAGE_TEXT", "Settings", "duration", "given", "load", "one_pool"]
 
-ACCESS = ("local", "token", "open", "off")
+ACCESS = ("token", "local", "open", "off")
 """Who may read over HTTP on the gossip port."""
 
 MESSAGE_TEXT = ("auto", "always", "never")
@@ -47,7 +47,7 @@ ENVIRONMENT = {
     "GOSSIP_HTTP": "who may read over HTTP on the gossip port",
     "GOSSIP_TOKEN": "token that allows reading and commands over HTTP",
     "GOSSIP_TOKEN_FILE": "a file with this token",
-    "GOSSIP_READ_TOKEN": "token that allows only reading over HTTP",
+    "GOSSIP_READ_TOKEN": "token that allows only reading over HTTP (default: a random one)",
     "GOSSIP_READ_TOKEN_FILE": "a file with this token",
     "GOSSIP_CONTROL": "the control socket",
     "GOSSIP_LOG_LEVEL": "the lowest log level to print",
@@ -80,7 +80,7 @@ class Settings:
 
     config: Config
     pools: tuple[PoolConfig, ...]
-    http: str = "local"
+    http: str = "token"
     token: str | None = None
     control: str | None = None
     json: bool = False
@@ -423,11 +423,11 @@ def _token(
     """A token, and the file that it came from."""
     token, file, variable = None, f"{name}_file", f"GOSSIP_{name.upper()}"
     if path := given(getattr(arguments, file), f"{variable}_FILE", environ):
-        token = read_token(path)
+        token = read_token(path, _flag(f"{variable}_FILE") if getattr(arguments, file) else f"{variable}_FILE")
     elif text := given(None, variable, environ):
         token = parse_token(text, variable)
     elif path := agent.get(file):
-        token = read_token(path)
+        token = read_token(path, f"{file} in the configuration file")
     if token is not None and len(token) < TOKEN_LENGTH:
         raise Failure(
             f"the {name.replace('_', ' ')} has {len(token)} characters, must be {TOKEN_LENGTH} or more; "
@@ -445,14 +445,12 @@ def _checked(
     read_token: str | None,
     app: str | None,
 ) -> Settings:
-    if (http := parse_word(agent.get("http", "local"))) not in ACCESS:
+    if (http := parse_word(agent.get("http", "token"))) not in ACCESS:
         raise Failure(f"http is {http!r}, must be one of {', '.join(ACCESS)}", USAGE)
     if (level := log_level(agent.get("log_level", "warning"))) not in LOG_LEVELS:
         raise Failure(f"log_level is {level!r}, must be one of {', '.join(LOG_LEVELS)}", USAGE)
     if (message_text := parse_word(agent.get("message_text", "auto"))) not in MESSAGE_TEXT:
         raise Failure(f"message_text is {message_text!r}, must be one of {', '.join(MESSAGE_TEXT)}", USAGE)
-    if http == "token" and token is None and read_token is None:
-        raise Failure("http is token, but no token is set; use --token-file or --read-token-file", USAGE)
     if token is not None and read_token is not None and bare_token(token) == bare_token(read_token):
         raise Failure("the read token is the same as the token, which allows commands; use different tokens", USAGE)
     try:

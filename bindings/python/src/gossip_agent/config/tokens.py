@@ -5,12 +5,14 @@ file as it is, and `"` and `#` are valid in a token. So the agent accepts a toke
 """
 
 import hmac
+import os
 import re
+import secrets
 
 from ..status import USAGE, Failure
 from .files import decode, read_secret
 
-__all__ = ["TOKEN_LENGTH", "bare_token", "is_token", "parse_token", "read_token", "token_warnings"]
+__all__ = ["TOKEN_LENGTH", "bare_token", "is_token", "new_token", "parse_token", "read_token", "token_warnings"]
 
 TOKEN_LENGTH = 16
 INVISIBLE = str.maketrans("", "", "\ufeff\u200b\u2060")
@@ -20,8 +22,20 @@ COMMENT = re.compile(r"(?<=\s)#|(?<==)#")
 """A comment follows a space, or the padding of a generated token."""
 
 
-def read_token(path: str) -> str:
-    """The token of a file."""
+def new_token() -> str:
+    """A random token that needs no escapes in a URL or a shell."""
+    return secrets.token_hex(24)
+
+
+def read_token(path: str, source: str) -> str:
+    """The token of a file. `source` is the option or setting that has named the file."""
+    # Any text can be a token, so a path that leads nowhere may be one.
+    if not os.path.lexists(path):
+        raise Failure(
+            f"{source} names no file that user id {os.geteuid()} can find; give it the path of a token file. "
+            "Its value is not shown, because it may be the token itself",
+            USAGE,
+        )
     # Tokens are ASCII; comments may be in any code page.
     return parse_token(decode(read_secret(path, "token file"), "replace"), f"token file {path}")
 

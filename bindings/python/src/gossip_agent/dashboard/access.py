@@ -11,6 +11,8 @@ from .http import HttpError, Request
 __all__ = ["READ", "Access", "refuse_other_sites"]
 
 READ = ("GET", "HEAD")
+BASIC = 'Basic realm="gossip", charset="UTF-8"'
+BEARER = 'Bearer realm="gossip"'
 WILDCARDS = ("0.0.0.0", "::")
 """In a URL these mean this machine, too."""
 MAP_BODY = 2 << 20
@@ -22,21 +24,27 @@ LONG_COMMANDS = tuple(f"/control/{name}" for name in ("set", "load", "room", "re
 class Access:
     """Access rules.
 
-    `read` is `local` (loopback), `token`, `open` or `off`. Commands need the token,
+    `read` is `token`, `local` (loopback), `open` or `off`. Commands need the token,
     and there are none without one. The `read_token` allows only reading. A `trusted`
     client may do both: it could open the control socket.
     """
 
-    read: str = "local"
+    read: str = "token"
     token: str | None = None
     trusted: bool = False
     read_token: str | None = None
+    asks_for_password: bool = True
+    """Whether a browser should ask its user for the token. Nobody knows a generated token by heart."""
 
     def check_read(self, request: Request) -> None:
         """Raises unless the request may read."""
         if self.trusted or self.read == "open" or _carries(request, self.token, self.read_token, basic=True):
             return
-        wrong = "the token is wrong; " if "authorization" in request.headers else ""
+        # Browsers cannot add a header to a link or an event stream. URLs end up in logs, so only this token fits there.
+        in_url = request.query.get("token")
+        if in_url and self.read_token and is_token(in_url.encode(errors="replace"), self.read_token):
+            return
+        wrong = "the token is wrong; " if in_url or "authorization" in request.headers else ""
         if self.read == "local":
             # The machine's other addresses don't count: a container's port forwarder may connect from them.
             # A sidecar proxy connects from loopback, but to the pod's address, or with that address as the host.
@@ -52,7 +60,8 @@ class Access:
                 raise HttpError(421, f"{wrong}use a loopback address or localhost in the URL")
             return
         text = "the token is wrong" if wrong else "a token is needed"
-        raise HttpError(401, text, {"WWW-Authenticate": 'Basic realm="gossip", charset="UTF-8"'})
+        challenge = BASIC if self.asks_for_password and not in_url else BEARER
+        raise HttpError(401, text, {"WWW-Authenticate": challenge})
 
     def check_command(self, request: Request) -> None:
         """Raises unless the request may run commands."""
@@ -61,13 +70,14 @@ class Access:
         if self.token is None:
             raise HttpError(
                 403,
-                "this agent has no token and accepts commands only on its control socket; run the command as its user or as root",
+                "this agent has no token for commands, and accepts them only on its control socket; "
+                "run the command as its user or as root, or start the agent with --token-file",
             )
         if _carries(request, self.read_token, basic=False):
             raise HttpError(403, "this token allows only reading")
         # Basic is not accepted: browsers send it automatically, even for requests from other sites.
         if not _carries(request, self.token, basic=False):
-            raise HttpError(401, "the token is missing or wrong", {"WWW-Authenticate": 'Bearer realm="gossip"'})
+            raise HttpError(401, "the token is missing or wrong", {"WWW-Authenticate": BEARER})
 
     def body_limit(self, request: Request) -> int:
         """The longest body of a request whose head has arrived, or 0 for the usual limit."""

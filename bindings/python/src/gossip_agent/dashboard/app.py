@@ -126,10 +126,11 @@ class App:
         if path == "/doctor" and request.method == "POST":
             access.check_doctor(request)
             return await self._examine(_object(request))
-        access.check_read(request)
+        # These files are the same for every agent. A page must load before it can send its token, or ask for one.
         if path in self._pages:
             body, content_type = self._pages[path]
             return Response(body, content_type, headers={"Cache-Control": "no-cache"})
+        access.check_read(request)
         match path:
             case "/metrics":
                 return Response(self._metrics().encode(), "text/plain; version=0.0.4; charset=utf-8")

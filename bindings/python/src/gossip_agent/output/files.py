@@ -1,13 +1,37 @@
-"""Writes a file so that it has either its old or its whole new content."""
+"""Writes files that others cannot read, and that have either their old or their whole new content."""
 
 import os
 import stat
+import sys
 import tempfile
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
-__all__ = ["replace_file"]
+from ..status import Failure
+
+__all__ = ["make_output_private", "replace_file"]
+
+
+def make_output_private() -> None:
+    """Call it before printing a secret. With `> file`, the shell has created a file that all users can usually read."""
+    try:
+        descriptor = sys.stdout.fileno()
+        status = os.fstat(descriptor)
+    except OSError:
+        return
+    # With `>> file`, a group may have been given the file's earlier secrets on purpose.
+    unwanted = stat.S_IRWXO if status.st_size else stat.S_IRWXO | stat.S_IRWXG
+    if not stat.S_ISREG(status.st_mode) or not status.st_mode & unwanted:
+        return
+    # This fails for another user's file. Some file systems, such as FAT, may also ignore it without an error.
+    with suppress(OSError):
+        os.fchmod(descriptor, 0o600)
+    if (mode := stat.S_IMODE(os.fstat(descriptor).st_mode)) & stat.S_IRWXO:
+        raise Failure(
+            f"the output file has mode {mode:04o}, which this command cannot change, and other users could read "
+            "the secret there; run chmod 600 on the file first, or use a pipe"
+        )
 
 
 def replace_file(

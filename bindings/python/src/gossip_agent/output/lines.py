@@ -106,7 +106,7 @@ class Lines:
         self._output = Output(self._stream)
         self._shows_text = shows_text(message_text, as_json, self._stream)
         self._colour = has_colour(self._stream)
-        self._dated = not self._stream.isatty()
+        self.is_terminal = self._stream.isatty()
         self._queue: queue.Queue[dict[str, Any] | None] = queue.Queue(BACKLOG)
         # Each is counted by one thread.
         self._refused = 0
@@ -156,4 +156,4 @@ class Lines:
             event = without_text(event)
         if self._json:
             return json.dumps(event, separators=(",", ":"))
-        return render(event, self._colour, self._dated)
+        return render(event, self._colour, dated=not self.is_terminal)

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, TextIO
 
+from ..binding import hide_keys
 from .characters import is_text
 
 __all__ = ["STATES", "STYLES", "clean", "complain", "has_colour", "open_streams", "paint", "spinner"]
@@ -69,9 +70,9 @@ def paint(text: str, style: str, colour: bool) -> str:
 
 
 def complain(text: str) -> None:
-    """Prints one line to standard error."""
+    """Prints one line to standard error. An error may quote a setting into which an encryption key has slipped."""
     with suppress(OSError):
-        print(f"{paint('gossip:', 'bad', has_colour(sys.stderr))} {clean(text)}", file=sys.stderr)
+        print(f"{paint('gossip:', 'bad', has_colour(sys.stderr))} {hide_keys(clean(text))}", file=sys.stderr)
 
 
 @contextmanager

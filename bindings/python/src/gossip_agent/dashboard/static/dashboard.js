@@ -7,8 +7,10 @@ import { Events, KINDS } from "./events.js";
 import { Table, isNews, isTroubled, matcher } from "./members.js";
 import { Numbers, SECONDS } from "./numbers.js";
 import { Publications } from "./publications.js";
+import { request } from "./request.js";
 import { Stream } from "./stream.js";
 import { $, FAILED, STATES, clock, el, foreign, say, span, trip, visible } from "./text.js";
+import { refusal, withToken } from "./token.js";
 import { Topics } from "./topics.js";
 
 const LARGE = 200;
@@ -19,7 +21,7 @@ const OF_MEMBERS = ["join", "refuted", "leave", "fail", "suspect", "update", "re
 const QUIET = 5000;
 const BROKEN = 15000;
 
-const state = { pools: new Map(), chosen: null, only: null, skew: 0, node: null, heard: performance.now(), isStale: false, frozen: 0 };
+const state = { pools: new Map(), chosen: null, only: null, skew: 0, node: null, heard: performance.now(), isStale: false, frozen: 0, refusal: null, isAsking: false };
 const wishes = asked();
 const local = (time) => Date.parse(time) + state.skew;
 const light = (name) => {
@@ -34,7 +36,7 @@ const publications = new Publications();
 const events = new Events(local);
 const details = new Details({ find, events, local, changed: address });
 const tiles = new Map();
-const stream = new Stream(["snapshot", "numbers", "ping", ...Object.keys(KINDS)], (event, facts) => take({ event, ...facts }), () => showConnection("lost", "no answer"));
+const stream = new Stream(["snapshot", "numbers", "ping", ...Object.keys(KINDS)], (event, facts) => take({ event, ...facts }), broken);
 let dirty = false;
 
 const pool = () => state.pools.get(state.chosen);
@@ -144,7 +146,6 @@ function later() {
 function draw() {
   const shown = pool();
   if (!shown) return;
-  if (state.isStale) say($("stale"), `The agent has not answered since ${clock(state.silent)}. This page shows the last known state and keeps trying to reconnect.`);
   $("isolated").hidden = !shown.isolated || state.isStale;
   $("not-ready").hidden = !shown.not_ready || state.isStale;
   if (shown.not_ready) say($("not-ready"), `This node is not ready: ${visible(shown.not_ready)}.`);
@@ -273,6 +274,29 @@ function heard() {
   if (state.isStale || $("link").dataset.state !== "live") showConnection("live", "live");
 }
 
+/** A stream does not tell why it has ended. An ordinary request does, and lets the browser ask for a password. */
+async function broken() {
+  if (!stream.isClosed) state.refusal = null;
+  else if (state.isAsking) return;
+  else if (!state.refusal) {
+    state.isAsking = true;
+    const [isDone, answer, status] = await request("doctor");
+    state.isAsking = false;
+    // A later attempt may have succeeded meanwhile.
+    if (!stream.isClosed) return;
+    state.refusal = refusal(status, answer);
+    if (isDone && !state.node) return;
+  }
+  showConnection("lost", state.refusal ? "no access" : "no answer");
+}
+
+function whyLost() {
+  if (state.refusal) return state.refusal + (state.node ? ` This page shows the state of ${clock(state.silent)}.` : "");
+  if (!state.node) return "The agent does not answer. This page keeps trying to connect.";
+  return `The agent has not answered since ${clock(state.silent)}. This page shows the last known state and keeps trying to reconnect. `
+    + "If the agent has restarted on another port, this page needs the new URL, which gossip dashboard prints.";
+}
+
 /** Shows the state of the connection, and greys out the page while it is down. */
 function showConnection(name, shown) {
   const isStale = name === "lost" && state.node !== null;
@@ -282,15 +306,19 @@ function showConnection(name, shown) {
     state.silent = Date.now() - quiet;
   }
   state.isStale = isStale;
-  $("stale").hidden = !isStale;
+  if (name === "live") state.refusal = null;
+  else say($("stale"), whyLost());
+  $("stale").hidden = name === "live";
+  $("pool").hidden = name === "lost" && !state.node;
   document.body.classList.toggle("stale", isStale);
   $("link").dataset.state = name;
   say($("link"), shown);
-  if (state.node) document.title = `${isStale ? "no answer: " : ""}${visible(state.node.name)} · gossip`;
+  if (state.node) document.title = `${isStale ? `${shown}: ` : ""}${visible(state.node.name)} · gossip`;
   later();
 }
 
 function follow() {
+  for (const link of document.querySelectorAll("a[data-route]")) link.href = withToken(link.dataset.route);
   state.heard = performance.now();
   stream.follow();
 }

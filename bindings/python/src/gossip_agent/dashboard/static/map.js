@@ -3,6 +3,7 @@
 import { asked, keep } from "./address.js";
 import { request } from "./request.js";
 import { $, agentOption, el, foreign, say, visible, visibleLines } from "./text.js";
+import { hasToken, refusal } from "./token.js";
 
 const PAGE = 100;
 const PERIOD = 2000; // milliseconds
@@ -31,12 +32,13 @@ async function load(turn) {
   }
   // The map has shrunk, or the user has clicked past the last page.
   if (isDone && state.start > 0 && !page.entries.length) return go(Math.floor((page.total - 1) / PAGE) * PAGE);
-  const problem = !isDone ? `Cannot load the map: ${visible(page)}` : page.complete ? "" : "The agent has not received the whole map yet.";
+  const problem = !isDone ? refusal(status, page) ?? `Cannot load the map: ${visible(page)}` : page.complete ? "" : "The agent has not received the whole map yet.";
   say($("problem"), problem);
   $("problem").hidden = !problem;
   document.body.classList.toggle("stale", !isDone);
   if (isDone) draw(page);
-  schedule(PERIOD);
+  // Without a token, the browser could ask for a password again and again.
+  if (status !== 401 || hasToken()) schedule(PERIOD);
 }
 
 function draw({ pool: id, total, values, with_token, control, entries }) {

@@ -8,18 +8,18 @@ function tell(kind, data) {
 }
 
 /** Reconnects, so that a new tab gets a snapshot; the others get it, too. */
-function follow(kinds) {
+function follow({ url, kinds }) {
   source?.close();
-  const own = new EventSource("events");
+  const own = new EventSource(url);
   source = own;
   for (const kind of kinds) own.addEventListener(kind, ({ data }) => tell(kind, data));
   own.onerror = () => tell("error", own.readyState);
 }
 
 self.onconnect = ({ ports: [tab] }) => {
-  tab.onmessage = ({ data: kinds }) => {
-    if (!kinds) return tabs.delete(tab);
+  tab.onmessage = ({ data: wish }) => {
+    if (!wish) return tabs.delete(tab);
     tabs.add(tab);
-    follow(kinds);
+    follow(wish);
   };
 };

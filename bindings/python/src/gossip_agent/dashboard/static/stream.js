@@ -1,5 +1,7 @@
 // The agent's events. Browsers allow six connections to one host, so the tabs of a browser share one.
 
+import { withToken } from "./token.js";
+
 export class Stream {
   /** Calls `take` with the kind and the data of each event, and `lost` when the agent does not answer. */
   constructor(kinds, take, lost) {
@@ -22,9 +24,10 @@ export class Stream {
   /** Reconnects: the agent sends a snapshot, then events. */
   follow() {
     this.isClosed = false;
-    if (this.tab) return this.tab.postMessage(this.kinds);
+    const url = withToken("events");
+    if (this.tab) return this.tab.postMessage({ url, kinds: this.kinds });
     this.source?.close();
-    this.source = new EventSource("events");
+    this.source = new EventSource(url);
     for (const kind of this.kinds) this.source.addEventListener(kind, ({ data }) => this.heard(kind, data));
     this.source.onerror = () => this.heard("error", this.source.readyState);
   }
