@@ -12,8 +12,10 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import cached_property
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 import gossip
 import pytest
@@ -100,6 +102,15 @@ class AgentProcess:
     def tell_apart(self, *arguments: str, **more: Any) -> "subprocess.CompletedProcess[str]":
         """The same in a process of its own, as scripts do."""
         return run(self.folder, *arguments, "--agent", self.ready["control"], **more)
+
+    @cached_property
+    def url(self) -> str:
+        """The dashboard's URL, with the read token."""
+        return self.tell("dashboard").stdout.strip()
+
+    def get(self, path: str) -> tuple[int, dict[str, str], bytes]:
+        """Reads a route on the agent's port, with the read token."""
+        return get(self.endpoint, path, f"Authorization: Bearer {unquote(self.url.partition('?token=')[2])}")
 
     def stop(self, number: int = signal.SIGTERM) -> int:
         """Ends it by a signal, and returns its exit status."""
