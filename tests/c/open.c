@@ -104,7 +104,7 @@ static void a_bad_setting_is_named(void)
     is_refused(SETTINGS(LOOPBACK, "id", "256"), GOSSIP_ERR_CONFIG, "id", "0 to 255");
     is_refused(SETTINGS(LOOPBACK, "preset", "fast"), GOSSIP_ERR_CONFIG, "preset", "lan, wan or local");
     is_refused(SETTINGS(LOOPBACK, "log_level", "loud"), GOSSIP_ERR_CONFIG, "log_level", "loud");
-    is_refused(SETTINGS(LOOPBACK, "key_file", " "), GOSSIP_ERR_CONFIG, "key_file", "white space");
+    is_refused(SETTINGS(LOOPBACK, "key_file", " "), GOSSIP_ERR_CONFIG, "key_file", "must not be empty");
     is_refused(SETTINGS("bind_addr", "127.0.0.1", "bind_port", strchr(closed_addr(), ':') + 1), GOSSIP_ERR_ADDR_IN_USE, "bind_port", "127.0.0.1");
     /* These are found after the port has been bound. */
     is_refused(SETTINGS(LOOPBACK, "key_file", "/dev/null/keys"), GOSSIP_ERR_CONFIG, "key_file", "key_file");

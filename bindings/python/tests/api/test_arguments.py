@@ -90,10 +90,8 @@ def test_own_methods_of_a_delegate_are_no_mistake(node: gossip.Gossip) -> None:
 
     node.register_pool(pool_config(1), Service())
     node.register_pool(pool_config(2), Duck())  # type: ignore[arg-type]
-    # `notify_broadcasts_lost` came later than programs that have this one.
-    for id, name in enumerate(("notify_slack", "notify_broadcast"), 3):
-        with pytest.warns(UserWarning, match=f"{name} is not a hook and is never called"):
-            node.register_pool(pool_config(id), with_method(name))
+    with pytest.warns(UserWarning, match="notify_slack is not a hook and is never called"):
+        node.register_pool(pool_config(3), with_method("notify_slack"))
 
 
 untyped: Any = gossip

@@ -20,7 +20,7 @@ def test_defaults_and_durations_cause_no_warning(caplog: pytest.LogCaptureFixtur
 
 
 def test_an_empty_key_file_is_an_error() -> None:
-    for make in (PoolConfig.lan, lambda _, **settings: gossip.connect("shop", **settings)):
+    for make in (PoolConfig.lan, lambda _, **settings: gossip.connect_config("shop", **settings)):
         with pytest.raises(gossip.ConfigError, match="key_file .* must not be empty"):
             make(1, key_file="")
     assert PoolConfig.lan(1, key_file="keys").replace(key_file=None) == PoolConfig(
