@@ -104,11 +104,11 @@ def test_a_busy_listener_leaves_a_reserve() -> None:
     """)
 
 
-def test_a_busy_listener_keeps_no_more_than_it_reports() -> None:
+def test_a_busy_listener_keeps_half_of_the_file_descriptors() -> None:
     run("""
         leave_free(700)
         fall_behind(600)
-        assert listener.stats().limit == 512 and 512 - 2 <= listener.pending <= 512 + 2, listener.stats()
+        assert listener.stats().limit == 768 and 512 - 2 <= listener.pending <= 512 + 2, listener.stats()
     """)
 
 
