@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -263,6 +264,16 @@ static inline void go_silent(gossip_t *node)
 static inline void start_watchdog(void)
 {
     alarm(LIFETIME_S);
+}
+
+/* The limit of a listener whose backlog isn't set. */
+static inline size_t default_backlog(void)
+{
+    struct rlimit files;
+
+    CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
+    const rlim_t limit = files.rlim_cur - files.rlim_cur / 4;
+    return limit < 128 ? 128 : limit > 2048 ? 2048 : (size_t)limit;
 }
 
 #endif

@@ -212,7 +212,7 @@ static void a_port_tells_of_its_listeners(gossip_t *node)
         EXPECT(GOSSIP_OK, gossip_listeners_at(listeners, i, &name, &accepted, &dropped, &pending, &limit));
         CHECK(strcmp(name, names[i]) == 0);
         CHECK(accepted == (i == 1 ? 2 : 0) && dropped == (i == 1) && pending == accepted);
-        CHECK(limit == (i == 1 ? 2 : 128));
+        CHECK(limit == (i == 1 ? 2 : default_backlog()));
         gossip_listener_free(open[i]);
     }
     EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_listeners_at(listeners, 3, &name, NULL, NULL, NULL, NULL));

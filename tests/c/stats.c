@@ -78,7 +78,7 @@ static void the_port_lists_its_listeners(void)
     EVENTUALLY(row(node, "id 0x0101/pending") == 1);
     EXPECT(GOSSIP_OK, gossip_listener_accept(echo, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, NULL));
     CHECK(row(node, "id 0x0101/accepted") == 1 && row(node, "id 0x0101/pending") == 0);
-    CHECK(row(node, "id 0x0101/dropped") == 0 && row(node, "id 0x0101/limit") == 128);
+    CHECK(row(node, "id 0x0101/dropped") == 0 && row(node, "id 0x0101/limit") == default_backlog());
     CHECK(row(node, "native/accepted") == 0 && row(node, "connections_accepted") == 1);
     close(here);
     close(there);
