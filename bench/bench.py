@@ -2,6 +2,7 @@
 """Compares this library with others, which run in turns on the same machine.
 
     make bench [CASE=crash] [PUBLISH=1] [ROUNDS=5] [SHORT=1]
+    bench.py MEASUREMENT [ARGUMENT...]
 
 A run of all cases stores its results in bench/results, and writes bench/results.md and the figures in
 docs/performance.md and README.md. A run of selected cases only prints its tables, unless it is to publish them.
@@ -14,9 +15,6 @@ import signal
 import sys
 import time
 import traceback
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from cases import CASES, HEADLINES, OWN_BUILDS
 from harness import document, store
@@ -28,6 +26,7 @@ from harness.programs import PROFILE, Broken, former_library, gossip_bench, peer
 from harness.runs import Overdue
 from harness.tables import Row, Table
 from harness.units import cost
+from measurements import MEASUREMENTS, become
 
 WRITTEN = "wrote bench/results.md, docs/performance.md and README.md"
 
@@ -57,7 +56,10 @@ def run(name: str, options: Options, is_limited: bool) -> Table:
 
 def arguments() -> argparse.Namespace:
     """The command line."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    others = "".join(f"\n  {name:<10} {it.about}" for name, it in MEASUREMENTS.items())
+    parser = argparse.ArgumentParser(
+        description=__doc__, epilog=f"measurements:{others}", formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "case",
         nargs="*",
@@ -115,8 +117,8 @@ def build(cases: list[str], with_peers: bool) -> None:
 def main(options: argparse.Namespace) -> int:
     if options.pages:
         document.write(store.load(CASES))
-        print(WRITTEN)
-        return 0
+        print(WRITTEN, flush=True)
+        become("faults", "--pages")
     PROFILE.release = not options.short
     is_published = options.publish or not (options.case or options.short)
     # Each node in a process of its own needs three pipes.
@@ -147,6 +149,8 @@ def main(options: argparse.Namespace) -> int:
 
 
 if __name__ == "__main__":
+    if sys.argv[1:] and sys.argv[1] in MEASUREMENTS:
+        become(*sys.argv[1:])
     try:
         sys.exit(main(arguments()))
     except Broken as why:

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """Measures the Python package: its import, member lists, messages and connections.
 
-    make bench-python
-    binding.py [--short]     after bindings/python/dev_build.py --release
+    bench.py python [--short]
 
 Compare only the lines of one run, or runs on one quiet machine.
 """
@@ -18,8 +17,6 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 from time import perf_counter, process_time
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
 
 import gossip
 from gossip._events import event

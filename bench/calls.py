@@ -1,4 +1,4 @@
-"""`make calls-table`: measures requests between real processes beside a bad member, under bursts and under overload.
+"""`bench.py calls`: measures requests between real processes beside a bad member, under bursts and under overload.
 
 It writes the table in design/RELIABILITY.md, and takes about two minutes. With `--print`, it only prints the table.
 """
@@ -122,7 +122,7 @@ def main() -> None:
     table = markdown(COLUMNS, [asyncio.run(measure(trouble)) for trouble in troubles])
     print(table)
     if "--print" not in sys.argv:
-        pages.fill(pages.RELIABILITY, "make calls-table", f"{table.rstrip()}\n\n{machine.measured()}")
+        pages.fill(pages.RELIABILITY, "bench.py calls", f"{table.rstrip()}\n\n{machine.measured()}")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""`make lifeguard`: runs the experiments of the Lifeguard paper in the simulator, and writes their table.
+"""`bench.py lifeguard`: runs the experiments of the Lifeguard paper in the simulator, and writes their table.
 
 The measurements are those of gossip-core/tests/sim/lifeguard_table.rs. Given a file with what an earlier run printed, it
 measures nothing and writes that.
@@ -40,7 +40,7 @@ def main() -> None:
     lines = Path(sys.argv[1]).read_text().splitlines() if len(sys.argv) > 1 else printed("each_part_of_lifeguard")
     runs = [json.loads(line) for line in lines if line.startswith("{")]
     names = dict.fromkeys(run["configuration"] for run in runs)
-    pages.fill(pages.RELIABILITY, "make lifeguard", table(COLUMNS, (row(name, runs) for name in names)))
+    pages.fill(pages.RELIABILITY, "bench.py lifeguard", table(COLUMNS, (row(name, runs) for name in names)))
 
 
 if __name__ == "__main__":

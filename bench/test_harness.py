@@ -1,8 +1,8 @@
-#!/usr/bin/env python3
-"""Tests of the tables and pictures: python3 bench/test_harness.py."""
+"""Tests of the tables and pictures."""
 
 import asyncio
 import os
+import re
 import shutil
 import signal
 import socket
@@ -10,18 +10,16 @@ import subprocess
 import sys
 import tempfile
 import time
-import unittest
 import xml.dom.minidom
 from collections.abc import Sequence
-from contextlib import closing, nullcontext
+from contextlib import closing, nullcontext, suppress
 from dataclasses import replace
 from math import inf
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock, patch
 
-sys.path.insert(0, str(Path(__file__).resolve().parent))
-
 import campaigns
+import pytest
 from cases import CASES, HEADLINES, chats
 from cases.broadcast import delays
 from cases.join import storm
@@ -39,6 +37,8 @@ from harness.runs import Command, Figures, interleaved, lines, serving, with_bes
 from harness.tables import Goal, Row, Table, ratio, value
 from harness.units import cost, duration, number, rate
 from publish_peer import Member, nothing
+from rig import namespaces
+from rig.process import Process
 
 QUIET = Machine(0.1, 2, "a machine", "a compiler", "2030-01-01", "abc1234")
 
@@ -47,7 +47,7 @@ def absent() -> Figures:
     raise Missing("no Go toolchain")
 
 
-class Rounds(unittest.TestCase):
+class TestRounds:
     def test_contenders_take_turns(self) -> None:
         order: list[str] = []
 
@@ -56,8 +56,8 @@ class Rounds(unittest.TestCase):
             return {"rate": float(len(order))}
 
         samples = interleaved({"a": lambda: turn("a"), "b": lambda: turn("b")}, 2)
-        self.assertEqual(order, ["a", "b", "a", "b"])
-        self.assertEqual(samples.of("b", "rate"), [2.0, 4.0])
+        assert order == ["a", "b", "a", "b"]
+        assert samples.of("b", "rate") == [2.0, 4.0]
 
     def test_the_cpu_time_of_a_span_ends_with_the_span_although_the_join_is_late(self) -> None:
         node = Mock()
@@ -67,7 +67,7 @@ class Rounds(unittest.TestCase):
         node.ask.side_effect = lambda _: {"members": 2 - len(readings)}
         with patch("cases.join.started", return_value=nullcontext(node)):
             figures = storm("a", 1, 0.01)
-        self.assertEqual((figures["all cpu"], figures["cpu"]), (1, 2))
+        assert (figures["all cpu"], figures["cpu"]) == (1, 2)
 
     def test_one_that_fails_is_asked_no_more(self) -> None:
         calls: list[int] = []
@@ -77,38 +77,38 @@ class Rounds(unittest.TestCase):
             return absent()
 
         samples = interleaved({"a": fails}, 3)
-        self.assertEqual(len(calls), 1)
-        self.assertEqual(dict(samples.rounds), {})
-        with self.assertRaisesRegex(Missing, "no Go toolchain"):
+        assert len(calls) == 1
+        assert dict(samples.rounds) == {}
+        with pytest.raises(Missing, match="no Go toolchain"):
             samples.of("a", "rate")
 
     def test_a_peer_that_does_not_build_fails_its_rows_and_spares_the_others(self) -> None:
         samples = interleaved({"a": Mock(side_effect=Broken("no build")), "gossip": lambda: {"rate": 1.0}}, 2)
         table = Table("case", "about")
         table.add("rate", rate(), samples, "rate", "a")
-        self.assertEqual((table.rows[0].ours, table.rows[0].why, table.rows[0].failed), ([1, 1], "a: no build", True))
+        assert (table.rows[0].ours, table.rows[0].why, table.rows[0].failed) == ([1, 1], "a: no build", True)
 
     def test_a_join_that_does_not_finish_has_no_cpu_time(self) -> None:
         node = Mock(**{"cpu.return_value": 0, "ask.return_value": {"members": 0}})
         with patch("cases.join.started", return_value=nullcontext(node)), patch("cases.join.JOIN_LIMIT", 0.02):
-            self.assertEqual(storm("a", 1, 0.01), {"seconds": 0.02, "all cpu": 0})
+            assert storm("a", 1, 0.01) == {"seconds": 0.02, "all cpu": 0}
 
     def test_the_trial_that_chooses_a_peer_is_not_a_sample(self) -> None:
         lucky = iter([9.0, 2.0, 3.0])
         candidates = {"absent": absent, "slow": lambda: {"x": 1.0}, "fast": lambda: {"x": next(lucky)}}
         samples, best = with_best({"gossip": lambda: {"x": 5.0}}, candidates, "x", 2)
-        self.assertEqual((best, samples.of(best, "x"), samples.of("gossip", "x")), ("fast", [2, 3], [5, 5]))
+        assert (best, samples.of(best, "x"), samples.of("gossip", "x")) == ("fast", [2, 3], [5, 5])
 
     def test_a_broadcast_ends_with_its_last_receiver(self) -> None:
         heard = [{"1": 22.0}, {"0": 13.0}, {"0": 11.0}]
         nodes = [Mock(**{"ask.return_value": times}) for times in heard]
-        self.assertEqual(delays(nodes, [(nodes[0], 10), (nodes[1], 20)]), [3, inf])
+        assert delays(nodes, [(nodes[0], 10), (nodes[1], 20)]) == [3, inf]
 
     def test_the_cases_of_the_manual_are_planned_for_19_minutes(self) -> None:
-        self.assertLessEqual(sum(CASES[name][1] for name in HEADLINES), 19 * 60)
+        assert sum(CASES[name][1] for name in HEADLINES) <= 19 * 60
 
 
-class Servers(unittest.TestCase):
+class TestServers:
     def test_cpu_time_is_that_of_the_process_and_a_failure_names_its_cause(self) -> None:
         script = """
 import json, time
@@ -119,12 +119,12 @@ raise SystemExit("the cause")
 """
         with serving([sys.executable, "-c", script]) as server:
             readings = [server.ask("cpu")["cpu"], server.cpu(), server.ask("cpu")["cpu"]]
-            self.assertEqual(readings, sorted(readings))
-            with self.assertRaisesRegex(Missing, "the cause"):
+            assert readings == sorted(readings)
+            with pytest.raises(Missing, match="the cause"):
                 server.ask("")
 
 
-class Publications(unittest.TestCase):
+class TestPublications:
     """Each program delivers publications without a network. Its argument says how often the third one arrives."""
 
     IN_C = """
@@ -163,9 +163,9 @@ for number in [0, 1, *[2] * int(sys.argv[1]), 3]:
             Path(folder, "c", "member.c").write_text(self.IN_C)
             with patch("harness.programs.BENCH", Path(folder)):
                 program = compile_c("member", [f"-I{BENCH}/c"], Path(folder))
-            self.assertGreater(measure([program, "1"])["rate"], 0)
+            assert measure([program, "1"])["rate"] > 0
             for copies in "02":
-                with self.assertRaisesRegex(Missing, self.FAULT):
+                with pytest.raises(Missing, match=self.FAULT):
                     measure([program, copies])
 
     def test_a_subscriber_in_python_fails_after_a_gap_or_a_repetition(self) -> None:
@@ -174,10 +174,10 @@ for number in [0, 1, *[2] * int(sys.argv[1]), 3]:
             for copies in "012":
                 command = [sys.executable, "-c", self.IN_PYTHON, copies, board.name]
                 ended = subprocess.run(command, cwd=BENCH, capture_output=True, text=True, timeout=60)
-                self.assertEqual((ended.returncode != 0, self.FAULT in ended.stderr), (copies != "1",) * 2)
+                assert (ended.returncode != 0, self.FAULT in ended.stderr) == (copies != "1",) * 2
 
 
-class Pauses(unittest.TestCase):
+class TestPauses:
     """A process that is paused during a short sample doesn't make the sample fail."""
 
     # It reports the datagrams that it has served only when it is asked for the third time, and then only this share.
@@ -193,28 +193,27 @@ for asked, _ in enumerate(sys.stdin, 1):
             board.truncate(BOARD_BYTES)
             member = Member(board.name, "0", "2", "1", "1", "100", "0.002", "0")
         asyncio.run(member.publish_for(publish := AsyncMock(), nothing, time.monotonic() - 2, 0.02))
-        self.assertEqual(publish.await_count, 11)
+        assert publish.await_count == 11
 
-    def test_the_loads_of_a_port_are_never_empty(self) -> None:
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        datagrams, connections = (compile_c(name, [], folder) for name in ("datagrams", "load"))
+    def test_the_loads_of_a_port_are_never_empty(self, tmp_path: Path) -> None:
+        datagrams, connections = (compile_c(name, [], tmp_path) for name in ("datagrams", "load"))
         with socket.socket(type=socket.SOCK_DGRAM) as sink:
             sink.bind(("127.0.0.1", 0))
-            self.assertEqual(lines([datagrams, *map(str, sink.getsockname()), "0"]), [{"sent": 1}])
+            assert lines([datagrams, *map(str, sink.getsockname()), "0"]) == [{"sent": 1}]
         with socket.create_server(("127.0.0.1", 0)) as listener:
             listener.settimeout(60)
             command: Command = [connections, *map(str, listener.getsockname()), "1", "0"]
-            with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as load, listener.accept()[0] as client:
+            with Process(*command) as load, listener.accept()[0] as client:
                 client.sendall(b"k")
-                self.assertEqual(load.communicate(timeout=60)[0], '{"answered": 1, "failed": 0}\n')
+                assert load.finish() == '{"answered": 1, "failed": 0}\n'
 
     def test_a_server_may_catch_up_but_must_not_drop_datagrams(self) -> None:
         def measure(share: str) -> Figures:
             with patch("cases.port.lines", return_value=[{"sent": 100}]):
                 return under_load(lambda: [sys.executable, "-c", self.LATE_SERVER, share], "sink", Path())
 
-        self.assertIn("cpu", measure("1"))
-        with patch("harness.runs.CATCH_UP", 0.1), self.assertRaisesRegex(Missing, "it served only"):
+        assert "cpu" in measure("1")
+        with patch("harness.runs.CATCH_UP", 0.1), pytest.raises(Missing, match="it served only"):
             measure("0.9")
 
     def test_the_delay_of_a_write_is_awaited(self) -> None:
@@ -227,90 +226,74 @@ for asked, _ in enumerate(sys.stdin, 1):
 """
         with serving([sys.executable, "-c", script]) as observer:
             figures = measure_workers([writer, observer], Options(None, short=True), 1, 1, is_observed=True)
-        self.assertEqual(figures["delay"], 2)
+        assert figures["delay"] == 2
 
 
-class Rooms(unittest.TestCase):
+class TestRooms:
     def test_each_room_has_two_members_and_each_member_twenty_rooms(self) -> None:
         for members in (3, 8, 24, 48):
             rooms = chats.Chat(members, 1).rooms()
-            self.assertEqual({len(room) for room in rooms}, {2})
-            self.assertEqual({sum(member in room for room in rooms) for member in range(members)}, {20})
+            assert {len(room) for room in rooms} == {2}
+            assert {sum(member in room for room in rooms) for member in range(members)} == {20}
 
     def test_a_delivery_to_the_publisher_counts_but_has_no_latency(self) -> None:
         deliveries = [chats.Delivery(10, 10, is_remote=False), chats.Delivery(10, 11, is_remote=True)]
         figures = chats.figures_of(chats.Chat(2, 1), chats.Reading(10, 5, 100), chats.Reading(14, 6, 106), deliveries)
-        self.assertEqual(figures, {"cpu": 0.5, "packets": 3, "latency": 1, "cores": 0.25, "share": 0.125})
+        assert figures == {"cpu": 0.5, "packets": 3, "latency": 1, "cores": 0.25, "share": 0.125}
 
     def test_a_missing_or_surplus_delivery_fails(self) -> None:
         reports = [{"deliveries": [[1, 2, True]]}] * 2
         with patch("cases.chats.ask_all", return_value=reports), patch("cases.chats.PATIENCE", 0):
-            self.assertEqual(len(chats.collect([], 2)), 2)
+            assert len(chats.collect([], 2)) == 2
             for due in (1, 3):
-                with self.assertRaisesRegex(Missing, f"2 deliveries were made instead of {due}"):
+                with pytest.raises(Missing, match=f"2 deliveries were made instead of {due}"):
                     chats.collect([], due)
 
     def test_a_steady_load_that_fills_the_cpus_is_refused(self) -> None:
         with patch("cases.publishers.CPUS", [0, 1]):
             check_unsaturated({"cores": 1.2})
-            with self.assertRaisesRegex(Missing, "needs 1.9 of 2 CPUs"):
+            with pytest.raises(Missing, match="needs 1.9 of 2 CPUs"):
                 check_unsaturated({"cores": 1.9})
 
 
-class Members(unittest.TestCase):
-    def test_a_death_is_known_when_the_last_survivor_has_reported_it(self) -> None:
+class TestMembers:
+    def test_a_death_is_known_when_the_last_survivor_has_reported_it(self, request: pytest.FixtureRequest) -> None:
         script = "import sys; print(sys.argv[1], flush=True); sys.stdin.read()"
         cluster = Cluster()
-        self.addCleanup(cluster.end)
+        request.addfinalizer(cluster.end)
         for name, output in {
             "a": "1 join b\n1 join c\na line of a log\n11 suspect c\n12 leave c",
             "b": "1 join a\n1 join b\n1 join c\n1 join d\n14.5 leave c",
         }.items():
             cluster.start(name, [sys.executable, "-c", script, output])
-        self.assertLess(wait([cluster], lambda cluster: len(cluster.reports) == 8, 60)[0], inf)
-        self.assertEqual(cluster.known_dead_after(10, ["c"]), 4.5)
-        self.assertEqual(cluster.known_dead_after(10, ["c", "d"]), inf)
-        self.assertFalse(cluster.is_whole())
+        assert wait([cluster], lambda cluster: len(cluster.reports) == 8, 60)[0] < inf
+        assert cluster.known_dead_after(10, ["c"]) == 4.5
+        assert cluster.known_dead_after(10, ["c", "d"]) == inf
+        assert not cluster.is_whole()
 
-    def test_a_member_that_ends_is_named_with_its_signal(self) -> None:
+    def test_a_member_that_ends_is_named_with_its_signal(self, request: pytest.FixtureRequest) -> None:
         cluster = Cluster()
-        self.addCleanup(cluster.end)
+        request.addfinalizer(cluster.end)
         cluster.start("a", [sys.executable, "-c", "input()"])
         cluster.signal(["a"], signal.SIGTERM)
-        with self.assertRaisesRegex(Missing, "a has ended by SIGTERM"):
+        with pytest.raises(Missing, match="a has ended by SIGTERM"):
             wait([cluster], lambda _: False, 60)
 
 
-@unittest.skipUnless(
-    shutil.which("unshare")
-    and subprocess.run(
-        ["unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "true"], capture_output=True
-    ).returncode
-    == 0,
-    "needs the right to create namespaces",
-)
-class Namespaces(unittest.TestCase):
+@pytest.mark.skipif(bool(namespaces.lacks()), reason="needs the right to create namespaces")
+class TestNamespaces:
     def test_a_signal_to_the_process_group_ends_the_run_and_not_only_its_members(self) -> None:
         script = "import harness, rig.namespaces as it; it.own_processes(); print(flush=True); input(); print('still running')"
-        with subprocess.Popen(
-            [sys.executable, "-c", script],
-            cwd=BENCH,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            start_new_session=True,
-        ) as run:
-            assert run.stdout
-            run.stdout.readline()
+        with Process(sys.executable, "-c", script, cwd=BENCH, stderr="lines", own_session=True) as run:
+            run.line()
             # As `timeout` does.
             os.killpg(run.pid, signal.SIGTERM)
-            output, _ = run.communicate("\n", timeout=60)
-        self.assertEqual(output, "stopped by SIGTERM\n")
-        self.assertNotEqual(run.returncode, 0)
+            with suppress(BrokenPipeError):
+                run.send("")
+            assert run.finish(128 + signal.SIGTERM) == "stopped by SIGTERM\n"
 
 
-class Differences(unittest.TestCase):
+class TestDifferences:
     def row(self, own: Sequence[float], theirs: Sequence[float]) -> Row:
         return Row("time", duration(), list(own), "peer", list(theirs), ratio(1), limit=20)
 
@@ -330,21 +313,22 @@ class Differences(unittest.TestCase):
             ([0, 0, 0], [0, 0, 0], "the same"),
             ([1, 1, 1], [2, 3, 20], "3 × faster"),
         ):
-            self.assertEqual(self.row(own, theirs).comparison(), expected, (own, theirs))
+            assert self.row(own, theirs).comparison() == expected, (own, theirs)
 
     def test_a_time_limit_is_no_figure(self) -> None:
         for late in ([20.0], [3.0, 20, 20], [3.0, 4, 20, 20]):
             for row in (self.row([1, 1, 1], late), self.row(late, [1, 1, 1])):
-                self.assertEqual((row.middle(late), row.comparison()), ("did not finish in 20 s", ""))
-        self.assertEqual(self.row([], []).spread([2, 3, 20]), "3 s (n = 3, 1 unfinished)")
-        self.assertEqual(self.row([20] * 3, [20] * 3).verdict(), "missed")
+                assert (row.middle(late), row.comparison()) == ("did not finish in 20 s", "")
+        assert self.row([], []).spread([2, 3, 20]) == "3 s (n = 3, 1 unfinished)"
+        assert self.row([20] * 3, [20] * 3).verdict() == "missed"
 
     def test_too_few_samples_can_miss_a_goal_but_not_meet_it(self) -> None:
-        self.assertEqual([self.row([own], [2]).verdict() for own in (1, 3)], ["not shown", "missed"])
+        assert [self.row([own], [2]).verdict() for own in (1, 3)] == ["not shown", "missed"]
 
 
-class Tables(unittest.TestCase):
-    def setUp(self) -> None:
+class TestTables:
+    @pytest.fixture(autouse=True)
+    def prepare(self) -> None:
         own, theirs = iter([16.0, 30.0, 20.0]), iter([15.0, 5.0, 10.0])
         self.samples = interleaved(
             {"gossip": lambda: {"x": next(own)}, "Go": lambda: {"x": next(theirs)}, "foca": absent}, 3
@@ -358,42 +342,42 @@ class Tables(unittest.TestCase):
     def test_the_difference_is_that_of_the_medians(self) -> None:
         self.verdict("Go", ratio(2))
         row = "| rate | 20 /s (n = 3, −20 +50 %) | Go | 10 /s (n = 3, −50 +50 %) | 2 × faster | at least 2 × faster | met |"
-        self.assertIn(row, self.table.markdown(with_goals=True))
+        assert row in self.table.markdown(with_goals=True)
 
     def test_a_factor_is_never_below_one(self) -> None:
         words = [unit.compare(each) for unit in (duration(), rate(), cost()) for each in (0.25, 1.2)]
         expected = ["4 × faster", "1.2 × slower", "4 × slower", "1.2 × faster", "4 × less", "1.2 × more"]
-        self.assertEqual(words, expected)
-        self.assertEqual(cost().compare(1.001), "the same")
+        assert words == expected
+        assert cost().compare(1.001) == "the same"
 
     def test_goals_follow_the_direction_of_their_unit(self) -> None:
-        self.assertEqual([self.verdict("Go", ratio(each)) for each in (2, 2.1)], ["met", "missed"])
-        self.assertEqual([self.verdict("", value(each)) for each in (20, 21)], ["met", "missed"])
+        assert [self.verdict("Go", ratio(each)) for each in (2, 2.1)] == ["met", "missed"]
+        assert [self.verdict("", value(each)) for each in (20, 21)] == ["met", "missed"]
         for goal in (ratio(2), ratio(1.9), value(20), value(19)):
             self.table.add("time", duration(), self.samples, "x", "Go", goal)
-        self.assertEqual([row.verdict() for row in self.table.rows[-4:]], ["met", "missed", "met", "missed"])
-        self.assertIn("| 2 × slower | at most 1.9 × slower | missed |", self.table.markdown(with_goals=True))
-        self.assertEqual(self.verdict("Go", None), "")
+        assert [row.verdict() for row in self.table.rows[-4:]] == ["met", "missed", "met", "missed"]
+        assert "| 2 × slower | at most 1.9 × slower | missed |" in self.table.markdown(with_goals=True)
+        assert self.verdict("Go", None) == ""
 
     def test_a_missing_peer_is_a_row_that_says_why(self) -> None:
-        self.assertEqual(self.verdict("foca", ratio(2)), "not run")
-        self.assertIn("| not run: foca: no Go toolchain |", self.table.markdown())
-        self.assertFalse(self.table.rows[-1].failed)
+        assert self.verdict("foca", ratio(2)) == "not run"
+        assert "| not run: foca: no Go toolchain |" in self.table.markdown()
+        assert not self.table.rows[-1].failed
 
     def test_a_missing_result_of_this_library_is_a_failure(self) -> None:
-        self.assertEqual(self.verdict("Go", ratio(2), own="foca"), "not run")
-        self.assertTrue(self.table.rows[-1].failed)
+        assert self.verdict("Go", ratio(2), own="foca") == "not run"
+        assert self.table.rows[-1].failed
 
     def test_a_goal_that_needs_no_peer_is_judged_without(self) -> None:
-        self.assertEqual(self.verdict("foca", value(20)), "met")
-        self.assertIn("foca: no Go toolchain", self.table.markdown())
+        assert self.verdict("foca", value(20)) == "met"
+        assert "foca: no Go toolchain" in self.table.markdown()
 
     def test_numbers_have_three_digits(self) -> None:
         shown = [number(each) for each in (0.0, 0.00123, 0.126, 1.234, 12.0, 123.4, 1234567.0)]
-        self.assertEqual(shown, ["0", "0.0012", "0.126", "1.23", "12", "123", "1,234,567"])
+        assert shown == ["0", "0.0012", "0.126", "1.23", "12", "123", "1,234,567"]
 
 
-class Builds(unittest.TestCase):
+class TestBuilds:
     def table(self, file: str) -> Table:
         times = {"optimised": iter([1.0, 4.0, 5.0]), "plain": iter([2.0, 3.0, 10.0])}
         with (
@@ -410,38 +394,37 @@ class Builds(unittest.TestCase):
 
     def test_the_plain_build_runs_alone_if_the_optimised_one_lacks_the_file(self) -> None:
         table = self.table(builds.MODULE)
-        self.assertEqual((table.rows[0].ours, table.rows[0].is_optimised, table.changes), ([2, 3, 10], False, []))
+        assert (table.rows[0].ours, table.rows[0].is_optimised, table.changes) == ([2, 3, 10], False, [])
 
     def test_the_optimised_build_is_paired_with_the_plain_one_in_each_round(self) -> None:
         table = self.table(builds.LIBRARY)
-        self.assertEqual((table.rows[0].ours, table.rows[0].is_optimised), ([1, 4, 5], True))
+        assert (table.rows[0].ours, table.rows[0].is_optimised) == ([1, 4, 5], True)
         # The ratio of the medians would be 0.75.
-        self.assertEqual(
-            [(row.peer, row.paired()) for row in table.changes], [("the plain build", "2.00 (0.75 to 2.00)")]
-        )
+        assert [(row.peer, row.paired()) for row in table.changes] == [("the plain build", "2.00 (0.75 to 2.00)")]
 
     def test_samples_that_are_missing_zero_or_unfinished_are_not_paired(self) -> None:
         for theirs in ([], [1.0], [0.0, 1.0], [1.0, 20.0]):
-            self.assertEqual(Row("time", duration(), [1, 2], "peer", theirs, limit=20).paired(), "")
+            assert Row("time", duration(), [1, 2], "peer", theirs, limit=20).paired() == ""
 
     def test_a_given_plain_build_is_never_built(self) -> None:
-        with self.assertRaisesRegex(Missing, "BENCH_PLAIN has no libgossip.so"):
+        with pytest.raises(Missing, match="BENCH_PLAIN has no libgossip.so"):
             builds.Build("plain", BENCH).file(builds.LIBRARY)
 
     def test_a_given_former_library_is_never_built(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            with self.assertRaisesRegex(Broken, "which has no libgossip.so"):
+            with pytest.raises(Broken, match="which has no libgossip.so"):
                 former_library(folder)
             (library := Path(folder, builds.LIBRARY).resolve()).touch()
-            self.assertEqual(former_library(folder), library)
+            assert former_library(folder) == library
 
     def test_a_folder_without_the_library_is_named(self) -> None:
-        with self.assertRaisesRegex(Broken, "bench, which has neither libgossip.so"):
+        with pytest.raises(Broken, match="bench, which has neither libgossip.so"):
             builds.Build("optimised", BENCH).check()
 
 
-class Documents(unittest.TestCase):
-    def setUp(self) -> None:
+class TestDocuments:
+    @pytest.fixture(autouse=True)
+    def prepare(self) -> None:
         figures = {"gossip": {"a": 1.0, "b": 3.0}, GO: {"a": 4.0, "b": 1.0}, FORMER: {"a": 2.0, "b": 3.0}}
         table = Table("case", "about", notes=["a note"])
         for figure, key, rounds in (("win", "a", 5), ("loss", "b", 5), ("hasty", "a", 4)):
@@ -460,7 +443,7 @@ class Documents(unittest.TestCase):
             f"| hasty | 1 s | {GO} (timeout 4 s) | 4 s | too few samples |",
         ]
         build = ["", "The table shows the plain build."]
-        self.assertEqual(document.summary([self.result]).splitlines()[2:], [*rows, *build, "", QUIET.measured()])
+        assert document.summary([self.result]).splitlines()[2:] == [*rows, *build, "", QUIET.measured()]
 
     @staticmethod
     def manual(results: list[store.Result]) -> str:
@@ -468,28 +451,28 @@ class Documents(unittest.TestCase):
 
     def test_the_manual_has_the_chosen_headlines_and_one_sentence_on_their_runs(self) -> None:
         lines = self.manual([self.result]).splitlines()[2:]
-        self.assertEqual([row.split(" | ")[-1] for row in lines[:2]], ["3 × slower |", "4 × faster |"])
+        assert [row.split(" | ")[-1] for row in lines[:2]] == ["3 × slower |", "4 × faster |"]
         conditions = ["The table shows the plain build.", f"Measured on 2030-01-01, on {QUIET.hardware}."]
-        self.assertEqual(lines[2:], ["", *conditions])
+        assert lines[2:] == ["", *conditions]
         later = replace(self.result, machine=replace(QUIET, date="2031-01-01", hardware="z"))
         sentence = f"Measured between 2030-01-01 and 2031-01-01, on {QUIET.hardware}, or on z."
-        self.assertEqual(self.manual([self.result, later]).splitlines()[-1], sentence)
+        assert self.manual([self.result, later]).splitlines()[-1] == sentence
 
     def test_each_chosen_row_of_the_manual_is_found_once(self) -> None:
         figures = [row.split(" | ")[0] for row in document.manual(store.load(CASES)).split("\n\n")[0].splitlines()[2:]]
         expected = [f"| {document.MANUAL_WORDS[figure]}" for figure, _ in document.MANUAL_ROWS]
-        self.assertEqual([figure.removesuffix(" †") for figure in figures], expected)
+        assert [figure.removesuffix(" †") for figure in figures] == expected
 
     def test_the_readme_has_plain_costs_with_their_language_and_build(self) -> None:
         rows = ["| win | 1 s | C |", "| hasty | too few samples | C |"]
-        self.assertEqual(document.readme([self.result]).splitlines()[2:], rows)
+        assert document.readme([self.result]).splitlines()[2:] == rows
         self.result.table.rows[0].is_optimised = True
         optimised = ["| win | 1 s | C, optimised build |", rows[1], "", document.OPTIMISED_IN_README]
-        self.assertEqual(document.readme([self.result]).splitlines()[2:], optimised)
+        assert document.readme([self.result]).splitlines()[2:] == optimised
 
     def test_each_row_of_the_readme_has_plain_words(self) -> None:
         figures = [row.figure for row in document.rows_of(store.load(CASES)) if row.in_readme]
-        self.assertCountEqual(figures, document.PLAIN_WORDS)
+        assert sorted(figures) == sorted(document.PLAIN_WORDS)
 
     def test_every_page_names_the_build_of_each_row(self) -> None:
         for count, daggers, sentence in (
@@ -501,32 +484,30 @@ class Documents(unittest.TestCase):
                 row.is_optimised = True
             # bench/results.md has the row twice: in its summary, and in the table of its case.
             for page, times in ((self.manual, 1), (document.summary, 1), (document.everything, 2)):
-                self.assertIn(sentence, page([self.result]))
-                self.assertEqual(page([self.result]).count("† |"), daggers * times)
+                assert sentence in page([self.result])
+                assert page([self.result]).count("† |") == daggers * times
 
     def test_pages_have_the_losses_but_no_goals(self) -> None:
-        self.assertIn("| 3 × slower |\n", document.everything([self.result]))
+        assert "| 3 × slower |\n" in document.everything([self.result])
         for page in (document.readme, self.manual, document.everything):
-            self.assertNotRegex(page([self.result]), "goal|missed|no slower")
+            assert not re.search("goal|missed|no slower", page([self.result]))
 
     def test_each_case_names_its_commit_and_day(self) -> None:
         later = store.Result(
             replace(self.result.table, case="later"), replace(QUIET, date="2031-01-01", commit="def"), 1
         )
-        self.assertIn("- `case`: Measured on 2030-01-01 with commit abc1234,", document.summary([self.result, later]))
-        self.assertIn("- `later`: Measured on 2031-01-01 with commit def,", document.summary([self.result, later]))
-        self.assertIn(
-            "later: about\n\nMeasured on 2031-01-01 with commit def,", document.everything([self.result, later])
-        )
+        assert "- `case`: Measured on 2030-01-01 with commit abc1234," in document.summary([self.result, later])
+        assert "- `later`: Measured on 2031-01-01 with commit def," in document.summary([self.result, later])
+        assert "later: about\n\nMeasured on 2031-01-01 with commit def," in document.everything([self.result, later])
 
     def test_a_busy_machine_is_named_on_every_page(self) -> None:
         busy = replace(self.result, machine=replace(QUIET, load=1.5))
         for page in (document.readme, self.manual, document.everything):
-            self.assertIn("not idle", page([self.result, busy]))
-            self.assertNotIn("not idle", page([self.result]))
+            assert "not idle" in page([self.result, busy])
+            assert "not idle" not in page([self.result])
 
     def test_a_former_commit_is_compared_in_print(self) -> None:
-        self.assertIn(f"| win | 1 s (n = 5) | {FORMER} | 2 s (n = 5) | 2 × faster |", self.printed)
+        assert f"| win | 1 s (n = 5) | {FORMER} | 2 s (n = 5) | 2 × faster |" in self.printed
 
     def test_the_published_tables_are_those_of_the_stored_results(self) -> None:
         results = store.load(CASES)
@@ -535,19 +516,19 @@ class Documents(unittest.TestCase):
             (pages.PERFORMANCE, document.manual),
             (document.DOCUMENT, document.everything),
         ):
-            self.assertTrue(text(results) in page.read_text(), f"{page.name} is stale: make bench-pages")
+            assert text(results) in page.read_text(), f"{page.name} is stale: python3 bench/bench.py --pages"
         shown = {result.table.case for result in results if any(row.in_manual for row in result.table.rows)}
-        self.assertLessEqual(shown, set(HEADLINES))
+        assert shown <= set(HEADLINES)
 
     def test_a_stored_result_is_read_back_without_a_former_commit(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             store.save(self.with_changes, Path(folder))
-            self.assertEqual(store.load(["other", "case"], Path(folder)), [self.result])
+            assert store.load(["other", "case"], Path(folder)) == [self.result]
 
     def test_the_table_of_faults_shows_time_outs_and_missing_rows(self) -> None:
         result: fault_table.Result = {"figures": {"by victims": [0, 51], "back": [0.2345, inf]}, "measured": ""}
         text = fault_table.text({"a": "a cut", "b": "a loss"}, {"a": result})
-        self.assertIn("| a cut | | 0 / 51 | | | 0.2 s / over 90 s |\n| a loss: no result | | | | | |\n", text)
+        assert "| a cut | | 0 / 51 | | | 0.2 s / over 90 s |\n| a loss: no result | | | | | |\n" in text
 
     def test_only_the_generated_part_of_a_page_is_replaced(self) -> None:
         page_with = "a\n<!-- written by x -->\nkept\n<!-- end -->\n<!-- written by y -->\n{}<!-- end -->\nb\n".format
@@ -555,7 +536,7 @@ class Documents(unittest.TestCase):
             page = Path(folder) / "page.md"
             page.write_text(page_with("old\n"))
             pages.fill(page, "y", "new")
-            self.assertEqual(page.read_text(), page_with("\nnew\n\n"))
+            assert page.read_text() == page_with("\nnew\n\n")
 
     def test_pictures_are_well_formed(self) -> None:
         for picture in (
@@ -568,7 +549,7 @@ class Documents(unittest.TestCase):
 
     def test_every_case_says_what_it_is_about(self) -> None:
         for name, (case, _) in CASES.items():
-            self.assertTrue(case.__doc__, name)
+            assert case.__doc__, name
 
 
 PUBLICATIONS = """Played on 2030-01-01 with commit abc1234.
@@ -598,35 +579,30 @@ test result: FAILED. 0 passed; 1 failed; 0 ignored; 0 measured; 105 filtered out
 """
 
 
-class Campaigns(unittest.TestCase):
+class TestCampaigns:
     def test_a_failed_run_is_written_with_its_broken_promises(self) -> None:
         name, text = campaigns.result(PROMISES)
-        self.assertEqual(name, "promises")
-        self.assertIn("| 100 | 400 | 2 | 0 | 1 | 2 | 430.5 ms, in seed 301 |\n", text)
-        self.assertIn("| `LeaveIsQuick` (timeliness) | 2 | 301 |\n| `HealedFollows` (eventually) | 1 | 193 |\n", text)
-        self.assertIn("**The campaign failed.** Its commit was not recorded.", text)
+        assert name == "promises"
+        assert "| 100 | 400 | 2 | 0 | 1 | 2 | 430.5 ms, in seed 301 |\n" in text
+        assert "| `LeaveIsQuick` (timeliness) | 2 | 301 |\n| `HealedFollows` (eventually) | 1 | 193 |\n" in text
+        assert "**The campaign failed.** Its commit was not recorded." in text
 
     def test_the_commit_is_that_of_the_run(self) -> None:
         name, text = campaigns.result(PUBLICATIONS)
-        self.assertEqual(name, "publications")
-        self.assertIn("| 5000 | 2,000 | 0 |\n\nThe campaign passed. Played on 2030-01-01 with commit abc1234.", text)
-        self.assertIn(stamp := campaigns.stamp(), campaigns.result(f"{stamp}\n{PROMISES}")[1])
+        assert name == "publications"
+        assert "| 5000 | 2,000 | 0 |\n\nThe campaign passed. Played on 2030-01-01 with commit abc1234." in text
+        assert (stamp := campaigns.stamp()) in campaigns.result(f"{stamp}\n{PROMISES}")[1]
 
     def test_only_one_whole_run_is_accepted(self) -> None:
         unfinished, stopped = PROMISES.partition("test result")[0], PROMISES.replace("2 of 400", "2 of 250")
         for output in ("", unfinished, stopped, PROMISES + PUBLICATIONS):
-            with self.assertRaises(Broken):
+            with pytest.raises(Broken):
                 campaigns.result(output)
 
-    def test_a_second_run_replaces_the_first_on_the_page(self) -> None:
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        page, saved = Path(shutil.copy(pages.RELIABILITY, folder)), folder / "output.txt"
+    def test_a_second_run_replaces_the_first_on_the_page(self, tmp_path: Path) -> None:
+        page, saved = Path(shutil.copy(pages.RELIABILITY, tmp_path)), tmp_path / "output.txt"
         for output in (PROMISES, PUBLICATIONS, PUBLICATIONS.replace("abc1234", "def5678")):
             saved.write_text(output)
             with patch.object(pages, "RELIABILITY", page), patch.object(sys, "argv", ["campaigns.py", str(saved)]):
                 campaigns.main()
-        self.assertEqual([page.read_text().count(word) for word in ("430.5 ms", "abc1234", "def5678")], [1, 0, 1])
-
-
-if __name__ == "__main__":
-    unittest.main()
+        assert [page.read_text().count(word) for word in ("430.5 ms", "abc1234", "def5678")] == [1, 0, 1]

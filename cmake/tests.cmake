@@ -1,13 +1,14 @@
 # What ctest runs: the programs of tests/c and tests/cpp, the examples, and a test of the installed tree.
-find_program(GOSSIP_PYTHON python3 DOC "Runs the tests of the installed tree")
+find_program(GOSSIP_PYTHON python3 DOC "Runs the tests of the installed tree, which need pytest")
 add_test(NAME gossip-examples
     COMMAND "${GOSSIP_PYTHON}" tests/install/examples.py "${PROJECT_BINARY_DIR}/examples"
     WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 # It looks for the library where most systems have it.
 if(GOSSIP_INSTALL AND CMAKE_INSTALL_LIBDIR STREQUAL lib)
     add_test(NAME gossip-install
-        COMMAND "${GOSSIP_PYTHON}" tests/install/install.py "${PROJECT_BINARY_DIR}"
+        COMMAND "${GOSSIP_PYTHON}" -m pytest -q -p no:cacheprovider --confcutdir=tests/install tests/install
         WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+    set_tests_properties(gossip-install PROPERTIES ENVIRONMENT "GOSSIP_TEST_CMAKE_BUILD=${PROJECT_BINARY_DIR}")
 endif()
 
 # ctest builds the programs when it needs them, so `ctest -LE programs` saves that time.

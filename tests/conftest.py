@@ -1,10 +1,8 @@
-"""Options and fixtures for the trials with real processes in workers, traffic, rollout and hosts. They need root."""
+"""Options and fixtures for the tests in this folder. The trials in workers, traffic, rollout and hosts need root."""
 
 import fcntl
-import os
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import NoReturn
 
 import pytest
 from history import RELEASE, extract, require
@@ -12,7 +10,9 @@ from release_build import built_release
 from rig import namespaces
 from rig.commands import missing
 from rig.paths import TARGET
+from rig.process import supervised
 from rig.sandbox import Sandbox, current_logs, sandboxed
+from rig.skipping import skip
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -41,12 +41,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items[:] = filter(is_chosen, items)
 
 
-def skip(reason: str) -> NoReturn:
-    if os.environ.get("CI") == "true":
-        pytest.fail(reason, pytrace=False)
-    pytest.skip(reason)
-
-
 def pytest_runtest_setup(item: pytest.Item) -> None:
     if {"sandbox", "shared_sandbox"} & set(getattr(item, "fixturenames", ())) and (lack := namespaces.lacks()):
         skip(f"needs {lack}")
@@ -61,6 +55,13 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
     if report.failed and (logs := current_logs()):
         report.sections.append(("Logs of the processes", logs))
     return report
+
+
+@pytest.fixture
+def no_processes_left() -> Iterator[None]:
+    """Kills each `Process` that a test without a sandbox has started."""
+    with supervised():
+        yield
 
 
 @pytest.fixture

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Formatters and linters of everything but Rust. A tool that is missing is said and skipped; with CI=true it is a failure.
+# Formatters and linters: `lint.sh rust` for Rust, and `lint.sh` for everything else.
+# A tool that is missing is said and skipped; with CI=true it is a failure.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 mkdir -p "${CARGO_TARGET_DIR:-target}"
@@ -16,6 +17,18 @@ has() { # has TOOL
     [ "${CI:-}" != true ] || failed=1
     return 1
 }
+
+if [ "${1:-}" = rust ]; then
+    cargo=${CARGO:-cargo}
+    try "$cargo" fmt --all --check
+    try "$cargo" fmt --check --manifest-path gossip-core/fuzz/Cargo.toml
+    try "$cargo" fmt --check --manifest-path gossip-core/loom/Cargo.toml
+    try "$cargo" clippy --quiet --locked --workspace --all-targets -- -D warnings
+    # The programs with `test = false` must be named.
+    try "$cargo" clippy --quiet --locked --workspace --test 'process_*' --test promises --test tools --test valgrind \
+        --test rust_examples -- -D warnings
+    exit $failed
+fi
 
 ruff=$target/venv/bin/ruff
 [ -x "$ruff" ] || sh tests/python.sh tools

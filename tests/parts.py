@@ -51,6 +51,8 @@ OPTIMISED = {
     "CARGO_PROFILE_DEV_CODEGEN_UNITS": "1",
 }
 
+MIRI = {"MIRIFLAGS": "-Zmiri-disable-isolation", "PROPTEST_CASES": "1", "CARGO_TARGET_DIR": str(TARGET / "miri")}
+
 # The programs that run a second time with the code for macOS (`gossip_os::use_linux`), and their filters.
 PORTABLE = {
     "gossip_core": ["net::"],
@@ -92,7 +94,7 @@ READERS = {
     "gossip-core/tests/publications/*": ("publications-*", "fresh-publications", "planted", "platforms"),
     "gossip-core/tests/sim/*": ("sim-*", "platforms"),
     "packaging/*": ("free-threaded", "optimise", "ctest", "platforms", "extra"),
-    "tests/compat/*": (*_WITH_WORKERS, "hosts", "traffic-tools", "former", "upgrade"),
+    "tests/compat/*": (*_WITH_WORKERS, "hosts", "traffic-tools", "long-absence", "former", "upgrade"),
     "tests/install/*": ("ctest", "former", "extra"),
     # The digest of a job's inputs includes its definition.
     "tests/parts.py": (),
@@ -101,10 +103,6 @@ READERS = {
     "tests/runner/tests/*": (),
     "tests/workers/*": _WITH_WORKERS,
 }
-
-
-def make(*words: str) -> list[str]:
-    return ["make", "--no-print-directory", *words]
 
 
 def python(step: str, *words: str) -> list[str]:
@@ -138,7 +136,7 @@ def builds(is_quick: bool) -> Iterator[Job]:
     yield Job("python", "python-tools", python("quick-tools" if is_quick else "tools"), is_build=True)
     listing = script("-m", "runner.programs")
     for job in (
-        Job("core", "library", make("linkable")),
+        Job("core", "library", ["sh", "tests/build.sh"]),
         Job("core", "test-programs", [*listing, "quick"], ROOT / "tests", after=LIBRARY),
         Job("core", "all-test-programs", [*listing, "all"], ROOT / "tests", after=["test-programs"]),
     ):
@@ -166,7 +164,7 @@ def ignored(program: Program, tier: str, suffix: str, **variables: str) -> Itera
 def quick(programs: Sequence[Program]) -> Iterator[Job]:
     """The jobs of `make test`."""
     yield Job("python", "pytest", python("quick"), after=BOTH, lane="pytest")
-    yield Job("demo", "readme", make("--old-file=built", "demo", "readme"), after=LIBRARY)
+    yield Job("demo", "readme", ["sh", "tests/demo/play.sh", "manual"], after=LIBRARY)
     for program in programs:
         seeds = QUICK_SEEDS.get(program.name)
         job = rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
@@ -198,9 +196,9 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     documented = python("tests", "tests/compat/test_documented_names.py", "tests/compat/test_documented_programs.py")
     yield Job("compat", "documented", documented, after=[*BOTH, "former-build"])
     yield Job("compat", "cpp-header", headers, after=BOTH)
-    yield Job("demo", "make-run", script("tests/test_make_run.py"), after=LIBRARY)
-    yield Job("install", "optimise-tools", script("tests/test_optimise.py", "Tools"))
-    yield Job("bench", "harness", script("bench/test_harness.py"))
+    yield Job("demo", "make-run", python("tests", "tests/test_make_run.py"), after=BOTH)
+    yield Job("install", "optimise-tools", python("tests", "tests/test_optimise.py::TestTools"), after=VENV)
+    yield Job("bench", "harness", python("tests", "bench/test_harness.py"), after=VENV)
     # It also compiles the Go packages, which `interop` and the benchmarks then find in Go's cache.
     yield Job("project", "lint", ["sh", "tests/lint.sh"], priority=Priority.LOW, after=VENV)
     yield from (replace(job, priority=Priority.IDLE) for job in _without_deadlines())
@@ -213,15 +211,17 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
 def _with_cargo() -> Iterator[Job]:
     """The jobs that use cargo's folder, where they would wait for each other's lock."""
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
-    short = make("bench", "SHORT=1", "CASE=memory idle port publish rooms subscriptions workers mapredis")
+    short = script(
+        "bench/bench.py", "--short", *"memory idle port publish rooms subscriptions workers mapredis".split()
+    )
     for job in (
-        Job("demo", "first-steps", ["sh", "-ec", 'make built; exec "$0" tests/first_steps.py', PYTHON]),
+        Job("demo", "first-steps", ["sh", "-ec", 'sh tests/build.sh; exec "$0" tests/demo/first_steps.py', PYTHON]),
         Job("install", "installed", ["sh", "tests/install/run.sh"]),
         Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"]),
         Job("bench", "benchmarks", short, environment=without),
-        Job("bench", "faults", make("faults", "SHORT=1")),
+        Job("bench", "faults", script("bench/bench.py", "faults", "--short")),
     ):
-        yield replace(job, after=ALL_PROGRAMS, lane="cargo")
+        yield replace(job, after=[*ALL_PROGRAMS, *VENV], lane="cargo")
 
 
 def _trials() -> Iterator[Job]:
@@ -232,8 +232,13 @@ def _trials() -> Iterator[Job]:
         Job("c", "rollout", python("tests", "tests/rollout"), after=BOTH),
         Job("compat", "campaign", CAMPAIGN, after=with_release),
         Job("compat", "workers", [*WORKERS, "-n", "3"], after=with_release),
-        Job("compat", "mixed-pool", script("tests/compat/mixed_pool.py"), after=with_release),
-        Job("compat", "mixed-workers", script("tests/compat/mixed_workers.py"), after=with_release),
+        Job(
+            "compat",
+            "mixed-pool",
+            python("tests", "tests/compat/test_mixed_pool.py::TestMixedPool"),
+            after=with_release,
+        ),
+        Job("compat", "mixed-workers", python("tests", "tests/compat/test_mixed_workers.py"), after=with_release),
     ):
         yield replace(job, priority=Priority.HIGH)
 
@@ -255,7 +260,7 @@ def _rust_tests(programs: Sequence[Program], others: Sequence[Program]) -> Itera
 
 
 def _without_deadlines() -> Iterator[Job]:
-    yield Job("project", "clippy", make("lint-rust"), lane="cargo")
+    yield Job("project", "clippy", ["sh", "tests/lint.sh", "rust"], lane="cargo")
     bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
     yield Job("core", "without-sockets", bare, lane="cargo")
     documented = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "testing")]
@@ -264,11 +269,13 @@ def _without_deadlines() -> Iterator[Job]:
     # These share no dependency with the other builds, so they have their own folders.
     header = [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"]
     yield Job("c", "gossip.h", [*header, f"--target-dir={TARGET}/header"])
-    yield Job("core", "loom", make("loom"))
+    loom = [CARGO, "run", "--locked", "--quiet", f"--target-dir={TARGET}/loom"]
+    yield Job("core", "loom", [*loom, "--manifest-path=gossip-core/loom/Cargo.toml"])
     for step in ("types", "reference"):
         yield Job("python", step, python(step), after=BOTH)
-    rows = "ROWS='retried 1.5' 'late of 30 s, same' 'visible: 3x of 8'"
-    yield Job("bench", "overload", make("--old-file=built", "overload-table", rows), after=LIBRARY)
+    # bench.py would build the library first, and wait for cargo's lock.
+    rows = script("-m", "overload", "retried 1.5", "late of 30 s, same", "visible: 3x of 8")
+    yield Job("bench", "overload", rows, environment={"PYTHONPATH": "bench:bindings/python/src"}, after=LIBRARY)
 
 
 def release(programs: Sequence[Program]) -> Iterator[Job]:
@@ -288,8 +295,8 @@ def _not_read_by(job: Job) -> Sequence[str]:
 
 def _fresh_seeds() -> Iterator[Job]:
     for job in (
-        Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random")),
-        Job("core", "fresh-publications", make("publications", "SEEDS=2000", "FIRST=random")),
+        Job("core", "fresh-seeds", ["sh", "tests/seeds.sh", "promises", "10000", "random"]),
+        Job("core", "fresh-publications", ["sh", "tests/seeds.sh", "publications", "2000", "random"]),
     ):
         yield replace(job, environment=OPTIMISED, priority=Priority.LOW, lane="campaigns", ignores=BESIDE_THE_CORE)
 
@@ -297,16 +304,17 @@ def _fresh_seeds() -> Iterator[Job]:
 def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
     # The database of advisories is an input too, so a result lasts for one day.
     today = {"TODAY": time.strftime("%Y-%m-%d")}
-    yield Job("project", "advisories", make("advisories"), environment=today, needs=["cargo-deny"])
+    advisories = [CARGO, "deny", "--locked", "--workspace", "check", "advisories"]
+    yield Job("project", "advisories", advisories, environment=today, needs=["cargo-deny"])
     yield Job("python", "newest", python("newest"))
     package = {"PYTHONPATH": "bindings/python/src:tests"}
     kills = script("bindings/python/tests/process/killed_saves.py", "200")
     yield Job("python", "killed-saves", kills, environment=package)
     kills = script("bindings/python/tests/journal/killed_writers.py", "1000")
     yield Job("python", "killed-writers", kills, environment=package)
-    yield Job("ffi", "languages", script("tests/ffi/ffi.py", TARGET / "debug/libgossip.so"))
+    yield Job("ffi", "languages", python("tests", "tests/ffi"))
     yield Job("ffi", "hosts", python("tests", "tests/hosts"))
-    yield Job("install", "optimise", script("tests/test_optimise.py", "Profiles"))
+    yield Job("install", "optimise", python("tests", "tests/test_optimise.py::TestProfiles"))
     yield Job("python", "free-threaded", python("free-threaded"), lane="cargo")
     yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
     yield Job("install", "ctest", ["sh", "tests/install/run.sh", "programs"], lane="cargo")
@@ -327,13 +335,35 @@ def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
         yield from (replace(job, priority=Priority.NORMAL) for job in ignored(program, "release", "-release"))
         if program.name == "interop":
             yield rust(program, "-versions", GOSSIP_ALL_RELEASES="1")
-    yield Job("bench", "overload-table", make("overload-table"))
-    yield Job("compat", "former", make("test-compat"))
-    yield Job("compat", "upgrade", make("test-upgrade"))
-    yield Job("c", "miri", make("miri"), needs=["cargo-miri"])
-    yield Job("core", "fuzzers", make("fuzz"), needs=["cargo-fuzz"])
-    yield Job("core", "planted", make("planted"), environment=OPTIMISED, ignores=BESIDE_THE_CORE)
+    yield Job("bench", "overload-table", script("bench/bench.py", "overload"))
+    yield Job("compat", "long-absence", python("tests", "tests/compat/test_mixed_pool.py::TestLongAbsence"))
+    yield Job("compat", "former", ["sh", "tests/interop/former/run.sh"])
+    yield Job("compat", "upgrade", ["sh", "tests/rollout/upgrade.sh"])
+    miri = [CARGO, "+nightly", "miri", "test", "--locked", "-p", "gossip-ffi", "--lib", "--test", "fuzz"]
+    yield Job("c", "miri", [*miri, "--", "--skip", "any_size_of_a_delegate"], environment=MIRI, needs=["cargo-miri"])
+    yield Job("core", "fuzzers", ["sh", "gossip-core/fuzz/run.sh"], needs=["cargo-fuzz"])
+    planted = script("gossip-core/tests/promises/planted/run.py")
+    yield Job("core", "planted", planted, environment=OPTIMISED, ignores=BESIDE_THE_CORE)
     yield Job("project", "ordinary", script("tests/ordinary.py"), needs=["git", "ip", "setpriv"])
     yield Job("project", "platforms", script("tests/platforms.py"), may_skip=True)
-    yield Job("core", "extra", make("test-extra"))
-    yield Job("install", "dist", make("dist", "test-dist"), needs=["debootstrap", "systemd-nspawn"])
+    with_tonic = [
+        CARGO,
+        "test",
+        "--quiet",
+        "--locked",
+        "-p",
+        "gossip-python",
+        "-p",
+        "gossip-examples",
+        "--features=grpc",
+    ]
+    yield Job("core", "grpc-example", [*with_tonic, "--test", "grpc"])
+    yield Job("core", "extra", ["sh", "tests/install/release.sh"])
+    dist: list[str | Path] = [
+        "sh",
+        "-ec",
+        '"$0" packaging/dist.py "$1"; exec sh packaging/try.sh',
+        PYTHON,
+        TARGET / "dist",
+    ]
+    yield Job("install", "dist", dist, needs=["debootstrap", "systemd-nspawn"])

@@ -140,8 +140,8 @@ types)
         "$venv/bin/python" -m mypy --strict src
         MYPYPATH=src:../../tests "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
         (cd ../../bench && MYPYPATH=../tests:../bindings/python/src "$venv/bin/python" -m mypy --strict .)
-        (cd ../../tests && MYPYPATH=compat:../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py rig runner compat/*.py)
-        (cd ../../tests && MYPYPATH=.:demo "$venv/bin/python" -m mypy --strict ffi/ffi.py install/examples.py demo/readme.py demo/tutorial.py demo/programs.py)
+        (cd ../../tests && MYPYPATH=compat:demo:../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py rig runner compat/*.py)
+        (cd ../../tests && MYPYPATH=.:demo "$venv/bin/python" -m mypy --strict ffi/test_languages.py install/*.py demo/first_steps.py demo/readme.py demo/tutorial.py demo/programs.py)
         for folder in workers traffic rollout hosts; do
             (cd "../../tests/$folder" && MYPYPATH=..:../compat:../../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         done

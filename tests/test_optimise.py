@@ -6,11 +6,10 @@ import os
 import shutil
 import subprocess
 import sys
-import tempfile
-import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+import pytest
+from rig.paths import ROOT
 
 MANIFEST = """
 package = { name = "probe", edition = "2024" }
@@ -33,9 +32,10 @@ extern "C" fn work(n: u32) { gossip_core_step(n) }
 """
 
 
-class Project(unittest.TestCase):
-    def setUp(self) -> None:
-        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="with space, and comma ")))
+class Project:
+    @pytest.fixture(autouse=True)
+    def prepare(self, tmp_path: Path) -> None:
+        self.root = tmp_path / "with space, and comma"
         (self.root / "packaging/training").mkdir(parents=True)
         shutil.copy(ROOT / "packaging/optimise.py", self.root / "packaging")
         (self.root / "Cargo.toml").write_text(MANIFEST)
@@ -49,16 +49,16 @@ class Project(unittest.TestCase):
     def build(self, script: str = "cargo build --release", *, error: str = "", **variables: str) -> str:
         command = [sys.executable, "packaging/optimise.py", "out", "sh", "-c", script]
         done = subprocess.run(command, cwd=self.root, env=os.environ | variables, capture_output=True, text=True)
-        self.assertEqual(done.returncode, 1 if error else 0, done.stderr)
-        self.assertIn(error, done.stderr)
+        assert done.returncode == (1 if error else 0), done.stderr
+        assert error in done.stderr
         return done.stdout + done.stderr
 
 
-class Tools(Project):
+class TestTools(Project):
     """These tests compile nothing, and need no llvm-profdata."""
 
     def test_a_missing_tool_is_named_before_the_build(self) -> None:
-        self.assertNotIn("step 1", self.build(error="needs llvm-profdata", LLVM_PROFDATA="./missing"))
+        assert "step 1" not in self.build(error="needs llvm-profdata", LLVM_PROFDATA="./missing")
 
     def test_a_tool_of_another_version_is_refused(self) -> None:
         (self.root / "old").write_text("#!/bin/sh\necho Debian LLVM version 14.0.6")
@@ -67,17 +67,17 @@ class Tools(Project):
 
     def test_another_platform_gets_fat_lto_alone(self) -> None:
         script = "echo lto=$CARGO_PROFILE_RELEASE_LTO --target riscv64gc-unknown-linux-gnu.2.27"
-        self.assertEqual(self.build(script, LLVM_PROFDATA="./missing").count("lto=fat"), 1)
+        assert self.build(script, LLVM_PROFDATA="./missing").count("lto=fat") == 1
 
 
-class Profiles(Project):
+class TestProfiles(Project):
     def test_only_a_change_repeats_the_training_and_the_builds(self) -> None:
-        self.assertEqual(self.build().count("Compiling"), 2)
-        self.assertEqual(self.build().count("Compiling"), 0)
+        assert self.build().count("Compiling") == 2
+        assert self.build().count("Compiling") == 0
         self.train_with("for (int i = 0; i < 2000; i++) work(9);")
-        self.assertEqual(self.build().count("Compiling"), 1)
+        assert self.build().count("Compiling") == 1
         (self.root / "lib.rs").write_text(LIBRARY.replace("_step", "_turn"))
-        self.assertEqual(self.build().count("Compiling"), 2)
+        assert self.build().count("Compiling") == 2
 
     def test_the_rustflags_of_the_user_apply(self) -> None:
         (self.root / "lib.rs").write_text(LIBRARY + '#[cfg(not(mine))] compile_error!("overridden");')
@@ -97,7 +97,3 @@ class Profiles(Project):
 
     def test_a_profile_with_other_branches_fails_the_build(self) -> None:
         self.build("cargo build --release && sed -i 's/for i in 0..n/let i = n;/' lib.rs", error="have changed")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,4 +1,4 @@
-"""`make overload-table`: plays the loads, and fails if a row is worse than its published result."""
+"""`bench.py overload`: plays the loads, and fails if a row is worse than its published result."""
 
 import argparse
 import json
@@ -56,7 +56,7 @@ def write_page() -> None:
         sections.setdefault(section, []).append([label, str(result)])
     for section, lines in sections.items():
         table = markdown(["load", "result"], lines)
-        pages.fill(PAGE, f"make overload-table: {section}", table)
+        pages.fill(PAGE, f"bench.py overload: {section}", table)
 
 
 def main() -> None:

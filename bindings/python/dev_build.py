@@ -35,7 +35,7 @@ def install(library: str) -> None:
 
 
 def main() -> None:
-    # The examples only so that cargo takes the library that other tests have built (TOGETHER in the Makefile).
+    # The examples only so that cargo takes the library that other tests have built (see tests/build.sh).
     packages = ["--lib", "-p", "gossip-python", "-p", "gossip-examples"]
     cargo = os.environ.get("CARGO", "cargo")
     if not shutil.which(cargo):

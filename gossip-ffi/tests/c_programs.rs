@@ -255,7 +255,7 @@ fn callback_threads() {
     passes("callback_threads");
 }
 
-/// With GOSSIP_SOAK_CYCLES=10000 (`make soak`) it takes minutes and says what it has measured.
+/// With GOSSIP_SOAK_CYCLES=10000 it takes minutes and says what it has measured.
 #[test]
 fn many_nodes_leave_nothing_behind() {
     if has("cc", "soak") {

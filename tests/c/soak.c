@@ -1,5 +1,5 @@
 /* A node is made, used and freed many times over; memory, threads and descriptors stay as
- * they were. GOSSIP_SOAK_CYCLES is how often, 200 unless set: make soak takes 10000. */
+ * they were. GOSSIP_SOAK_CYCLES is how often, 200 unless set; a thorough run takes 10000. */
 #include "check.h"
 
 #include <malloc.h>

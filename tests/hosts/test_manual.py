@@ -1,4 +1,4 @@
-"""The code of docs/embedding.md does what the page says. `make readme` plays its first program."""
+"""The code of docs/embedding.md does what the page says. `python3 tests/run.py readme` plays its first program."""
 
 import os
 import re

@@ -2,7 +2,7 @@
 # Builds the library by CMake, from what cargo's debug profile already has, and has ctest install and use it.
 # With the argument `programs`, ctest runs the programs of tests/c and tests/cpp instead.
 #
-# Without CMake that is said and skipped; with CI=true it is a failure.
+# It needs the pytest of `sh tests/python.sh quick-tools`. Without CMake that is said and skipped; with CI=true it is a failure.
 set -eu
 cd "$(dirname "$0")/../.."
 unset MAKEFLAGS MAKELEVEL
@@ -13,12 +13,12 @@ if ! command -v cmake >/dev/null; then
     [ "${CI:-}" != true ]
     exit
 fi
-# The other packages only so that cargo takes the library that other tests have built (TOGETHER in the Makefile).
+# The other packages only so that cargo takes the library that other tests have built (see tests/build.sh).
 cmake -S . -B "$target/cmake" -DGOSSIP_TARGET_DIR="$target" -DGOSSIP_PROFILE=dev -DGOSSIP_TESTS=ON -DCMAKE_INSTALL_LIBDIR=lib \
-    "-DGOSSIP_CARGO_FLAGS=-p;gossip-python;-p;gossip-examples" -DGOSSIP_PYTHON="$(command -v "${PYTHON:-python3}")" >/dev/null
+    "-DGOSSIP_CARGO_FLAGS=-p;gossip-python;-p;gossip-examples" -DGOSSIP_PYTHON="$target/venv/bin/python" >/dev/null
 cmake --build "$target/cmake"
 cd "$target/cmake"
 [ "${1:-}" != programs ] || exec ctest --output-on-failure --parallel 4 --label-regex programs
 ctest --output-on-failure --label-exclude programs
 # ctest shows nothing of a test that passed.
-grep -E 'SKIPPED|^Ran [0-9]+ test|^OK' Testing/Temporary/LastTest.log || true
+grep -E 'SKIPPED|^[0-9]+ passed' Testing/Temporary/LastTest.log || true

@@ -1,4 +1,4 @@
-"""What tests and benchmarks with real processes share. It uses only the standard library, so scripts need no venv.
+"""What tests and benchmarks with real processes share. Only `skipping` needs pytest, so scripts need no venv.
 
 process      `Process`, a program that runs beside the test, and `Drained` for one that prints much
 pausing      `freeze`, and `assert_quiet` for the logs of a busy machine
@@ -8,5 +8,6 @@ compiling    `compile_c`, and the flags for the library
 network      `Network`, whose hosts are network namespaces
 namespaces   keeps processes, addresses and files from the rest of the machine
 sandbox      the surroundings of one trial, which tests/conftest.py makes a fixture
+skipping     `need` and `skip`, for a machine that lacks a tool
 paths        the checkout and its build
 """

@@ -24,7 +24,7 @@ class Count:
 
 def count(output: str, status: int) -> Count:
     """A program without a test harness is one test. A job that fails has at least one failed test."""
-    found = _summary(output) or _unittest(output) or _ctest(output) or _rust(output)
+    found = _summary(output) or _ctest(output) or _rust(output)
     if found is None:
         found = Count() if status else Count(skipped=1) if SKIPPED.search(output) else Count(passed=1)
     return found + Count(failed=1) if status and not found.failed else found
@@ -40,17 +40,6 @@ def _summary(output: str) -> Count | None:
         return sum(map(int, re.findall(rf"(\d+) (?:{words})", last)))
 
     return Count(number("passed"), number("failed|error"), number("skipped|xfailed"))
-
-
-def _unittest(output: str) -> Count | None:
-    summaries = re.findall(r"^Ran (\d+) tests? in .*\s+(?:OK|FAILED)(.*)", output, re.MULTILINE)
-    if not summaries:
-        return None
-    ran, details = summaries[-1]
-    failed = sum(map(int, re.findall(r"(?:failures|errors)=(\d+)", details)))
-    skipped = sum(map(int, re.findall(r"skipped=(\d+)", details)))
-    # Each subtest can fail or be skipped by itself.
-    return Count(max(0, int(ran) - failed - skipped), failed, skipped)
 
 
 def _ctest(output: str) -> Count | None:

@@ -11,7 +11,7 @@ _TERMINAL = r"(NO|FORCE)_COLOR|CLICOLOR_FORCE|PY_COLORS|CARGO_TERM_COLOR|TTY_(CO
 # If the tests run in a service, their agents must not report to systemd in its name.
 _SYSTEMD = r"NOTIFY_SOCKET|WATCHDOG_.+|LISTEN_.+|(RUNTIME|CREDENTIALS)_DIRECTORY"
 # The settings of the user's own agent, but not those of the tests and the build.
-_AGENT = r"GOSSIP_(?!SIM_|TEST_|(SEED|RELEASED|ALL_RELEASES|CROWD|SOAK_CYCLES|UNWINDER)$).+"
+_AGENT = r"GOSSIP_(?!SIM_|TEST_|(SEED|ALL_RELEASES|CROWD|SOAK_CYCLES|UNWINDER)$).+"
 _REMOVED = re.compile(f"{_TOOLS}|{_TERMINAL}|{_SYSTEMD}|{_AGENT}|LANGUAGE")
 
 _LOOPBACK = "localhost,127.0.0.1"
@@ -23,7 +23,7 @@ def for_tests(user: Mapping[str, str]) -> dict[str, str]:
     # Tests read the messages of compilers and binutils, and Python's output as UTF-8, which it also writes with C.
     if kept.get("LC_ALL") != "C":
         kept["LC_ALL"] = "C.UTF-8"
-    # HTTP clients would ask the proxy even for the tests' own servers. Released tests can't be changed to prevent that.
+    # HTTP clients would ask the proxy even for the tests' own servers.
     direct = user.get("no_proxy") or user.get("NO_PROXY")
     if direct != "*":
         kept["no_proxy"] = kept["NO_PROXY"] = f"{direct},{_LOOPBACK}" if direct else _LOOPBACK

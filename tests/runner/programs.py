@@ -39,10 +39,10 @@ class Program:
 
 
 def tier_of(reason: str) -> str | None:
-    """An ignored test belongs to .ci/run, unless its reason ends with the make target that runs it."""
+    """An ignored test belongs to .ci/run, unless its reason ends with the command that runs it."""
     if reason.endswith("make test-release"):
         return "release"
-    return None if re.search(r"(^|: )make [\w-]+$", reason) else "ci"
+    return None if re.search(r"(^|: )(make|bench\.py) [\w-]+$", reason) else "ci"
 
 
 def _with_ignored_tests(program: Program) -> Program:

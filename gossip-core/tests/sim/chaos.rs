@@ -294,7 +294,7 @@ fn small_clusters_survive_chaos_too() {
     }
 }
 
-/// `make seeds` runs this one with many seeds: from 3 to 500 nodes, and all faults there are.
+/// `tests/seeds.sh` runs this one with many seeds: from 3 to 500 nodes, and all faults there are.
 #[test]
 fn a_pool_of_any_size_survives_everything_at_once() {
     for_each_seed(2, |world| {

@@ -1,7 +1,7 @@
 //! Thousands of members in one pool: some join, some crash, these come back, and each time all agree.
 //!
 //! ```text
-//! make test-scale MEMBERS=3000
+//! python3 bench/bench.py scale 3000
 //! ```
 
 use std::fs;
@@ -80,7 +80,7 @@ fn hundreds_come_and_go() {
 }
 
 #[test]
-#[ignore = "takes minutes and gigabytes: make test-scale"]
+#[ignore = "takes minutes and gigabytes: bench.py scale"]
 fn thousands_come_and_go() {
     let members = std::env::var("GOSSIP_CROWD").map_or(3000, |members| members.parse().unwrap());
     println!("| members | | seconds of the pool | seconds of a processor | MiB |");

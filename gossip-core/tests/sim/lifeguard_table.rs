@@ -1,7 +1,7 @@
 //! The experiments of the Lifeguard paper (arXiv 1707.00788), on the real machines: the tables of `design/RELIABILITY.md`.
 //!
 //! ```text
-//! make lifeguard
+//! python3 bench/bench.py lifeguard
 //! ```
 //!
 //! Some of 128 members are slow: their messages are stuck for a while, their clocks go on. Each run prints
@@ -117,7 +117,7 @@ fn measure(seed: u64, slow: usize) {
 }
 
 #[test]
-#[ignore = "takes minutes: make lifeguard"]
+#[ignore = "takes minutes: bench.py lifeguard"]
 fn each_part_of_lifeguard_is_measured() {
     let runs = std::env::var("GOSSIP_LIFEGUARD_RUNS").map_or(1, |runs| runs.parse().unwrap());
     for seed in 0..runs {

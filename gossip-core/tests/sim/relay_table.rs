@@ -1,7 +1,7 @@
 //! How well relayed broadcasts do, measured: the table of `design/RELIABILITY.md`.
 //!
 //! ```text
-//! make relay-table
+//! python3 bench/bench.py relay
 //! ```
 //!
 //! `GOSSIP_RELAY_NODES` gives the sizes and `GOSSIP_RELAY_LOSS` the shares lost, separated by commas.
@@ -105,7 +105,7 @@ fn measure(members: usize, loss: f64, seed: u64) -> Measured {
 }
 
 #[test]
-#[ignore = "a campaign: make relay-table"]
+#[ignore = "a campaign: bench.py relay"]
 fn table() {
     let given = |name, default: &str| std::env::var(name).unwrap_or_else(|_| default.to_owned());
     let sizes = given("GOSSIP_RELAY_NODES", "3,30,300,3000");

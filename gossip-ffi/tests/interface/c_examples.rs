@@ -1,4 +1,4 @@
-//! Runs the C examples. `make readme` runs the programs of the manual.
+//! Runs the C examples. `python3 tests/run.py readme` runs the programs of the manual.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;

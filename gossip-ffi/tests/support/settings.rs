@@ -1,4 +1,4 @@
-//! Texts for the setters of the C interface: what `make fuzz` and the tests demand of them.
+//! Texts for the setters of the C interface: what `gossip-core/fuzz/run.sh` and the tests demand of them.
 
 use std::cell::RefCell;
 use std::ffi::{CStr, CString, c_char};

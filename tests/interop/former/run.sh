@@ -1,9 +1,9 @@
 #!/bin/sh
-# Runs an encrypted pool of current nodes, nodes of the given release and a Go node: run.sh RELEASE
-# RELEASE is a tag or commit of this repository.
+# Runs an encrypted pool of current nodes, nodes of the given release and a Go node: run.sh [RELEASE]
+# RELEASE is a tag or commit of this repository, by default the one in the Makefile.
 set -eu
 cd "$(dirname "$0")/../../.."
-commit=$(git rev-parse "${1:?a tag or commit}^{commit}")
+commit=$(git rev-parse "${1:-$(sed -n 's/^RELEASE ?= //p' Makefile)}^{commit}")
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$PWD/target}"
 work=$CARGO_TARGET_DIR/former-interop
 mkdir -p "$work"

@@ -23,10 +23,6 @@ def test_pytest() -> None:
     assert count(output, 1) == Count(30, 3, 4)
 
 
-def test_unittest() -> None:
-    assert count("Ran 9 tests in 1s\n\nFAILED (failures=1, errors=2, skipped=4)\n", 1) == Count(2, 3, 4)
-
-
 def test_ctest() -> None:
     assert count("80% tests passed, 2 tests failed out of 10\n\nTotal\n", 8) == Count(8, 2, 0)
 

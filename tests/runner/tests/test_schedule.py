@@ -145,8 +145,26 @@ def test_only_a_run_with_more_seeds_replaces_a_quick_job(
 
 
 def test_an_ignored_test_runs_in_ci_unless_it_names_a_target() -> None:
-    reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: make test-scale"]
+    reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: bench.py scale"]
     assert [tier_of(reason) for reason in reasons] == ["ci", "ci", "ci", "release", None]
+
+
+def test_no_job_runs_make() -> None:
+    jobs = [*parts.builds(is_quick=False), *parts.quick(PROGRAMS), *parts.ci([], PROGRAMS), *parts.release(PROGRAMS)]
+    assert [job.name for job in jobs if re.search(r"(^| )make ", " ".join(map(str, job.command)))] == []
+
+
+def test_the_pages_name_only_targets_that_exist() -> None:
+    targets = " ".join(re.findall(r"(?m)^\.PHONY: (.*)", (ROOT / "Makefile").read_text())).split()
+    pages = [
+        page for folder in (".", "docs", "design", "bench", "bindings/python") for page in (ROOT / folder).glob("*.md")
+    ]
+    for page in pages:
+        if page.name != "CHANGELOG.md":
+            named = re.findall(
+                r"(?m)(?:`|^ *\$ |^    |^sudo |sh\n)make ([a-z][a-z-]+)", page.read_text(encoding="utf-8")
+            )
+            assert set(named) <= set(targets), page
 
 
 def test_the_parallel_jobs_of_the_workflow_run_each_part_once() -> None:

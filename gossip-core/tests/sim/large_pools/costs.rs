@@ -126,7 +126,7 @@ fn an_event_costs_no_more_for_each_member_of_a_larger_pool() {
 /// Prints the figures of `bench/capacity.md` for the pools in `GOSSIP_FLEETS`, such as `8x4,15x8`: hosts, and workers on each.
 /// With `GOSSIP_FLEET_TUNED`, the rules for large pools are off.
 #[test]
-#[ignore = "a measurement: make capacity"]
+#[ignore = "a measurement: bench.py capacity"]
 fn table() {
     for shape in std::env::var("GOSSIP_FLEETS").as_deref().unwrap_or("8x4").split(',') {
         let (hosts, per_host) = shape.split_once('x').expect("a shape such as 8x4");

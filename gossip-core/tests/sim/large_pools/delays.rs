@@ -74,7 +74,7 @@ fn watch(fleet: &mut Fleet<'_>, origin: HostId, knows: impl Fn(&World, HostId) -
 
 /// Prints, in milliseconds: the mean delay of all members, and the median and the longest delay of the slowest member.
 #[test]
-#[ignore = "a measurement: make capacity"]
+#[ignore = "a measurement: bench.py capacity"]
 fn table() {
     for (hosts, trials, loss) in [(12, 5, 0.0), (12, 40, 0.05), (12, 40, 0.2), (30, 10, 0.2)] {
         let mut world = World::new(1);

@@ -1,4 +1,4 @@
-//! Random writes under all faults at once, with clocks that are wrong and jump. `make seeds` runs it with many seeds.
+//! Random writes under all faults at once, with clocks that are wrong and jump. `tests/seeds.sh` runs it with many seeds.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

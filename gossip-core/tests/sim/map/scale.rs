@@ -1,4 +1,4 @@
-//! Many members, many entries, many joins. `make test-scale` runs these at full size.
+//! Many members, many entries, many joins. `bench.py scale` runs these at full size.
 
 use gossip_core::sim::link::{Latency, Quality};
 

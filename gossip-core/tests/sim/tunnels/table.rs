@@ -1,4 +1,4 @@
-//! The simulated tables of `bench/tunnels.md`, which `make tunnel-tables` writes.
+//! The simulated tables of `bench/tunnels.md`, which `bench.py tunnels` writes.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ fn start(members: usize, has_tunnels: bool) -> (World, Vec<HostId>) {
 }
 
 #[test]
-#[ignore = "make tunnel-tables"]
+#[ignore = "bench.py tunnels"]
 fn loss() {
     println!(
         "| members | packets lost | probes without a direct ack in time | tunnels opened | datagrams in tunnels |"
@@ -92,7 +92,7 @@ fn row(members: usize, has_udp: bool, has_tunnels: bool) -> String {
 }
 
 #[test]
-#[ignore = "make tunnel-tables"]
+#[ignore = "bench.py tunnels"]
 fn cost() {
     println!(
         "| members | network | idle: connections | new metadata | a leave | a crash | most tunnels of a member | false alarms |"

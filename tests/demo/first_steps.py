@@ -9,8 +9,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from demo.terminal import readme_programs, run_first_program
-from rig.paths import ROOT
+from terminal import readme_programs, run_first_program
+
+ROOT = Path(__file__).resolve().parents[2]
 
 # For all commands together. CPU time doesn't depend on what else the machine runs.
 CPU_SECONDS = 30

@@ -1,33 +1,29 @@
-#!/usr/bin/env python3
-"""Installs libgossip, moves the tree, and uses it as programs do: install.py BUILD_FOLDER
-
-The folder is one that CMake has configured and built. Tools that are missing are skipped in sight of all; with CI=true
-that is a failure.
-"""
+"""Installs libgossip, moves the tree, and uses it as programs do. ctest runs these tests; see run.sh."""
 
 from __future__ import annotations
 
 import os
 import re
 import shutil
-import subprocess
-import sys
 import tempfile
-import unittest
+from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-
 import manual
-from demo.terminal import readme_programs, run_first_program
+import pytest
+from rig.commands import run
+from rig.paths import ROOT, TARGET
+from rig.skipping import need
+from terminal import readme_programs, run_first_program
 
 import examples
 
-ROOT = Path(__file__).resolve().parents[2]
 CONSUMER = ROOT / "tests/install/consumer"
 STATIC = ROOT / "tests/install/static"
 MODULES = CONSUMER / "pkg-config"
-BUILD = Path()
+# A folder that CMake has configured and built.
+BUILD = Path(os.environ.get("GOSSIP_TEST_CMAKE_BUILD") or TARGET / "cmake").resolve()
+# The fixture `installed` sets these.
 WORK = Path()
 TREE = Path()
 
@@ -45,25 +41,6 @@ import "fmt"
 
 func main() { fmt.Println(C.GoString(C.gossip_version_string())) }
 """
-
-
-def run(*command: str | Path, **more: object) -> str:
-    """What a command prints; it must end well."""
-    words = [str(word) for word in command]
-    done = subprocess.run(words, capture_output=True, text=True, timeout=300, check=False, **more)  # type: ignore[call-overload]
-    if done.returncode != 0:
-        raise AssertionError(f"{' '.join(words)} ended with {done.returncode}\n{done.stdout}{done.stderr}")
-    return str(done.stdout)
-
-
-def need(tool: str) -> str:
-    """The tool, or the end of this test."""
-    found = shutil.which(tool)
-    if found:
-        return found
-    if os.environ.get("CI") == "true":
-        raise AssertionError(f"{tool} is missing")
-    raise unittest.SkipTest(f"SKIPPED: no {tool}")
 
 
 def version() -> str:
@@ -93,15 +70,19 @@ def needed(program: Path) -> list[str]:
     return re.findall(r"\(NEEDED\).*\[(.*)\]", run(need("readelf"), "--dynamic", "--wide", program))
 
 
-def setUpModule() -> None:
+@pytest.fixture(scope="module", autouse=True)
+def installed() -> Iterator[None]:
     """Installs, and moves what was installed."""
-    global TREE
-    first = WORK / "first"
-    run("cmake", "--install", BUILD, "--prefix", first, env={k: v for k, v in os.environ.items() if k != "DESTDIR"})
-    TREE = first.rename(WORK / "moved here")
+    global WORK, TREE
+    with tempfile.TemporaryDirectory() as temporary:
+        WORK = Path(temporary).resolve()
+        first = WORK / "first"
+        run("cmake", "--install", BUILD, "--prefix", first, env={k: v for k, v in os.environ.items() if k != "DESTDIR"})
+        TREE = first.rename(WORK / "moved here")
+        yield
 
 
-class Tree(unittest.TestCase):
+class TestTree:
     """What is in the tree."""
 
     def test_everything_is_where_packagers_expect_it(self) -> None:
@@ -126,22 +107,22 @@ class Tree(unittest.TestCase):
             "share/gossip/tsan.supp",
         }
         headers = {f"include/gossip/{path.name}" for path in (ROOT / "include/gossip").iterdir()}
-        self.assertEqual(set(), (expected | headers) - files)
-        self.assertEqual(f"libgossip.so.{version()}", os.readlink(TREE / "lib" / SONAME))
-        self.assertEqual(SONAME, os.readlink(TREE / "lib/libgossip.so"))
-        self.assertEqual("libgossip.a", os.readlink(TREE / "lib/libgossip-static.a"))
+        assert set() == (expected | headers) - files
+        assert f"libgossip.so.{version()}" == os.readlink(TREE / "lib" / SONAME)
+        assert SONAME == os.readlink(TREE / "lib/libgossip.so")
+        assert "libgossip.a" == os.readlink(TREE / "lib/libgossip-static.a")
 
     def test_nothing_names_the_place_where_it_was_installed_or_built(self) -> None:
         for path in [*(TREE / "lib/pkgconfig").iterdir(), *(TREE / "lib/cmake/gossip").iterdir()]:
             for place in (WORK / "first", BUILD, ROOT):
-                self.assertNotIn(str(place), path.read_text(), path.name)
+                assert str(place) not in path.read_text(), path.name
 
     def test_the_version_is_one_everywhere(self) -> None:
-        self.assertEqual([version()], package("--modversion", "gossip"))
-        self.assertEqual([version()], package("--modversion", "gossip-static"))
+        assert [version()] == package("--modversion", "gossip")
+        assert [version()] == package("--modversion", "gossip-static")
         header = (TREE / "include/gossip/gossip.h").read_text()
         parts = [re.search(rf"GOSSIP_VERSION_{part} (\d+)", header) for part in ("MAJOR", "MINOR", "PATCH")]
-        self.assertEqual(version(), ".".join(part[1] for part in parts if part))
+        assert version() == ".".join(part[1] for part in parts if part)
 
     def test_make_install_puts_the_same_files_below_destdir_and_prefix(self) -> None:
         root = WORK / "root"
@@ -149,14 +130,14 @@ class Tree(unittest.TestCase):
         run(need("make"), "--directory", ROOT, "install", *given)
         there = root / "opt/gossip"
         files = {path.relative_to(there) for path in there.rglob("*")}
-        self.assertEqual({path.relative_to(TREE) for path in TREE.rglob("*")}, files)
+        assert {path.relative_to(TREE) for path in TREE.rglob("*")} == files
 
 
-class Manual(unittest.TestCase):
+class TestManual:
     """The installed pages."""
 
     def test_no_link_or_reference_leads_nowhere(self) -> None:
-        self.assertEqual([], manual.problems(TREE / "share/doc/gossip"))
+        assert [] == manual.problems(TREE / "share/doc/gossip")
 
     def test_the_check_finds_each_kind_of_fault(self) -> None:
         folder = WORK / "faulty/doc"
@@ -177,10 +158,10 @@ class Manual(unittest.TestCase):
         }
         for text, count in faults.items():
             (folder / "examples/README.md").write_text(text)
-            self.assertEqual(count, len(manual.problems(folder)), text)
+            assert count == len(manual.problems(folder)), text
 
 
-class Symbols(unittest.TestCase):
+class TestSymbols:
     """What the libraries show and what they need."""
 
     def test_header_shared_and_static_library_have_the_same_functions_and_nothing_else(self) -> None:
@@ -188,34 +169,34 @@ class Symbols(unittest.TestCase):
         header = (TREE / "include/gossip/gossip.h").read_text()
         code = re.sub(r"//[^\n]*|/\*.*?\*/", "", header, flags=re.DOTALL)
         declared = set(re.findall(r"^\S.*[ *](gossip_\w+)\(", code, re.MULTILINE))
-        self.assertGreater(len(declared), 80)
+        assert len(declared) > 80
         listed = {
             "shared": run(nm, "-D", "--defined-only", "--format=posix", TREE / "lib/libgossip.so"),
             "static": run(nm, "-g", "--defined-only", "--format=posix", TREE / "lib/libgossip.a"),
         }
         for library, lines in listed.items():
             symbols = [line.split() for line in lines.splitlines() if re.match(r"\w+ [A-Za-z] ", line)]
-            self.assertEqual(declared, {name for name, *_ in symbols}, library)
-            self.assertEqual({"T"}, {kind for _, kind, *_ in symbols}, f"{library}: no data is exported")
+            assert declared == {name for name, *_ in symbols}, library
+            assert {"T"} == {kind for _, kind, *_ in symbols}, f"{library}: no data is exported"
 
     def test_the_shared_library_needs_the_system_and_nothing_else(self) -> None:
         for name in needed(TREE / "lib/libgossip.so"):
-            self.assertRegex(name, f"^{SYSTEM.pattern}$")
+            assert re.search(f"^{SYSTEM.pattern}$", name)
 
     def test_the_shared_library_is_named_by_its_version_bound_at_once_and_never_unloaded(self) -> None:
         dynamic = run(need("readelf"), "--dynamic", "--wide", TREE / "lib/libgossip.so")
-        self.assertIn(f"[{SONAME}]", dynamic)
-        self.assertIn("NODELETE", dynamic)
-        self.assertIn("NOW", dynamic)
-        self.assertNotIn("TEXTREL", dynamic)
-        self.assertNotIn("RPATH", dynamic)
-        self.assertNotIn("RUNPATH", dynamic)
+        assert f"[{SONAME}]" in dynamic
+        assert "NODELETE" in dynamic
+        assert "NOW" in dynamic
+        assert "TEXTREL" not in dynamic
+        assert "RPATH" not in dynamic
+        assert "RUNPATH" not in dynamic
 
     def test_loading_the_library_runs_no_code_of_ours(self) -> None:
         # Two constructors: the compiler's frame_dummy, and that of Rust's std, which keeps argc and argv.
         dynamic = run(need("readelf"), "--dynamic", "--wide", TREE / "lib/libgossip.so")
         size = re.search(r"INIT_ARRAYSZ\)\s+(\d+)", dynamic)
-        self.assertLessEqual(int(size[1]) if size else 0, 16)
+        assert (int(size[1]) if size else 0) <= 16
 
     def test_another_rust_library_can_stand_beside_the_static_one(self) -> None:
         rustc = need(os.environ.get("RUSTC", "rustc"))
@@ -228,9 +209,8 @@ class Symbols(unittest.TestCase):
             linkers.append(["-fuse-ld=lld", f"-B{lld}"])
         for linker in linkers:
             for libraries in (ours + other, other + ours):
-                with self.subTest(linker=linker, libraries=libraries):
-                    run(need("cc"), "-Wl,-S", *linker, STATIC / "both.c", *libraries, "-o", "both", cwd=WORK)
-                    run(WORK / "both")
+                run(need("cc"), "-Wl,-S", *linker, STATIC / "both.c", *libraries, "-o", "both", cwd=WORK)
+                run(WORK / "both")
 
     def test_a_plugin_with_the_static_library_starts_while_it_is_loaded_and_may_be_closed(self) -> None:
         plugin = WORK / "static-plugin.so"
@@ -247,18 +227,17 @@ class Symbols(unittest.TestCase):
         return [f"-I{TREE / 'include'}", "-DGOSSIP_STATIC", str(TREE / "lib/libgossip.a"), *private[1].split()]
 
 
-class PkgConfig(unittest.TestCase):
+class TestPkgConfig:
     """Programs that find the library by pkg-config; the tree stands where no blank is in the path."""
 
-    tree: Path
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.tree = WORK / "plain"
-        shutil.copytree(TREE, cls.tree, symlinks=True)
+    @pytest.fixture(autouse=True)
+    def prepare(self, request: pytest.FixtureRequest) -> None:
+        self.tree, self.test = WORK / "plain", request.node.name
+        if not self.tree.exists():
+            shutil.copytree(TREE, self.tree, symlinks=True)
 
     def build(self, compiler: str, source: Path, *words: str) -> Path:
-        program = WORK / f"{source.stem}-{self.id().rsplit('.', 1)[-1]}"
+        program = WORK / f"{source.stem}-{self.test}"
         run(need(compiler), *STRICT, source, *words, "-o", program)
         return program
 
@@ -277,71 +256,70 @@ class PkgConfig(unittest.TestCase):
             for name in ("gossip", "gossip-static"):
                 words = run(need(tool), "--cflags", "--libs", name, env=where).split()
                 found = {word[:2]: Path(word[2:]).resolve() for word in words if word.startswith(("-I", "-L"))}
-                self.assertEqual({"-I": root / "usr/include", "-L": root / "usr/lib"}, found)
+                assert {"-I": root / "usr/include", "-L": root / "usr/lib"} == found
 
     def test_a_relative_search_path_works(self) -> None:
         where = {"PKG_CONFIG_PATH": f"{self.tree.name}/lib/pkgconfig", "PATH": os.environ["PATH"]}
         for name in ("gossip", "gossip-static"):
             words = run(need("pkg-config"), "--cflags", "--libs", name, env=where, cwd=WORK).split()
             run(need("cc"), CONSUMER / "consumer.c", *words, "-o", "relative", cwd=WORK)
-            self.assertIn("works", run(WORK / "relative", env=loading()))
+            assert "works" in run(WORK / "relative", env=loading())
 
     def test_c_shared(self) -> None:
         program = self.build("cc", CONSUMER / "consumer.c", "-std=c99", *self.shared())
-        self.assertIn(SONAME, needed(program))
-        self.assertIn("works", run(program, env=loading()))
+        assert SONAME in needed(program)
+        assert "works" in run(program, env=loading())
 
     def test_cpp_shared(self) -> None:
         program = self.build("c++", CONSUMER / "consumer.cpp", "-std=c++17", *self.shared())
-        self.assertIn(SONAME, needed(program))
-        self.assertIn("works", run(program, env=loading()))
+        assert SONAME in needed(program)
+        assert "works" in run(program, env=loading())
 
     def test_c_static_by_the_package_that_is_always_static(self) -> None:
         words = package("--cflags", "--libs", "gossip-static", tree=self.tree)
         program = self.build("cc", CONSUMER / "consumer.c", "-std=c99", *words)
-        self.assertNotIn(SONAME, needed(program))
-        self.assertIn("works", run(program))
+        assert SONAME not in needed(program)
+        assert "works" in run(program)
 
     def test_cpp_static(self) -> None:
         words = package("--cflags", "--libs", "gossip-static", tree=self.tree)
         program = self.build("c++", CONSUMER / "consumer.cpp", "-std=c++17", *words)
-        self.assertNotIn(SONAME, needed(program))
-        self.assertIn("works", run(program))
+        assert SONAME not in needed(program)
+        assert "works" in run(program)
 
     def test_c_static_where_only_the_static_library_is_installed(self) -> None:
         tree = WORK / "static"
         shutil.copytree(TREE, tree, symlinks=True, ignore=shutil.ignore_patterns("*.so*"))
         words = package("--static", "--cflags", "--libs", "gossip", tree=tree)
         program = self.build("cc", CONSUMER / "consumer.c", "-std=c99", *words)
-        self.assertNotIn(SONAME, needed(program))
-        self.assertIn("works", run(program))
+        assert SONAME not in needed(program)
+        assert "works" in run(program)
 
     def test_c_with_nothing_but_the_static_library_and_the_usual_words(self) -> None:
         tree = WORK / "static-usual"
         shutil.copytree(TREE, tree, symlinks=True, ignore=shutil.ignore_patterns("*.so*"))
         words = package("--cflags", "--libs", "gossip", tree=tree)
         program = self.build("cc", CONSUMER / "consumer.c", "-std=c99", *words)
-        self.assertNotIn(SONAME, needed(program))
-        self.assertIn("works", run(program))
+        assert SONAME not in needed(program)
+        assert "works" in run(program)
 
     def test_c_fully_static(self) -> None:
         words = package("--static", "--cflags", "--libs", "gossip-static", tree=self.tree)
         program = self.build("cc", CONSUMER / "consumer.c", "-std=c99", "-static", *words)
-        self.assertEqual([], needed(program))
-        self.assertIn("works", run(program))
+        assert [] == needed(program)
+        assert "works" in run(program)
 
     def test_the_static_library_can_be_linked_whole(self) -> None:
         words = package("--cflags", "--libs", "gossip-static", tree=self.tree)
         program = self.build("cc", CONSUMER / "consumer.c", "-Wl,--whole-archive", *words, "-Wl,--no-whole-archive")
-        self.assertIn("works", run(program))
+        assert "works" in run(program)
 
     def built_by_another_tool(self, build: Path, *ways: str) -> None:
         for way in ways:
             for name in ("gossip", "gossip-static"):
-                with self.subTest(way=way, name=name):
-                    program = build / f"{way}-{name}"
-                    self.assertEqual(name == "gossip", SONAME in needed(program))
-                    self.assertIn("works", run(program, env=loading()))
+                program = build / f"{way}-{name}"
+                assert (name == "gossip") == (SONAME in needed(program)), program
+                assert "works" in run(program, env=loading())
 
     def finding(self) -> dict[str, str]:
         need("pkg-config")
@@ -367,8 +345,8 @@ class PkgConfig(unittest.TestCase):
         program, source = WORK / "go-static", WORK / "version.go"
         source.write_text(STATIC_GO)
         run(need("go"), "build", "-buildvcs=false", "-o", program, source, cwd=WORK, env=environment)
-        self.assertNotIn(SONAME, needed(program))
-        self.assertIn(version(), run(program))
+        assert SONAME not in needed(program)
+        assert version() in run(program)
 
     def test_cgo_accepts_the_flags(self) -> None:
         go, program = need("go"), WORK / "go-member"
@@ -377,7 +355,7 @@ class PkgConfig(unittest.TestCase):
         source = self.tree / "share/doc/gossip/examples/go"
         run(go, "build", "-buildvcs=false", "-o", program, cwd=source, env=environment)
         environment |= {"GOSSIP_BIND": "127.0.0.1:0", "GOSSIP_WORKER_PORTS": "0"}
-        self.assertIn('reply "HELLO"', run(program, input="call shout hello\n", env=environment))
+        assert 'reply "HELLO"' in run(program, stdin="call shout hello\n", env=environment)
 
     def test_every_example_builds_from_the_installed_tree_and_runs(self) -> None:
         for source in examples.sources():
@@ -390,7 +368,7 @@ class PkgConfig(unittest.TestCase):
             examples.run(program, loading())
 
 
-class CMake(unittest.TestCase):
+class TestCMake:
     """Programs that find the library by CMake, in a path with a blank."""
 
     def consumers(self, name: str, *words: str, source: Path = CONSUMER) -> Path:
@@ -401,8 +379,8 @@ class CMake(unittest.TestCase):
 
     def all_work(self, build: Path) -> None:
         for program in ("c-gossip", "c-static", "cpp-gossip", "cpp-static"):
-            self.assertIn("works", run(build / program))
-            self.assertEqual(program.endswith("gossip"), SONAME in needed(build / program), program)
+            assert "works" in run(build / program)
+            assert program.endswith("gossip") == (SONAME in needed(build / program)), program
 
     def test_find_package(self) -> None:
         wanted = ".".join(version().split(".")[:2])
@@ -410,7 +388,7 @@ class CMake(unittest.TestCase):
 
     def test_find_package_refuses_a_version_that_is_not_compatible(self) -> None:
         major, minor, _ = map(int, version().split("."))
-        with self.assertRaisesRegex(AssertionError, "compatible"):
+        with pytest.raises(AssertionError, match="compatible"):
             self.consumers("refused", f"-DCMAKE_PREFIX_PATH={TREE}", f"-DGOSSIP_WANTED={major}.{minor + 1}")
 
     def test_find_package_refuses_a_component_that_does_not_exist(self) -> None:
@@ -419,7 +397,7 @@ class CMake(unittest.TestCase):
         (folder / "CMakeLists.txt").write_text(
             "cmake_minimum_required(VERSION 3.16)\nproject(p LANGUAGES C)\nfind_package(gossip REQUIRED COMPONENTS nonsense)\n"
         )
-        with self.assertRaisesRegex(AssertionError, "nonsense"):
+        with pytest.raises(AssertionError, match="nonsense"):
             self.consumers("component-build", f"-DCMAKE_PREFIX_PATH={TREE}", source=folder)
 
     def test_add_subdirectory(self) -> None:
@@ -433,16 +411,15 @@ class CMake(unittest.TestCase):
         prefix = WORK / "embed-installed"
         run("cmake", "--install", build, "--prefix", prefix)
         shutil.rmtree(build)
-        self.assertIn("works", run(prefix / "bin/c-gossip"))
-        self.assertEqual({"bin", "lib"}, {path.name for path in prefix.iterdir()})
+        assert "works" in run(prefix / "bin/c-gossip")
+        assert {"bin", "lib"} == {path.name for path in prefix.iterdir()}
 
     def test_what_the_manual_says_about_cmake_and_pkg_config(self) -> None:
         pages = "".join((ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "docs/install.md"))
 
         def block(mark: str) -> str:
             found = re.search(rf"<!-- {mark} -->\n```\w+\n(.*?)```", pages, re.DOTALL)
-            self.assertIsNotNone(found, mark)
-            assert found
+            assert found, mark
             return found[1]
 
         folder = WORK / "manual"
@@ -463,10 +440,3 @@ class CMake(unittest.TestCase):
         (home / ".local").symlink_to(tree)
         run("sh", "-euc", block("tested in tests/install: hello"), cwd=folder, env=os.environ | {"HOME": str(home)})
         run_first_program(".c", [str(folder / "hello")], folder)
-
-
-if __name__ == "__main__":
-    BUILD = Path(sys.argv.pop(1)).resolve()
-    with tempfile.TemporaryDirectory() as temporary:
-        WORK = Path(temporary).resolve()
-        unittest.main(verbosity=2, exit=True)

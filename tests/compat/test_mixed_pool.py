@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Processes of the last release and of today's library share an encrypted pool.
-
-The argument LongAbsence runs the test that outwaits the storage of broadcasts instead.
-"""
+"""Processes of the last release and of today's library share an encrypted pool."""
 
 from __future__ import annotations
 
@@ -12,17 +8,14 @@ import os
 import random
 import socket
 import sys
-import tempfile
 import time
-import unittest
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-
-from release_build import SOURCES, released_package
+import pytest
+from release_build import SOURCES
 from rig.paths import ROOT
 from rig.process import Process
 from rig.waiting import eventually
@@ -43,7 +36,7 @@ class Member(Process):
     def __init__(self, name: str, package: Path, map_file: Path, seeds: list[str]) -> None:
         command: list[str | Path] = [sys.executable, Path(__file__).with_name("pool_member.py"), name, map_file, *seeds]
         variables = {**os.environ, "PYTHONPATH": str(package)}
-        super().__init__(*command, name=name, env=variables, stderr=sys.stderr, deadline=PATIENCE)
+        super().__init__(*command, name=name, env=variables, deadline=PATIENCE)
         self.package = package
 
     def ask(self, method: str, *arguments: object) -> Any:
@@ -71,12 +64,13 @@ class Member(Process):
         self.resume()
 
 
-class FourMembers(unittest.TestCase):
-    def setUp(self) -> None:
-        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+class FourMembers:
+    @pytest.fixture(autouse=True)
+    def prepare(self, last_release: Path, tmp_path: Path, no_processes_left: None) -> None:
+        self.folder = tmp_path
         self.members: list[Member] = []
         self.entries: dict[str, str] = {}
-        former, today = released_package(), ROOT / SOURCES
+        former, today = last_release / SOURCES, ROOT / SOURCES
         self.other_version = {former: today, today: former}
         for name, package in (("ada", former), ("bob", today), ("eve", former), ("ken", today)):
             self.start(name, package)
@@ -84,8 +78,8 @@ class FourMembers(unittest.TestCase):
     def start(self, name: str, package: Path) -> None:
         """Starts a member, which joins through the newest one."""
         seeds = [member.ask("address") for member in self.members[-1:]]
-        member = self.enterContext(Member(name, package, self.folder / name, seeds))
-        self.assertEqual(Path(member.ask("library")).parents[1], package)
+        member = Member(name, package, self.folder / name, seeds)
+        assert Path(member.ask("library")).parents[1] == package
         self.members.append(member)
         self.wait_until_agreed()
 
@@ -95,13 +89,13 @@ class FourMembers(unittest.TestCase):
             member.expect(self.entries, "entries")
 
 
-class MixedPool(FourMembers):
+class TestMixedPool(FourMembers):
     def check_calls(self) -> None:
         for caller in self.members:
             for server in self.members:
                 for text in ("", LARGE):
                     reply = caller.ask("request", server.name, text)
-                    self.assertTrue(reply == f"{server.name} to {caller.name}: {text}", reply[:100])
+                    assert reply == f"{server.name} to {caller.name}: {text}", reply[:100]
 
         def common_owners() -> tuple[str, ...] | None:
             choices = {tuple(member.ask("call", KEYS)) for member in self.members}
@@ -109,14 +103,14 @@ class MixedPool(FourMembers):
 
         # A call passes over an owner that is slow for a moment.
         owners = eventually(common_owners, "the members choose the same owners", PATIENCE)
-        self.assertEqual(set(owners), {member.name for member in self.members})
+        assert set(owners) == {member.name for member in self.members}
 
     def expect_publications(self, *publishers: Member) -> None:
         for member in self.members:
             received = member.ask("receive", len(publishers) * len(TEXTS))
             for publisher in publishers:
                 problem = f"{member.name} has received other texts than {publisher.name} has published"
-                self.assertTrue(received.get(publisher.name) == TEXTS, problem)
+                assert received.get(publisher.name) == TEXTS, problem
 
     def check_publications(self) -> None:
         for member in self.members:
@@ -180,7 +174,7 @@ class MixedPool(FourMembers):
         names = [stop_oldest() for _ in range(4)]
 
         self.start(names[-1], today)
-        self.assertEqual({subject: self.members[0].ask("stored", subject) for subject in written}, written)
+        assert {subject: self.members[0].ask("stored", subject) for subject in written} == written
         print(f"the members have published and stored {sum(written.values())} numbers")
 
     def test_publishers_go_on_beyond_their_limit_of_unacknowledged_data(self) -> None:
@@ -228,10 +222,12 @@ class MixedPool(FourMembers):
             while self.members:
                 self.members.pop().finish()
             self.start(writer.name, self.other_version[writer.package])
-            self.assertEqual(self.members[0].ask("entries")["last writer"], "ken")
+            assert self.members[0].ask("entries")["last writer"] == "ken"
 
 
-class LongAbsence(FourMembers):
+class TestLongAbsence(FourMembers):
+    """It outwaits the storage of broadcasts, so only the release tier runs it."""
+
     def test_only_members_that_have_missed_a_broadcast_report_a_loss(self) -> None:
         ada, bob, eve, ken = self.members
         with eve.absent(), ken.absent():
@@ -251,11 +247,6 @@ class LongAbsence(FourMembers):
             eve.expect(["ada", "bob", "eve", "ken"], "servers")
         time.sleep(LONGER_THAN_STORED)
         for reader in newcomers:
-            self.assertEqual(reader.ask("broadcasts"), ["latest", "latest"])
+            assert reader.ask("broadcasts") == ["latest", "latest"]
         for reader in (ada, bob):
-            self.assertNotIn("lost", reader.ask("broadcasts"))
-
-
-if __name__ == "__main__":
-    released_package()
-    unittest.main(defaultTest="MixedPool")
+            assert "lost" not in reader.ask("broadcasts")
