@@ -152,7 +152,7 @@ types)
     # pyright is a program for Node, which its first run fetches.
     if have pyright; then
         if "$venv/bin/pyright" --version >/dev/null 2>&1; then
-            PYTHONPATH=$PWD/../../examples/python:$PWD/../../tests "$venv/bin/pyright" --pythonpath "$venv/bin/python" src tests ../../examples/python
+            PYTHONPATH=$PWD/tests:$PWD/../../examples/python:$PWD/../../tests "$venv/bin/pyright" --pythonpath "$venv/bin/python" src tests ../../examples/python
             # With --verifytypes, pyright finds packages through the first Python on the PATH.
             PATH=$venv/bin:$PATH PYTHONPATH=src "$venv/bin/pyright" --verifytypes gossip --ignoreexternal
         else
