@@ -86,8 +86,9 @@ impl Events {
     }
 
     /// The operation that subscribes this queue to publications, until it is closed or dropped.
-    fn subscribe(&self, subject: Subject, is_prefix: bool) -> PyResult<Operation> {
-        let subscription = NewSubscription::new(subject.selects(is_prefix), self.queue()?, 0);
+    #[pyo3(signature = (subject, is_prefix, tag = 0))]
+    fn subscribe(&self, subject: Subject, is_prefix: bool, tag: u64) -> PyResult<Operation> {
+        let subscription = NewSubscription::new(subject.selects(is_prefix), self.queue()?, tag);
         Ok(CoreOperation::Subscribe(subscription.map_err(errors::to_python)?.closing_queue()).into())
     }
 

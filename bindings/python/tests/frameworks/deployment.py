@@ -34,7 +34,10 @@ class Deployment:
     def observer(self) -> gossip.Pool:
         """Joins the processes with a node of the test."""
         node = self.stack.enter_context(gossip.Gossip(config("observer")))
-        return node.register_pool(gossip.PoolConfig.lan(1, seeds=[("127.0.0.1", self.port)], key_file=self.key_file))
+        return node.register_pool(self.pool_config())
+
+    def pool_config(self) -> gossip.PoolConfig:
+        return gossip.PoolConfig.lan(1, seeds=[("127.0.0.1", self.port)], key_file=self.key_file)
 
 
 @pytest.fixture

@@ -327,9 +327,10 @@ def test_invalid_input_is_refused_or_logged(
         with pytest.raises(TypeError):
             run(layer.group_send(name, message))
 
-    pool.publish("channels:asgi:nonsense", b"")
+    pool.publish("channels:asgi:processes/nonsense", b"")
+    address = layer._processes.get().address
     for data in (pickle.dumps(numbered(0)), b"\x01", b"\x81\x90\x01", need("msgpack").packb(numbered(1))):
-        pool.publish(f"channels:asgi:other:send:{channel}", data)
+        pool.publish(f"channels:asgi:process/{address}/send/{channel}", data)
 
     assert run(layer.receive(channel)) == numbered(1)
     assert caplog.text.count("dropped an invalid") == 4
@@ -345,15 +346,15 @@ def test_the_seed_port_passes_to_the_workers_that_remain(make_layer: MakeLayer, 
     run(command.close())
 
     assert run(new.receive(channel)) == numbered(1)
-    eventually(new._processes.get().node._node._core.holds_seed_port)
+    eventually(new._processes.get().node._worker.node._core.holds_seed_port)
 
 
-def test_a_process_that_reaches_no_seed_says_so(
+def test_a_process_that_finds_no_other_says_so(
     make_layer: MakeLayer, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     layer = make_layer()
-    monkeypatch.setattr("gossip.contrib._worker_node.JOIN_TIMEOUT", 0.01)
+    monkeypatch.setattr("gossip.contrib._worker_node.AUDIENCE_TIMEOUT", 0.01)
     for number in range(2):
         run(layer.group_send("room", numbered(number)))
 
-    assert caplog.text.count("no seed has accepted this process") == 1
+    assert caplog.text.count("no other process was found") == 1

@@ -3,7 +3,6 @@
 from typing import Any
 
 import pytest
-from gossip.contrib._worker_settings import WorkerSettings
 from process.crash_lab import Lab
 from process.test_crashes import MakeLab
 from process.test_crashes import make_lab as make_lab
@@ -19,7 +18,6 @@ from settings import layer
 from gossip.contrib._worker_node import Role, WorkerNode, pool_or_settings
 node = WorkerNode(pool_or_settings(None, layer["CONFIG"]), logging.getLogger("gossip.channels"), lambda: Role.SERVER)
 node.subscribe("news")
-node.wait_for_seed_port()
 print("listening")
 node.pool().wait_for(int(sys.argv[1]))
 print(f"members {sorted(member.host for member in node.pool())}")
@@ -59,7 +57,8 @@ def test_the_manuals_settings_work_behind_a_firewall(site: Site, make_lab: MakeL
     status, output = site.command("job", inside=web1).end()
     assert status == 0, output
     assert worker.says("job done")
-    assert_quiet(output, *worker.warnings(), *server.warnings())
+    # The host that starts first warns if the other one takes long.
+    assert_quiet(output, *(line for line in worker.warnings() + server.warnings() if "cannot join a seed" not in line))
 
 
 @pytest.mark.parametrize("setting", ["bind_addr", "advertise_addr"])
@@ -74,25 +73,28 @@ def test_the_only_seed_may_resolve_to_loopback(site: Site, make_lab: MakeLab, se
         assert server.says("(?m)^members .*") == f"members {['10.78.0.2', '10.78.0.2', '10.78.1.2']}"
 
 
-def test_a_seed_that_has_guessed_the_wrong_network_says_so(site: Site, make_lab: MakeLab) -> None:
+def test_a_seed_that_has_guessed_the_wrong_network_is_named(site: Site, make_lab: MakeLab) -> None:
     web1, web2 = two_hosts(site, make_lab(2))
     server = site.python("-c", SERVER, "2", inside=web1, seeds="web1")
     server.says("listening")
     neighbour = site.python("-c", SERVER, "2", inside=web1, seeds="web1")
     assert server.says("(?m)^members ") and neighbour.says("(?m)^members ")
-    site.python("-c", SERVER, "2", inside=web2, seeds="web1")
+    other = site.python("-c", SERVER, "2", inside=web2, seeds="web1")
 
-    assert server.says("advertises 172.30.0.2, but reaches .* from 10.78.0.2.*set advertise_addr")
+    assert other.says("advertised=172.30.0.2.*seen_at=10.78.0.2.*set advertise_addr")
 
 
 def test_a_firewall_that_admits_only_the_seed_port_is_named(site: Site, make_lab: MakeLab) -> None:
-    web1, web2 = two_hosts(site, make_lab(2))
-    hurried = "from gossip.contrib import _firewall; _firewall.INTERVAL = 0.1" + SERVER
-    admitted = site.python("-c", hurried, "2", inside=web1)
-    blocked = site.python("-c", hurried, "2", inside=web2, worker_ports=9000)
+    web1, web2 = two_hosts(site, lab := make_lab(2))
+    lab.rules(
+        forward="ct state established accept; ip daddr 10.78.0.2 accept; meta l4proto { tcp, udp } th dport 7946 accept; drop"
+    )
+    blocked = site.python("-c", SERVER, "2", inside=web2, worker_ports=None)
+    blocked.says("listening")
+    admitted = site.python("-c", SERVER, "2", inside=web1, worker_ports=None, tcp_timeout=1)
 
-    assert admitted.says("cannot connect to .* at 10.78.1.2:9000.*set worker_ports")
-    assert "cannot connect to" not in blocked.output()
+    assert admitted.says("cannot be reached.*10.78.1.2:.*worker_ports")
+    assert "cannot be reached" not in blocked.output()
 
 
 def test_an_exhausted_range_is_named(site: Site, make_lab: MakeLab) -> None:
@@ -105,22 +107,6 @@ def test_an_exhausted_range_is_named(site: Site, make_lab: MakeLab) -> None:
     assert status == 1 and "all worker_ports (7946-7948) are in use; widen the range" in output
 
 
-@pytest.mark.parametrize("ports", ["70-79", " 70 - 79\r\n", "70:79", (70, 79), ["70", "79"], range(70, 80)])
-def test_the_spellings_of_a_range(ports: Any) -> None:
-    assert WorkerSettings({"worker_ports": ports}).ports == range(70, 80)
-
-
-@pytest.mark.parametrize("ports", [None, "", " "])
-def test_an_empty_value_allows_all_ports(ports: Any) -> None:
-    assert WorkerSettings({"worker_ports": ports}).ports is None
-
-
-@pytest.mark.parametrize("ports", ["79-70", "0-9", "1-65536", "70,79", [1, 2, 3], range(9, 9), True, 7946])
-def test_a_wrong_range_is_refused(ports: Any) -> None:
-    with pytest.raises(ValueError, match="worker_ports"):
-        WorkerSettings({"worker_ports": ports})
-
-
 def test_a_process_that_starts_before_its_dns_record_finds_its_network(site: Site, make_lab: MakeLab) -> None:
     web1, web2 = two_hosts(site, make_lab(2))
     program = """
@@ -128,7 +114,6 @@ import asyncio, signal
 from channels.layers import get_channel_layer
 asyncio.run(get_channel_layer().start())
 node = get_channel_layer()._processes.get().node
-node.wait_for_seed_port()
 print("listening")
 node.pool().wait_for(lambda pool: sorted(member.host for member in pool) == ["10.78.0.2"] * 2 + ["10.78.1.2"])
 print("one network")

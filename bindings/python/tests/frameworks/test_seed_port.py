@@ -1,12 +1,10 @@
-"""The seed port of a backend: its addresses, and agents that need it."""
+"""The seed port of a backend: its addresses, and agents that have it."""
 
-from pathlib import Path
 from typing import Any
 
 import pytest
 from cli import StartAgent
-from cli import run as run_command
-from support import DEADLINE, reserved_port
+from support import DEADLINE
 
 from frameworks.deployment import Deployment
 from frameworks.deployment import deployment as deployment
@@ -30,39 +28,25 @@ def test_every_spelling_of_bind_addr_opens_the_port(
 
 
 @pytest.mark.parametrize("ports", [None, PORTS])
-def test_processes_that_only_send_let_an_agent_start(
-    ports: str | None, make_layer: MakeLayer, deployment: Deployment, agent: StartAgent, monkeypatch: pytest.MonkeyPatch
+def test_an_agent_with_the_same_key_can_be_the_seed(
+    ports: str | None, make_layer: MakeLayer, deployment: Deployment, agent: StartAgent
 ) -> None:
-    monkeypatch.setattr("gossip.contrib._worker_node.JOIN_TIMEOUT", 0.2)
-    sender = make_layer(name="sender", worker_ports=ports)
-    run(sender.group_send("room", numbered(1)))
+    seed = f"127.0.0.1:{deployment.port}"
+    started = agent("agent", "--bind", seed, "--key-file", str(deployment.key_file), pool="1")
+    here, there = (make_layer(name="site", seeds=[seed], bind_port=0, worker_ports=ports) for _ in range(2))
+    channel = run(here.new_channel())
 
-    started = agent("agent", "--bind", f"127.0.0.1:{deployment.port}", "--key-file", str(deployment.key_file), pool="1")
+    run(there.send(channel, numbered(1)))
 
-    while not started.event("join")["name"].startswith("sender-"):
+    assert run(here.receive(channel)) == numbered(1)
+    while not started.event("join")["name"].startswith("site-"):
         pass
 
 
-def test_a_sender_that_has_become_a_server_keeps_the_port(
-    make_layer: MakeLayer, deployment: Deployment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("gossip.contrib._worker_node.JOIN_TIMEOUT", 0.2)
-    server = make_layer()
-    run(server.group_send("room", numbered(1)))
-    run(server.start())
-    assert deployment.observer().wait_ready(DEADLINE)
+def test_processes_with_a_range_find_each_other_without_the_seed_port(make_layer: MakeLayer) -> None:
+    here, there = (make_layer(bind_port=0, worker_ports="22300-22399") for _ in range(2))
+    channel = run(here.new_channel())
 
-    assert "already in use" in run_command(tmp_path, "agent", "--bind", f"127.0.0.1:{deployment.port}").stderr
+    run(there.send(channel, numbered(1)))
 
-
-def test_two_sites_may_share_their_worker_ports(make_layer: MakeLayer) -> None:
-    with reserved_port() as port:
-        shop, blog, other_blog = (make_layer(worker_ports=PORTS, **more) for more in ({"bind_port": port}, {}, {}))
-        for layer in (shop, blog, other_blog):
-            run(layer.start())
-        channel = run(blog.new_channel())
-        run(shop.send(channel, numbered(1)))
-        run(shop.close())
-        run(other_blog.send(channel, numbered(2)))
-
-        assert run(blog.receive(channel)) == numbered(2)
+    assert run(here.receive(channel)) == numbered(1)

@@ -1,6 +1,8 @@
 """The settings that both frameworks accept. No test here opens a node."""
 
 import re
+from base64 import b64encode
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -11,52 +13,62 @@ from gossip.contrib._worker_settings import WorkerSettings
 from support import ROOT, need
 
 
-@pytest.mark.parametrize(
-    ("seed", "completed"),
-    [
-        ("web.example", "web.example:7000"),
-        ("ada/192.0.2.1", "ada/192.0.2.1:7000"),
-        ("2001:db8::2", "[2001:db8::2]:7000"),
-        ("[2001:db8::2]", "[2001:db8::2]:7000"),
-        ("[2001:db8::2]:1", "[2001:db8::2]:1"),
-        (("192.0.2.1", 1), "192.0.2.1:1"),
-        ("dnssrv+_gossip._tcp.example", "dnssrv+_gossip._tcp.example"),
-    ],
-)
-def test_a_seed_without_a_port_gets_the_seed_port(seed: Any, completed: str) -> None:
-    assert WorkerSettings({"seeds": [seed], "bind_port": 7000}).pool.seeds == (completed,)
+KEY = bytes(range(32))
 
 
 def test_without_seeds_only_this_host_has_access() -> None:
-    settings = WorkerSettings({})
+    node, pool = WorkerSettings({}).configs()
 
-    assert settings.node().bind_addr == ("127.0.0.1",) and settings.pool.seeds == ("127.0.0.1:7946",)
-    assert WorkerSettings({"seeds": "web.example"}).node().bind_addr == gossip.Config().bind_addr
-
-
-@pytest.mark.parametrize(
-    ("settings", "addresses"),
-    [
-        ({"seeds": ["localhost"]}, ("127.0.0.1",)),
-        ({"seeds": [("127.0.0.1", 7000), "ada/localhost:7001"]}, ("127.0.0.1",)),
-        ({"seeds": "::1", "key_file": None}, ("::1",)),
-        ({"seeds": "localhost", "bind_addr": "192.0.2.1"}, ("192.0.2.1",)),
-        ({"seeds": "localhost, 192.0.2.1"}, gossip.Config().bind_addr),
-        # The seed may be an agent that connects several hosts.
-        ({"seeds": "localhost", "key_file": "gossip.key"}, gossip.Config().bind_addr),
-        ({"seeds": "localhost", "keys": [bytes(32)]}, gossip.Config().bind_addr),
-    ],
-)
-def test_local_seeds_without_a_key_give_the_network_no_access(settings: dict[str, Any], addresses: Any) -> None:
-    assert WorkerSettings(settings).node().bind_addr == addresses
+    assert node.bind_addr == ("127.0.0.1",) and pool.seeds == ("127.0.0.1:7946",)
 
 
-@pytest.mark.parametrize(
-    ("address", "seed"),
-    [("192.0.2.1", "192.0.2.1:7946"), ("::1", "[::1]:7946"), ("0.0.0.0", "127.0.0.1:7946"), ("::", "[::1]:7946")],
-)
-def test_without_seeds_the_processes_meet_at_their_own_address(address: str, seed: str) -> None:
-    assert WorkerSettings({"bind_addr": address}).pool.seeds == (seed,)
+def test_a_backend_has_no_label_and_no_map_and_keeps_what_it_is_given() -> None:
+    _, pool = WorkerSettings({"id": 2, "min_members": 3}).configs()
+
+    assert not pool.label and (pool.map_size, pool.id, pool.min_members) == (0, 2, 3)
+
+
+@pytest.mark.parametrize("settings", [{"seeds": ["192.0.2.1"]}, {"bind_addr": "0.0.0.0"}])
+def test_other_hosts_need_a_key(settings: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+    checked = WorkerSettings(settings)
+    with pytest.raises(gossip.ConfigError, match="GOSSIP_KEY.*allow_unencrypted"):
+        checked.configs()
+
+    assert not WorkerSettings(settings | {"allow_unencrypted": True}).configs()[1].keys
+    monkeypatch.setenv("GOSSIP_KEY", b64encode(KEY).decode())
+    assert checked.configs()[1].keys == (KEY,)
+
+
+def test_only_the_variables_for_keys_are_read(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    node, pool = WorkerSettings({}).configs()
+    for name, value in {"SEEDS": "web", "BIND": ":8946", "MAP_FILE": "map", "WORKER_PORTS": "70-79"}.items():
+        monkeypatch.setenv(f"GOSSIP_{name}", value)
+    monkeypatch.setenv("GOSSIP_KEY_FILE", path := str(tmp_path / "key"))
+
+    assert WorkerSettings({}).configs() == (node, pool.replace(key_file=path))
+
+
+def test_a_key_in_the_settings_overrides_the_variables(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("GOSSIP_KEY_FILE", "other.key")
+    _, pool = WorkerSettings({"keys": [KEY]}).configs()
+
+    assert pool.keys == (KEY,) and not pool.key_file
+
+
+@pytest.mark.parametrize("ports", ["70-79", " 70 - 79\r\n", "70:79", (70, 79), ["70", "79"], range(70, 80)])
+def test_the_spellings_of_a_range(ports: Any) -> None:
+    assert WorkerSettings({"worker_ports": ports}).configs()[0].worker_ports == "70-79"
+
+
+@pytest.mark.parametrize("ports", [None, "", " "])
+def test_an_empty_value_allows_all_ports(ports: Any) -> None:
+    assert WorkerSettings({"worker_ports": ports}).configs()[0].worker_ports == "0"
+
+
+@pytest.mark.parametrize("ports", ["79-70", "0-9", "1-65536", "70,79", [1, 2, 3], range(9, 9), True, 7946])
+def test_a_wrong_range_is_refused(ports: Any) -> None:
+    with pytest.raises(ValueError, match="worker_ports"):
+        WorkerSettings({"worker_ports": ports})
 
 
 @pytest.mark.parametrize(

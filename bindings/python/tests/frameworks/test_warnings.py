@@ -1,20 +1,16 @@
 """A backend prints what is wrong, and nothing else."""
 
-import logging
+from urllib.request import urlopen
 
 import gossip
 import pytest
-from gossip import _absent_seeds
 from gossip.contrib import _mailboxes
 from rig.pausing import without_pauses
-from support import eventually, need
+from support import DEADLINE, need
 
-from frameworks.deployment import Deployment
-from frameworks.deployment import deployment as deployment
 from frameworks.sites import Site
 from frameworks.sites import site as site
-from frameworks.test_channels import MakeLayer, run
-from frameworks.test_channels import make_layer as make_layer
+from frameworks.test_channels import run
 
 HANDLERS = """
 import gossip, logging, sys
@@ -44,10 +40,10 @@ def test_only_the_node_of_a_backend_prints_and_only_without_a_handler(site: Site
 
 
 def test_a_command_names_a_wrong_seed(site: Site) -> None:
-    _, output = site.command("say", seeds=[f"127.0.0.1:{site.port}"], bind_port=0).end()
+    status, output = site.command("say", seeds=[f"127.0.0.1:{site.port}"], bind_port=0).end()
     (line,) = without_pauses(output).splitlines()
 
-    assert "no seed has accepted" in line and "refused" in line and str(site.port) in line
+    assert status == 0 and "no other process was found" in line and str(site.port) in line
 
 
 def test_a_command_with_a_wrong_key_fails(site: Site) -> None:
@@ -55,7 +51,7 @@ def test_a_command_with_a_wrong_key_fails(site: Site) -> None:
     seed.register_pool(gossip.PoolConfig.lan(1, keys=[bytes(32)]))
     command = site.command("say")
 
-    assert command.end()[0] == 1 and command.says("no seed has accepted.*key")
+    assert command.end()[0] == 1 and command.says("JoinError.*key")
 
 
 def test_a_child_that_skips_atexit_reports_its_dropped_jobs(site: Site) -> None:
@@ -74,25 +70,13 @@ def test_a_failed_start_has_a_reason(site: Site) -> None:
     assert server.says("cannot start the node.*missing.key")
 
 
-def test_a_server_warns_of_its_isolation_but_not_of_a_brief_absence(
-    make_layer: MakeLayer, deployment: Deployment, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
-) -> None:
-    monkeypatch.setattr("gossip.contrib._worker_node.START_GRACE", 0)
-    caplog.set_level(logging.DEBUG, "gossip")
-    # Without reconnections, the core warns at once.
-    seeds = [f"127.0.0.1:{deployment.port}"]
-    run(make_layer(seeds=seeds, bind_addr="127.0.0.1", bind_port=0, reconnect_interval=0).start())
-    eventually(lambda: "no seed has accepted" in caplog.text and "cannot join a seed" in caplog.text)
-    (first,) = [record for record in caplog.records if "cannot join a seed" in record.getMessage()]
+def test_a_server_whose_seed_is_unreachable_warns_and_serves(site: Site) -> None:
+    seeds = [f"127.0.0.1:{site.port}"]
+    server = site.python("-m", "uvicorn", "--port", "0", "asgi:application", seeds=seeds, bind_port=0)
 
-    def level_of_repetition() -> int:
-        record = logging.makeLogRecord(vars(first) | {"levelno": logging.WARNING})
-        logging.getLogger(record.name).handle(record)
-        return record.levelno
-
-    assert first.levelno == logging.DEBUG and level_of_repetition() == logging.WARNING
-    monkeypatch.setattr(_absent_seeds, "REPEATED_WITHIN", 0)
-    assert level_of_repetition() == logging.DEBUG
+    with urlopen(f"{server.url()}/say", timeout=DEADLINE) as response:
+        assert response.status == 200
+    assert server.says(f"cannot join a seed.*{site.port}")
 
 
 def test_messages_for_a_consumer_that_has_ended_are_no_loss(monkeypatch: pytest.MonkeyPatch) -> None:

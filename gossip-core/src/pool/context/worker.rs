@@ -16,8 +16,6 @@ pub(crate) struct Worker {
     pub(crate) ports: RangeInclusive<u16>,
     /// Any worker of a host may answer on this port, and advertises its own.
     pub(crate) seed_port: u16,
-    /// False if the program decides when to open it.
-    pub(crate) opens_seed_port: bool,
     /// The ports of the range that were in use on this host just after the node had bound its own.
     pub(crate) neighbours: Vec<SocketAddr>,
     /// This isn't the worker's first pool, so other processes of the application may lack it.

@@ -40,6 +40,12 @@ impl Machine {
         self.serve_rejoin();
     }
 
+    /// How long a seed's name may have no address without a warning.
+    #[cfg(feature = "net")]
+    pub(crate) fn seed_restart_grace(&self) -> std::time::Duration {
+        self.rejoin.restart_grace(&self.context)
+    }
+
     /// Joins seeds that have been resolved while others are still pending, unless they are members.
     pub fn try_seeds(&mut self, now: Time, targets: Vec<Target>) {
         self.at(now);

@@ -62,14 +62,22 @@ impl Driver {
         for SeedError { seed, reason, .. } in &resolved.failed {
             debug!(seed = hide_keys(seed), reason = hide_keys(reason), "seed has no address");
         }
-        let unresolved = resolved.failed.len();
-        if let Some(SeedError { seed, reason, .. }) = resolved.failed.first() {
-            let (seed, reason) = (hide_keys(seed), hide_keys(reason));
-            warn_limited!(
-                self.limiter, now, "seed names do not resolve",
-                hint: "check the names and the name servers; they are looked up again", seed, reason, unresolved
-            );
+        self.warn_of_unresolved(now, &resolved.failed);
+        self.core.machine.set_seeds(now, resolved.targets, resolved.failed.len());
+    }
+
+    fn warn_of_unresolved(&mut self, now: Time, failed: &[SeedError]) {
+        self.unresolved_since.retain(|seed, _| failed.iter().any(|error| error.seed == *seed));
+        for error in failed {
+            self.unresolved_since.entry(error.seed.clone()).or_insert(now);
         }
-        self.core.machine.set_seeds(now, resolved.targets, unresolved);
+        let grace = self.core.machine.seed_restart_grace();
+        let has_lasted = |error: &&SeedError| now.since(self.unresolved_since[&error.seed]) >= grace;
+        let Some(SeedError { seed, reason, .. }) = failed.iter().find(has_lasted) else { return };
+        let (seed, reason, unresolved) = (hide_keys(seed), hide_keys(reason), failed.len());
+        warn_limited!(
+            self.limiter, now, "seed names do not resolve",
+            hint: "check the names and the name servers; they are looked up again", seed, reason, unresolved
+        );
     }
 }

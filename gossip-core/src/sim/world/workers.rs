@@ -89,7 +89,6 @@ impl World {
             host.worker = Some(Worker {
                 ports: WORKER_PORTS,
                 seed_port: SEED_PORT,
-                opens_seed_port: true,
                 neighbours,
                 is_further_pool: false,
                 is_command,

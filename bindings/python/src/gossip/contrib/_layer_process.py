@@ -3,13 +3,17 @@
 import logging
 import os
 from collections import Counter
+from contextlib import suppress
 from threading import Event, Lock, Thread
+from zlib import crc32
 
 from .._lifecycle import call_before_leave, cancel_before_leave
 from .._publications import Publication
 from .._signal_mask import with_signals_blocked
 from .._wait import monotonic
-from ..errors import ClosedError
+from ..errors import ClosedError, GossipError
+from ._group_subscriptions import GroupSubscriptions
+from ._losses import QUIET, Losses
 from ._mailboxes import Mailboxes
 from ._named_channels import NamedChannels
 from ._worker_node import Publications, WorkerNode
@@ -17,35 +21,45 @@ from ._worker_node import Publications, WorkerNode
 __all__ = ["LayerProcess"]
 
 SWEEP = 1.0
-"""Seconds between the removals of expired messages."""
+"""Seconds between the removals of expired messages and unused subscriptions."""
 
-QUIET = 60.0
-"""Seconds between warnings about dropped messages. A consumer that has crashed stays in its groups for a day."""
+ADD_TIMEOUT = 3.0
+"""Seconds within which a process confirms that it has added one of its channels to a group."""
 
-_LOST = (
-    "messages from other processes may have been lost; "
-    "look for one that was killed, frozen or cut off, or has another key"
-)
+OWNER_CHECK = 0.1
+"""Seconds between the checks whether that process is still a member."""
+
+_HEX_DIGITS = "0123456789abcdef"
+"""In the former format, one of them follows the prefix."""
 
 
 class LayerProcess:
     """Only the process that has created a channel knows its groups, so no state outlives a process.
 
-    A subject is `PREFIX:ORIGIN:ACTION:NAME`. The origin identifies the sender, which has already applied the action.
+    Each subject begins with its receivers, so that publishers send it only to them. The origin identifies the sender,
+    which has already applied the action. The address is part of the names of a process's channels.
 
-    | action | name | data |
-    | --- | --- | --- |
-    | `send` | channel | message |
-    | `group` | group | message |
-    | `add`, `discard` | channel | group |
-    | `flush` | | |
+    | subject after `PREFIX:` | data |
+    | --- | --- |
+    | `group/GROUP/ORIGIN` | message |
+    | `process/ADDRESS/send/CHANNEL` | message |
+    | `process/ADDRESS/add/CHANNEL` | group, a space and a token |
+    | `reply/TOKEN`, which confirms `add` | |
+    | `process/ADDRESS/late/CHANNEL`, if the sender no longer waits for that reply | |
+    | `process/ADDRESS/discard/CHANNEL`, `processes/ORIGIN/discard/NAMED_CHANNEL` | group |
+    | `processes/ORIGIN/flush/` | |
+
+    The former format is `PREFIX:ORIGIN:ACTION:NAME`. Its processes warn of each subject that lacks those colons.
     """
 
     def __init__(self, node: WorkerNode, boxes: Mailboxes, prefix: str, log: logging.Logger) -> None:
         self.node, self.boxes = node, boxes
-        self.origin = os.urandom(8).hex()
+        self.address: str | None = None
+        """The code of the node's name, and a random part. It is set when the process listens."""
         self.named = NamedChannels(node, boxes, f"{prefix}:", log)
-        self.is_listening = False
+        self._origin = os.urandom(8).hex()
+        self._groups: GroupSubscriptions | None = None
+        self._losses = Losses(boxes, log)
         self._prefix, self._log = f"{prefix}:", log
         self._process = os.getpid()
         self._lock = Lock()
@@ -53,22 +67,50 @@ class LayerProcess:
         self._sweeper: Thread | None = None
         self._dropped: Counter[str] = Counter()
 
+    @property
+    def is_listening(self) -> bool:
+        """Whether `listen` has succeeded."""
+        return self.address is not None
+
     def owns(self, channel: str) -> bool:
         """Whether this process has created the channel."""
-        return f".{self.origin}!" in channel
+        return self.address is not None and f".{self.address}!" in channel
 
-    async def publish(self, action: str, name: str = "", data: bytes = b"") -> None:
-        """Makes the other processes apply an action."""
-        await self.node.publish_async(f"{self._prefix}{self.origin}:{action}:{name}", data)
+    async def tell_group(self, group: str, data: bytes) -> None:
+        """Sends a message to the other processes that have channels in the group."""
+        await self.node.publish_async(f"{self._prefix}group/{group}/{self._origin}", data)
+
+    async def tell_owner(self, channel: str, action: str, data: bytes) -> None:
+        """Makes the process that has created the channel apply an action."""
+        await self.node.publish_async(self._owner_subject(channel, action), data)
+
+    async def tell_all(self, action: str, channel: str = "", data: bytes = b"") -> None:
+        """Makes all other processes apply an action."""
+        await self.node.publish_async(f"{self._prefix}processes/{self._origin}/{action}/{channel}", data)
+
+    def add(self, group: str, channel: str) -> None:
+        """Adds a channel of this process, or a named one, to a group. The process must be listening."""
+        assert self._groups is not None
+        self._groups.add(group, channel)
+
+    def add_elsewhere(self, group: str, channel: str) -> None:
+        """Adds a channel of another process to a group, and waits until that process has subscribed. It blocks."""
+        pool, token, owner = self.node.sending_pool(), os.urandom(8).hex(), _address_in(channel)
+        with pool.subscribe(f"{self._prefix}reply/{token}") as replies:
+            self.node.publish(self._owner_subject(channel, "add"), f"{group} {token}".encode())
+            deadline = monotonic() + ADD_TIMEOUT
+            # Sites store the names of channels, so the owner has often ended long ago.
+            while monotonic() < deadline and any(owner.startswith(_code_of(member.name)) for member in pool):
+                with suppress(TimeoutError):
+                    if isinstance(replies.get(OWNER_CHECK), Publication):
+                        return
+        self.node.publish(self._owner_subject(channel, "late"), b"")
 
     def listen(self) -> None:
         """Subscribes to the other processes. It blocks."""
         with self._lock:
             if not self.is_listening:
-                subscription = self.node.subscribe(self._prefix, prefix=True)
-                reader = Thread(target=self._read, args=(subscription,), name="gossip-channels", daemon=True)
-                with_signals_blocked(reader.start)
-                self.is_listening = True
+                self._subscribe()
         self.start_sweeping()
 
     def start_sweeping(self) -> None:
@@ -96,18 +138,36 @@ class LayerProcess:
             pass  # The application has shut its pool down first.
         finally:
             self.node.close()
+            self._losses.close()
             self.boxes.close()
             self._dropped += self.boxes.sweep()
             self._report_drops()
 
+    def _owner_subject(self, channel: str, action: str) -> str:
+        return f"{self._prefix}process/{_address_in(channel)}/{action}/{channel}"
+
+    def _subscribe(self) -> None:
+        subscription = self.node.subscribe(f"{self._prefix}processes/", prefix=True)
+        pool = self.node.pool()
+        address = _code_of(pool.local_node.name) + self._origin[:8]
+        self._groups = GroupSubscriptions(pool, subscription, self.boxes, f"{self._prefix}group/")
+        for start in (f"process/{address}/", *_HEX_DIGITS):
+            self._groups.subscribe(self._prefix + start)
+        reader = Thread(target=self._read, args=(subscription,), name="gossip-channels", daemon=True)
+        with_signals_blocked(reader.start)
+        self.address = address
+
     def _read(self, subscription: Publications) -> None:
         for event in subscription:
             if not isinstance(event, Publication):
-                self._log.warning(_LOST)
-                self.boxes.report_loss()
+                with suppress(RuntimeError):  # The interpreter is exiting, and starts no thread.
+                    self._losses.on_gap()
                 continue
             try:
                 self._apply(event)
+            except (GossipError, RuntimeError) as error:
+                # The node is leaving, or the interpreter starts no more threads.
+                self._log.debug("could not confirm a group_add of %r: %s", event.sender, error)
             except ValueError:
                 text = "dropped an invalid publication from %r; check that only Channels uses the prefix %r"
                 self._log.warning(text, event.sender, self._prefix)
@@ -115,22 +175,28 @@ class LayerProcess:
         self.boxes.close()
 
     def _apply(self, publication: Publication) -> None:
-        origin, action, name = publication.subject.removeprefix(self._prefix).split(":")
-        if origin == self.origin:
-            return
-        match action:
-            case "group":
-                self.boxes.put_group(name, publication.data)
-            case "send" if self.owns(name):
-                self.boxes.put(name, publication.data)
-            case "add" if self.owns(name):
-                self.boxes.add(publication.data.decode(), name)
-            case "discard":
-                self.boxes.discard(publication.data.decode(), name)
-            case "flush":
-                self.boxes.clear()
-            case _:
+        data = publication.data
+        match publication.subject.removeprefix(self._prefix).split("/"):
+            case ["group", _, origin] | ["processes", origin, _, _] if origin == self._origin:
                 pass
+            case ["group", group, _]:
+                self.boxes.put_group(group, data)
+            case ["process", _, "send", channel]:
+                self.boxes.put(channel, data)
+            case ["process", _, "add", channel]:
+                group, token = data.decode().split(" ")
+                self.add(group, channel)
+                self.node.publish_soon(f"{self._prefix}reply/{token}", b"")
+            case ["process", _, "late", channel]:
+                self._losses.on_late_add(channel)
+            case ["process" | "processes", _, "discard", channel]:
+                self.boxes.discard(data.decode(), channel)
+            case ["processes", _, "flush", _]:
+                self.boxes.clear()
+            case [former] if former.count(":") == 2:
+                self._losses.on_former_format(publication.sender)
+            case _:
+                raise ValueError("unknown subject")
 
     def _sweep(self) -> None:
         quiet_until = monotonic()
@@ -142,9 +208,9 @@ class LayerProcess:
                 quiet_until = monotonic() + QUIET
                 self._report_drops()
             try:
+                if self._groups is not None:
+                    self._groups.end_unused()
                 self.named.tend()
-                if self.named.is_holding():
-                    self.node.replace_missing_seed()
             except ClosedError:
                 return
 
@@ -156,3 +222,11 @@ class LayerProcess:
         if dropped["expired"]:
             text = "dropped %d messages that had expired; check that workers run, and consumers leave their groups"
             self._log.warning(text, dropped["expired"])
+
+
+def _address_in(channel: str) -> str:
+    return channel.partition("!")[0].rpartition(".")[2]
+
+
+def _code_of(node_name: str) -> str:
+    return f"{crc32(node_name.encode(errors='surrogateescape')):08x}"

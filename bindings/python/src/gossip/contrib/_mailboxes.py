@@ -1,7 +1,7 @@
 """The queued messages and the groups of the channels in one process."""
 
 import asyncio
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -84,9 +84,20 @@ class Mailboxes:
         """Queues a message for each channel of a group."""
         with self._lock:
             now = monotonic()
+            message = now + self.limits.expiry, data
+            waiters: list[asyncio.Future[None]] = []
             for channel, end in self._groups.get(group, {}).items():
-                if now < end:
+                if end <= now:
+                    continue
+                box = self._boxes.get(channel)
+                if box is None or box.messages or not box.waiters:
                     self.put(channel, data)
+                    continue
+                # The usual case: an idle consumer, whose empty mailbox needs no checks.
+                box.messages.append(message)
+                waiters += box.waiters
+                box.waiters = []
+            _wake_all(waiters)
 
     async def get(self, channel: str) -> bytes:
         """Waits for the next message. Cancelling the wait loses none."""
@@ -99,19 +110,24 @@ class Mailboxes:
                     return message[1]
                 if self._is_closed:
                     raise ClosedError("the channel layer is closed")
-                box = self._boxes.setdefault(channel, _Mailbox())
+                if (box := self._boxes.get(channel)) is None:
+                    box = self._boxes[channel] = _Mailbox()
                 box.waiters.append(waiter := asyncio.get_running_loop().create_future())
             try:
                 await waiter
-            finally:
+            except BaseException:
                 with self._lock, suppress(ValueError):
                     box.waiters.remove(waiter)
+                raise
 
     def take(self, channel: str) -> tuple[float, bytes] | None:
         """Removes the next message, and returns it with the time at which it expires."""
         with self._lock:
-            self._expire(channel)
-            return self._boxes[channel].messages.popleft() if self.count(channel) else None
+            if (box := self._boxes.get(channel)) is None or not box.messages:
+                return None
+            if box.messages[0][0] <= monotonic():
+                self._expire(channel)
+            return box.messages.popleft() if box.messages else None
 
     def put_back(self, channel: str, message: tuple[float, bytes]) -> None:
         """Undoes `take`."""
@@ -124,6 +140,10 @@ class Mailboxes:
         """Returns the number of queued messages."""
         box = self._boxes.get(channel)
         return 0 if box is None else len(box.messages)
+
+    def has_mailbox(self, channel: str) -> bool:
+        """Whether the channel has had a message or a waiting task since the last sweep."""
+        return channel in self._boxes
 
     def channels(self) -> list[str]:
         """Returns the channels that have queued messages."""
@@ -140,10 +160,14 @@ class Mailboxes:
         with self._lock:
             self._groups.get(group, {}).pop(channel, None)
 
-    def report_loss(self) -> None:
-        """Notifies all channels of `LOST_GROUP`."""
+    def has_members(self, group: str) -> bool:
+        """Whether the group has a channel here. One whose membership has expired counts until the next sweep."""
+        return bool(self._groups.get(group))
+
+    def report_loss(self, only_to: str | None = None) -> None:
+        """Notifies all channels of `LOST_GROUP`, or one of them."""
         with self._lock:
-            for channel in self._groups.get(LOST_GROUP, {}):
+            for channel in self._groups.get(LOST_GROUP, {}) if only_to is None else [only_to]:
                 self._notify(channel)
 
     def sweep(self) -> Counter[str]:
@@ -213,12 +237,25 @@ class Mailboxes:
 
 def _wake(box: _Mailbox) -> None:
     """Wakes all waiting tasks, because any of them may be cancelled before it runs."""
-    waiters, box.waiters = box.waiters, []
+    if box.waiters:
+        waiters, box.waiters = box.waiters, []
+        _wake_all(waiters)
+
+
+def _wake_all(waiters: list[asyncio.Future[None]]) -> None:
+    """Wakes each event loop only once, because that costs a system call."""
+    by_loop: defaultdict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = defaultdict(list)
     for waiter in waiters:
+        by_loop[waiter.get_loop()].append(waiter)
+    for loop, of_loop in by_loop.items():
+        if loop is asyncio._get_running_loop():
+            _resolve(of_loop)
+            continue
         with suppress(RuntimeError):  # the loop is closed
-            waiter.get_loop().call_soon_threadsafe(_resolve, waiter)
+            loop.call_soon_threadsafe(_resolve, of_loop)
 
 
-def _resolve(waiter: asyncio.Future[None]) -> None:
-    if not waiter.done():
-        waiter.set_result(None)
+def _resolve(waiters: list[asyncio.Future[None]]) -> None:
+    for waiter in waiters:
+        if not waiter.done():
+            waiter.set_result(None)

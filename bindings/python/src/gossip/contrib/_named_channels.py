@@ -74,10 +74,6 @@ class NamedChannels:
                 return True
         return self._boxes.offer(channel, data)
 
-    def is_holding(self) -> bool:
-        """Whether messages are waiting for a worker in another process."""
-        return any(is_named(channel) and channel not in self._servers for channel in self._boxes.channels())
-
     def tend(self) -> None:
         """Stops serving idle channels, and passes held messages to the workers that have appeared."""
         with self._lock:
@@ -151,4 +147,4 @@ class NamedChannels:
                 return self._log.warning(text, channel, error)
 
     def _call(self, channel: str, data: bytes) -> None:
-        self._node.joined_pool().call(self._prefix + channel, data, timeout=CALL_TIMEOUT)
+        self._node.sending_pool().call(self._prefix + channel, data, timeout=CALL_TIMEOUT)

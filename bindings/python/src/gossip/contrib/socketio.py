@@ -4,11 +4,11 @@
 
 The manual's page docs/python-recipes.md explains how to deploy them, and lists the differences from Redis.
 
-**Settings.** Further keywords are `worker_ports`, such as `"7947-7999"`, and the fields of `gossip.Config` and
-`gossip.PoolConfig`. Each process opens a node when it first needs one, so a manager may be created before a fork. One
-process on each host also listens on `bind_port` (7946), and another takes over when it ends. If your program has a node
-already, pass `pool` instead of settings. Unless that is the result of `gossip.connect`, the manager then prints
-nothing until you set up logging.
+**Settings.** Further keywords are the settings of `gossip.connect`. Each process opens a worker when it first needs
+one, so a manager may be created before a fork. That worker has no label and no map, and takes any free port unless you
+set `worker_ports`. Of the variables it reads only `GOSSIP_KEY`, `GOSSIP_KEY_FILE` and `GOSSIP_ALLOW_UNENCRYPTED`. If
+your program has a node already, pass `pool` instead of settings. Unless that is the result of `gossip.connect`, the
+manager then prints nothing until you set up logging.
 
 **Losses.** If a server may have missed events, it logs a warning to `gossip.socketio`, and emits `publications_lost`
 without data to its own clients, in every namespace. They stay connected, and should load their state again. Requests

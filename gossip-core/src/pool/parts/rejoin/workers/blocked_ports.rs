@@ -58,9 +58,9 @@ impl BlockedPorts {
         peer: SocketAddr,
         error: Option<&ExchangeError>,
     ) {
-        let Some(worker) = context.worker.as_ref().filter(|worker| worker.opens_seed_port) else { return };
+        let Some(worker) = &context.worker else { return };
         let seed = SocketAddr::new(peer.ip(), worker.seed_port);
-        let is_worker = peer.port() != seed.port() && worker.ports.contains(&peer.port());
+        let is_worker = peer.port() != seed.port() && context.may_be_worker(peer.port());
         if !is_worker || !seeds.table.contains_key(&seed) || context.is_own_host(peer.ip()) {
             return;
         }
@@ -82,9 +82,14 @@ impl BlockedPorts {
             *failing_since = now;
         }
         if responded > Some(*failing_since + GRACE) {
+            let hint = if worker.ports.contains(&0) {
+                "set worker_ports to a range, and open it between the hosts, for both TCP and UDP; the seed port alone is not enough"
+            } else {
+                "open all worker_ports between the hosts, for both TCP and UDP; the seed port alone is not enough"
+            };
             warn_limited!(
                 context.limiter, now, "a worker on another host is running, but its port cannot be reached",
-                hint: "open all worker_ports between the hosts, for both TCP and UDP; the seed port alone is not enough",
+                hint: hint,
                 addr = %peer, worker_ports = format!("{}-{}", worker.ports.start(), worker.ports.end()), %error
             );
         }
