@@ -54,11 +54,12 @@ def test_the_manuals_settings_work_behind_a_firewall(site: Site, make_lab: MakeL
     worker = site.python("manage.py", "runworker", "jobs", inside=web2)
 
     assert server.says("(?m)^members .*") == f"members {['10.78.0.2', '10.78.1.2']}"
+    # The host that starts first warns if the other one takes long.
+    while_alone = worker.warnings() + server.warnings()
     status, output = site.command("job", inside=web1).end()
     assert status == 0, output
     assert worker.says("job done")
-    # The host that starts first warns if the other one takes long.
-    assert_quiet(output, *(line for line in worker.warnings() + server.warnings() if "cannot join a seed" not in line))
+    assert_quiet(output, *(line for line in worker.warnings() + server.warnings() if line not in while_alone))
 
 
 @pytest.mark.parametrize("setting", ["bind_addr", "advertise_addr"])

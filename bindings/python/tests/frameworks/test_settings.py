@@ -12,7 +12,6 @@ from gossip.contrib._worker_node import pool_or_settings
 from gossip.contrib._worker_settings import WorkerSettings
 from support import ROOT, need
 
-
 KEY = bytes(range(32))
 
 
