@@ -93,7 +93,7 @@ pub struct Port {
     counters: Arc<Counters>,
     sender: UdpSender,
     /// The addresses at which a worker wants its seed port.
-    seed_addrs: Option<watch::Sender<Vec<SocketAddr>>>,
+    seed_addrs: Option<Vec<SocketAddr>>,
     /// It has sockets while this node has the seed port.
     seed_sender: UdpSender,
     destinations: Vec<Option<IpAddr>>,
@@ -213,15 +213,8 @@ impl Port {
     /// Also serves this port on the same addresses, whenever it is free.
     pub(crate) fn with_seed_port(mut self, port: u16) -> Self {
         let addrs = self.local_addrs().iter().map(|addr| SocketAddr::new(addr.ip(), port));
-        self.seed_addrs = Some(watch::Sender::new(addrs.collect()));
+        self.seed_addrs = Some(addrs.collect());
         self
-    }
-
-    /// Moves the seed port to other addresses. An empty list releases it.
-    pub(crate) fn set_seed_addrs(&self, addrs: &[SocketAddr]) {
-        if let Some(wanted) = &self.seed_addrs {
-            wanted.send_if_modified(|wanted| std::mem::replace(wanted, addrs.to_vec()) != addrs);
-        }
     }
 
     /// What decides which worker gets the seed port.
@@ -262,10 +255,10 @@ impl Port {
                 loops.spawn(bound, &self.destinations, &mut running).inspect_err(|_| self.release())?;
                 running.spawn(self.scope.clone().run_boxed(loops.sniffer.shed_regularly()));
                 let (stop, stopped) = watch::channel(());
-                let seed_port = self.seed_addrs.as_ref().map(|wanted| {
+                let seed_port = self.seed_addrs.as_ref().map(|addrs| {
                     let loops = Loops { is_seed_port: true, ..loops };
                     let (sender, recv_buffer) = (self.seed_sender.clone(), self.config.udp_recv_buffer);
-                    let port = SeedPort::new(loops, wanted.subscribe(), sender, recv_buffer);
+                    let port = SeedPort::new(loops, addrs.clone(), sender, recv_buffer);
                     handle.spawn(self.scope.clone().run_boxed(port.run(stopped.clone())))
                 });
                 handle.spawn(compact::task(run(running, seed_port, stopped, ending)));

@@ -127,6 +127,12 @@ impl Pool {
         wait::detached(py, || subscribe(pool, events, options))
     }
 
+    /// Ends the queue's subscriptions to publications that have these tags, and drops their queued publications.
+    fn end_subscriptions(&self, py: Python<'_>, events: PyRef<'_, Events>, tags: Vec<u64>) -> PyResult<()> {
+        let (pool, events) = (self.pool.get()?, events.queue()?);
+        wait::detached(py, || tags.iter().try_for_each(|tag| pool.unsubscribe(events, *tag).map(drop)))
+    }
+
     fn map(&self) -> PyResult<MapView> {
         let pool = self.pool.get()?;
         wait::attached(|| pool.map())?.map(MapView).map_err(errors::to_python)

@@ -12,7 +12,16 @@ from ._config import CONFIG_KEYS, POOL_KEYS, Config, PoolConfig
 from ._log_records import get_logger, log
 from ._logging import print_warnings
 
-__all__ = ["ISOLATED", "as_given_now", "as_texts", "isolated_folder", "isolated_folders", "logger", "resolve"]
+__all__ = [
+    "ISOLATED",
+    "as_given_now",
+    "as_texts",
+    "isolated_folder",
+    "isolated_folders",
+    "logger",
+    "resolve",
+    "resolve_with",
+]
 
 ISOLATED = "GOSSIP_TEST_ISOLATED"
 """The variable that names the folder of `gossip.testing.isolated`."""
@@ -74,6 +83,13 @@ def resolve(app: str, settings: Mapping[str, Any]) -> tuple[Config, PoolConfig]:
     variables = list(os.environb.items())
     if folder := isolated_folder():
         settings, variables = _isolated(app, settings, folder), []
+    return resolve_with(app, settings, variables)
+
+
+def resolve_with(
+    app: str, settings: Mapping[str, Any], variables: list[tuple[bytes, bytes]]
+) -> tuple[Config, PoolConfig]:
+    """Like `resolve`, with these variables instead of the environment."""
     node, pool, keys, warnings = _core.connect_settings(app, as_texts(settings), variables)
     for warning in warnings:
         log(logger, logging.WARNING, "a variable is ignored", warning)
