@@ -1,6 +1,6 @@
 # Three agents in Kubernetes; see deployment.md in the manual. First create their encryption key:
 #
-#     gossip keys generate > key && kubectl create secret generic gossip-key --from-file=key && rm key
+#     gossip keys generate | kubectl create secret generic gossip-key --from-file=key=/dev/stdin
 apiVersion: v1
 kind: Service
 metadata: {name: gossip}

@@ -1,6 +1,6 @@
 # Runs python/service.py or c/service.c in Kubernetes. First create the encryption key:
 #
-#     gossip keys generate > key && kubectl create secret generic settings-key --from-file=key && rm key
+#     gossip keys generate | kubectl create secret generic settings-key --from-file=key=/dev/stdin
 
 # For the seeds. It also lists pods that aren't ready, so that pods which start together find each other.
 apiVersion: v1

@@ -1,7 +1,7 @@
 /*
  * A complete service for production, whose copies share settings in the map.
  *
- *     gossip keys generate > key
+ *     (umask 077; gossip keys generate > key)
  *     export KEY_FILE=key NODE_ADDR=127.0.0.1 SEEDS=127.0.0.1:7001,127.0.0.1:7002
  *     NODE_NAME=ada NODE_PORT=7001 ./service &
  *     NODE_NAME=bob NODE_PORT=7002 ./service &

@@ -193,13 +193,25 @@ fn comments_links_and_access_for_the_group_stay() {
 #[test]
 fn a_save_keeps_the_mode() {
     let folder = Folder::new("modes");
-    for kept in [0o600, 0o640, 0o660, 0o664] {
+    for kept in [0o600, 0o640, 0o660] {
         let file = folder.file("keys", OLD, kept);
 
         start("a", with_file(1, &file)).1.add_key(new()).unwrap();
 
         assert_eq!((lines(&file).len(), mode(&file)), (2, kept));
     }
+}
+
+#[test]
+fn a_save_removes_the_access_of_all_other_users() {
+    let folder = Folder::new("others");
+    let file = folder.file("keys", OLD, 0o600);
+    let (_node, pool) = start("a", with_file(1, &file));
+    fs::set_permissions(&file, Permissions::from_mode(0o664)).unwrap();
+
+    pool.add_key(new()).unwrap();
+
+    assert_eq!((lines(&file).len(), mode(&file)), (2, 0o660));
 }
 
 #[test]

@@ -1,10 +1,13 @@
 //! The library's rules for key files, for the agent.
 
+use std::path::PathBuf;
+
 use gossip_core::runtime::key_file::{self, SecretAccess};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
+use crate::exit;
 use crate::payload::{Limit, Payload};
 use crate::pool::Pool;
 use crate::tables::aes_key;
@@ -16,14 +19,15 @@ pub(crate) fn parse_keys<'py>(py: Python<'py>, data: Payload<'_>) -> PyResult<Ve
     Ok(keyring.keys().iter().map(|key| PyBytes::new(py, key.as_bytes())).collect())
 }
 
-/// Who has access to a secret file of this mode.
+/// Who has access to a secret file.
 #[pyfunction]
-pub(crate) fn secret_access(mode: u32) -> &'static str {
-    match SecretAccess::of(mode) {
+pub(crate) fn secret_access(py: Python<'_>, path: PathBuf) -> PyResult<&'static str> {
+    Ok(match exit::detach(py, || SecretAccess::of(&path))? {
         SecretAccess::Private => "private",
         SecretAccess::GroupWrites => "group_writes",
+        SecretAccess::ReadOnlyMount => "read_only_mount",
         SecretAccess::Open => "open",
-    }
+    })
 }
 
 /// Lets a pool move to `key` even if its key file can't be written.

@@ -6,9 +6,10 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use gossip_os::Own;
-use rustix::fs::{Access, AtFlags, CWD, OFlags, accessat, getxattr};
+use rustix::fs::{CWD, OFlags, getxattr};
 use zeroize::Zeroizing;
 
+use super::SecretAccess;
 use crate::net::failure::file_answer;
 use crate::runtime::access_list::AccessList;
 use crate::runtime::entropy;
@@ -18,6 +19,8 @@ const SIZE_MAX: usize = 65_536;
 
 const PRIVATE: u32 = 0o600;
 const OWNER_WRITES: u32 = 0o200;
+const OWNER_AND_GROUP: u32 = 0o770;
+const OTHERS: u32 = 0o007;
 
 /// The content of a file, or `None` if it doesn't exist.
 pub(super) fn read(path: &Path) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
@@ -47,12 +50,6 @@ fn check_size(data: &[u8]) -> io::Result<()> {
         return Err(io::Error::other(format!("the content is larger than {SIZE_MAX} bytes")));
     }
     Ok(())
-}
-
-/// The mode of a file that this process can write. The mode of a mounted secret is fixed, so it deserves no warning.
-pub(super) fn mode_if_writable(path: &Path) -> Option<u32> {
-    accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS).ok()?;
-    Some(fs::metadata(path).ok()?.mode())
 }
 
 /// The path without symbolic links, if the file exists.
@@ -125,7 +122,7 @@ fn install(
     Ok(())
 }
 
-/// Writes a new file. Other users may share the `old` one, so they keep their access.
+/// Writes a new file. The group and the access control list of the `old` one keep their access, but no other user does.
 fn fill(file: Own<File>, data: &[u8], old: Option<(&Path, &Metadata)>) -> io::Result<()> {
     match old {
         None => file.set_permissions(Permissions::from_mode(PRIVATE))?,
@@ -146,12 +143,19 @@ fn copy_access(from: &Path, old: &Metadata, to: &File) -> io::Result<()> {
         fchown(to, Some(old.uid()), Some(old.gid()))?;
     }
     AccessList::read(|name, buffer| getxattr(from, name, buffer))?.apply(to)?;
-    to.set_permissions(Permissions::from_mode(old.mode() & 0o777))
+    to.set_permissions(Permissions::from_mode(old.mode() & OWNER_AND_GROUP))
 }
 
 /// One write covers all of the old content, so the file is valid even if the process ends before it is shortened.
 fn overwrite(path: &Path, data: &[u8], old: &Metadata) -> io::Result<()> {
     let file = open(CWD, path, OFlags::WRONLY)?;
+    // Only the owner can change the mode.
+    if old.mode() & OTHERS != 0
+        && file.set_permissions(Permissions::from_mode(old.mode() & OWNER_AND_GROUP)).is_err()
+        && SecretAccess::of(path)? == SecretAccess::Open
+    {
+        return Err(io::Error::other("all users could read the new key, so run chmod o-rwx on it"));
+    }
     let mut padded = Zeroizing::new(vec![b'\n'; (old.len() as usize).clamp(data.len(), SIZE_MAX)]);
     padded[..data.len()].copy_from_slice(data);
     file.write_all_at(&padded, 0)?;
