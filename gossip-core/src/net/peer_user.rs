@@ -16,6 +16,8 @@ const NOBODY: u32 = 65_534;
 pub(super) struct PeerUser {
     /// The effective user of the peer when it connected.
     pub(super) id: u32,
+    /// The id doesn't stand for a user that this namespace can't name.
+    pub(super) is_verified: bool,
     /// It is known to be this process's user, or root.
     pub(super) is_trusted: bool,
 }
@@ -23,9 +25,9 @@ pub(super) struct PeerUser {
 impl PeerUser {
     pub(super) fn of(socket: &Socket) -> io::Result<Self> {
         let (id, process) = credentials(socket)?;
-        let is_trusted = (id == 0 || id == geteuid().as_raw())
-            && (id != overflow_user()? || may_signal(process) || are_all_users_mapped()?);
-        Ok(Self { id, is_trusted })
+        let is_own = id == geteuid().as_raw();
+        let is_verified = id != overflow_user()? || is_own && may_signal(process) || are_all_users_mapped()?;
+        Ok(Self { id, is_verified, is_trusted: is_verified && (id == 0 || is_own) })
     }
 }
 

@@ -37,6 +37,10 @@ impl SeedRole {
         self.set(&self.is_agent, true);
     }
 
+    pub(crate) fn is_agent(&self) -> bool {
+        self.is_agent.load(Relaxed)
+    }
+
     /// The first pool has another member.
     pub(crate) fn mark_as_joined(&self) {
         self.set(&self.has_joined, true);

@@ -16,6 +16,6 @@ pub(crate) fn fill(bytes: &mut [u8]) {
 
 /// The crate looks for getrandom(2) with `dlsym`. In a static program that finds nothing, so it would need the files
 /// in `/dev`, which a new root may lack.
-fn try_fill(bytes: &mut [u8]) -> io::Result<()> {
+pub(crate) fn try_fill(bytes: &mut [u8]) -> io::Result<()> {
     if gossip_os::fill_random(bytes) { Ok(()) } else { getrandom::fill(bytes).map_err(io::Error::other) }
 }

@@ -33,7 +33,7 @@ const OWN_KEYS: [&str; 2] = [connect::OWN_KEYS[0], "log_level"];
 /// The settings are those of `gossip_open`, except `id` and `preset`. There is one more: `keys`, for
 /// encryption keys in base64. A setting overrides its environment variable. Without seeds, the
 /// worker listens only on loopback. With seeds on the network, it needs an encryption key, unless
-/// you set `allow_unencrypted`.
+/// you set `allow_unencrypted`. Without either, it admits only processes of the same user.
 ///
 /// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: all types except
 /// SUSPECT and PING_COMPLETE. To receive events as callbacks, use `gossip_connect_config` instead.

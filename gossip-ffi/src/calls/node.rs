@@ -63,8 +63,9 @@ pub extern "C-unwind" fn gossip_new(
 /// Starts serving the port and all registered pools. If it fails, nothing is started. A second call
 /// does nothing.
 ///
-/// Memory: borrows `node`. Threads: any. Blocks: no.
-/// Status: NULL_ARG, CLOSED, FORKED; RESOURCE_LIMIT, IO, REJECTED if it could not start.
+/// Memory: borrows `node`. Threads: any. Blocks: only in a worker without keys while the other
+/// workers are frozen, for up to a second for each pool.
+/// Status: NULL_ARG, CLOSED, FORKED; CONFIG, RESOURCE_LIMIT, IO, REJECTED if it could not start.
 #[must_use]
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_start(

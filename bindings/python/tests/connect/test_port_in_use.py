@@ -21,6 +21,7 @@ def split(address: str) -> tuple[str, int]:
 def test_only_a_foreign_holder_causes_a_warning(host: Host) -> None:
     """The warning takes seconds, so all hosts run at the same time. Those that must stay quiet start first."""
     with_agent, with_workers, *foreign = (new_address() for _ in range(4))
+    host.set(GOSSIP_ALLOW_UNENCRYPTED="true")
     ip, port = split(with_agent)
     agent = host.stack.enter_context(gossip.Gossip(gossip.Config(bind_addr=ip, bind_port=port)))
     agent.register_pool(gossip.PoolConfig.lan(1, label="shop"))

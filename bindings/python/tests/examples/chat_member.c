@@ -38,7 +38,7 @@ static void *print_publications(void *queue)
 
 int main(int argc, char **argv)
 {
-    const char *settings[] = {"name", "c", "bind_addr", "127.0.0.1", "bind_port", "0",
+    const char *settings[] = {"name", "c", "bind_addr", "127.0.0.1", "bind_port", "0", "worker_ports", "0",
                               "label", argv[1], "seeds", argv[argc - 1], NULL};
     gossip_t *node;
     gossip_pool_t *pool;

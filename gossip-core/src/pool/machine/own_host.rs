@@ -1,6 +1,7 @@
-//! A pool without an encryption key talks only to its own host, unless it has `allow_unencrypted`.
+//! A pool without an encryption key talks only to its own host, unless it has `allow_unencrypted`. Such a worker also
+//! keeps other users out, with a key that `runtime/node/user_key.rs` generates.
 //!
-//! Only the runtime applies this rule, and tells the machine the host's addresses. A simulated network has no strangers.
+//! Only the runtime applies these rules, and tells the machine the host's addresses. A simulated network has no strangers.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -9,7 +10,11 @@ use tracing::debug;
 use crate::base::limit::warn_limited;
 use crate::base::networks::OwnHost;
 use crate::base::time::Time;
+use crate::pool::api::error::CommandError;
+use crate::pool::context::UserKey;
 use crate::pool::machine::Machine;
+use crate::wire::keyring::{Key, Keyring};
+use crate::wire::layers::Wire;
 
 const HINT: &str =
     "give all nodes the same encryption key, or set allow_unencrypted if you trust every host of the network";
@@ -29,6 +34,25 @@ impl Machine {
     #[inline]
     pub fn is_other_host(&self, ip: IpAddr) -> bool {
         self.context.swim.is_other_host(ip)
+    }
+
+    /// Encrypts with the key that the workers of one user have generated. The program can neither see nor change it. With
+    /// a provisional key, the refusals of other workers prove nothing.
+    pub fn use_user_key(&mut self, key: Key, is_provisional: bool) -> Result<(), CommandError> {
+        let wire = Wire {
+            keyring: Keyring::new([], Some(key))?,
+            verify_incoming: true,
+            verify_outgoing: true,
+            ..Wire::clone(self.wire())
+        };
+        self.context.replace_layers(wire)?;
+        self.context.user_key = Some(if is_provisional { UserKey::Provisional } else { UserKey::Real });
+        Ok(())
+    }
+
+    /// Whether the pool has such a key.
+    pub fn has_user_key(&self) -> bool {
+        self.context.user_key.is_some()
     }
 
     /// Counts a datagram or a connection that came from another host, or that was meant for one.

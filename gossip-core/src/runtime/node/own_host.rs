@@ -25,7 +25,7 @@ pub(crate) fn addresses(bound: &[SocketAddr]) -> Option<Vec<IpAddr>> {
 }
 
 /// Whether a pool with these settings keeps to its host from the start. Its `key_file` must have been read.
-pub(super) fn is_keyless(pool: &PoolConfig) -> bool {
+pub(crate) fn is_keyless(pool: &PoolConfig) -> bool {
     !pool.is_encrypted() && !pool.allow_unencrypted
 }
 

@@ -1,0 +1,199 @@
+//! The Unix socket on which the workers of one user pass their generated key to a new worker.
+//!
+//! The socket has an abstract name (unix(7)), so it needs no file. Whoever binds the name first chooses the key. Every other
+//! worker connects, and gets the key together with a copy of the listening socket. All of them accept on that socket. So the
+//! name lasts while any of them lives, and a frozen one holds nobody up.
+//!
+//! Any user can bind such a name, or connect to it, so both sides check their peer's user.
+
+use std::io::{self, ErrorKind, IoSlice, IoSliceMut};
+use std::mem::MaybeUninit;
+use std::os::fd::AsFd;
+use std::time::Duration;
+
+use gossip_os::{Own, Pause, use_linux};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::net::{
+    RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
+    SendFlags, recvmsg, sendmsg,
+};
+use rustix::process::geteuid;
+use socket2::{Domain, SockAddr, Socket, Type};
+use tokio::time::{sleep, timeout};
+use zeroize::Zeroizing;
+
+use crate::net::peer_user::PeerUser;
+use crate::net::users::describe;
+use crate::net::wait::readable::readable;
+
+/// The bytes of a key.
+pub(crate) type Secret = Zeroizing<[u8; 32]>;
+
+/// The whole answer to a process that must not have the key.
+const REFUSAL: [u8; 1] = [0];
+
+/// The kernel lowers it to `somaxconn`.
+const BACKLOG: i32 = 1024;
+
+/// How long a worker rests after an error, such as the lack of a file descriptor.
+const ERROR_PAUSE: Duration = Duration::from_millis(250);
+
+// Other systems never get as far as these calls.
+#[cfg(target_os = "linux")]
+const FLAGS: (SendFlags, RecvFlags) = (SendFlags::NOSIGNAL, RecvFlags::CMSG_CLOEXEC);
+#[cfg(not(target_os = "linux"))]
+const FLAGS: (SendFlags, RecvFlags) = (SendFlags::empty(), RecvFlags::empty());
+
+/// The name of a socket, and the user whose workers meet there.
+#[derive(Debug, Clone)]
+pub(crate) struct KeyPlace {
+    pub(crate) name: String,
+    pub(crate) user: u32,
+}
+
+impl KeyPlace {
+    fn socket(&self) -> io::Result<(Own<Socket>, SockAddr)> {
+        if !use_linux() {
+            return Err(io::Error::new(ErrorKind::Unsupported, "this needs Linux"));
+        }
+        let socket = Own::open(|| Socket::new(Domain::UNIX, Type::STREAM, None))?;
+        socket.set_nonblocking(true)?;
+        Ok((socket, SockAddr::unix(format!("\0{}", self.name))?))
+    }
+
+    /// Makes `secret` the key. `None` if the name is in use, or is meant for the workers of another user.
+    pub(crate) fn claim(&self, secret: &Secret) -> io::Result<Option<KeySocket>> {
+        if self.user != geteuid().as_raw() {
+            return Ok(None);
+        }
+        let (listener, name) = self.socket()?;
+        match listener.bind(&name) {
+            Err(error) if error.kind() == ErrorKind::AddrInUse => return Ok(None),
+            bound => bound?,
+        }
+        listener.listen(BACKLOG)?;
+        Ok(Some(KeySocket { listener, user: self.user, secret: secret.clone() }))
+    }
+
+    /// Asks for the key. `None` if nothing listens at the moment, or if the backlog is full.
+    pub(crate) fn ask(&self) -> io::Result<Option<KeyRequest>> {
+        let (socket, name) = self.socket()?;
+        match socket.connect(&name) {
+            Err(error) if matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::WouldBlock) => {
+                return Ok(None);
+            }
+            connected => connected?,
+        }
+        let holder = PeerUser::of(&socket)?;
+        if holder.id != self.user {
+            let text = format!("{} has taken the Unix socket @{}", describe(holder.id), self.name);
+            return Err(io::Error::new(ErrorKind::PermissionDenied, text));
+        }
+        Ok(Some(KeyRequest { socket, holder }))
+    }
+}
+
+/// A connection on which the key will arrive.
+pub(crate) struct KeyRequest {
+    socket: Own<Socket>,
+    holder: PeerUser,
+}
+
+pub(crate) enum KeyAnswer {
+    Key(KeySocket),
+    /// A worker has answered, but the kernel can't confirm its user. That may succeed the next time; see `admit`.
+    Unverified,
+    /// The connection is still open, or the workers have ended.
+    Nothing,
+}
+
+impl KeyRequest {
+    /// Blocks for up to `patience`.
+    pub(crate) fn wait(&self, patience: Duration) -> io::Result<KeyAnswer> {
+        let patience = Timespec::try_from(patience).map_err(io::Error::other)?;
+        // After a signal, the caller asks again.
+        let _ = poll(&mut [PollFd::new(&self.socket, PollFlags::IN)], Some(&patience));
+        self.receive()
+    }
+
+    /// Like `wait`, inside the runtime.
+    pub(crate) async fn answer(&self, patience: Duration) -> io::Result<KeyAnswer> {
+        let watched = readable(self.socket.as_fd())?;
+        let _ = timeout(patience, watched.readable()).await;
+        self.receive()
+    }
+
+    fn receive(&self) -> io::Result<KeyAnswer> {
+        let mut secret = Secret::default();
+        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
+        // A child must not inherit the listening socket between its arrival and its registration.
+        let pause = Pause::begin();
+        let mut control = RecvAncillaryBuffer::new(&mut space);
+        let buffers = &mut [IoSliceMut::new(&mut *secret)];
+        let len = match recvmsg(&self.socket, buffers, &mut control, FLAGS.1).map_err(io::Error::from) {
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::ConnectionReset) => 0,
+            received => received?.bytes,
+        };
+        let listener = control.drain().find_map(|message| match message {
+            RecvAncillaryMessage::ScmRights(mut descriptors) => descriptors.next(),
+            _ => None,
+        });
+        if len == 0 {
+            return Ok(KeyAnswer::Nothing);
+        }
+        if len != secret.len() || !self.holder.is_verified {
+            return Ok(KeyAnswer::Unverified);
+        }
+        // The kernel drops a file descriptor for which the process has no room (unix(7)).
+        let listener = Own::opened(&pause, Socket::from(listener.ok_or(rustix::io::Errno::MFILE)?))?;
+        Ok(KeyAnswer::Key(KeySocket { listener, user: self.holder.id, secret }))
+    }
+}
+
+/// The key, and this worker's copy of the listening socket.
+pub(crate) struct KeySocket {
+    listener: Own<Socket>,
+    user: u32,
+    pub(crate) secret: Secret,
+}
+
+impl KeySocket {
+    /// Answers new workers until the future is dropped.
+    pub(crate) async fn serve(&self) {
+        loop {
+            // A connection may still be in the kernel's backlog, which a new registration reports again.
+            let _ = self.serve_until_error().await;
+            sleep(ERROR_PAUSE).await;
+        }
+    }
+
+    async fn serve_until_error(&self) -> io::Result<()> {
+        let watched = readable(self.listener.as_fd())?;
+        loop {
+            let mut ready = watched.readable().await?;
+            if let Ok(accepted) = ready.try_io(|_| Own::open(|| Ok(self.listener.accept()?.0))) {
+                // A worker that gets no answer asks again.
+                let _ = self.admit(&*accepted?);
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+    }
+
+    fn admit(&self, socket: &Socket) -> io::Result<()> {
+        let peer = PeerUser::of(socket)?;
+        if !peer.is_verified || ![self.user, 0].contains(&peer.id) {
+            return Ok(rustix::net::send(socket, &REFUSAL, FLAGS.0).map(drop)?);
+        }
+        if self.user == geteuid().as_raw() {
+            // New workers see the process that has last called `listen`. To verify the user nobody, they need a live one.
+            self.listener.listen(BACKLOG)?;
+        }
+        let descriptors = [self.listener.as_fd()];
+        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
+        let mut control = SendAncillaryBuffer::new(&mut space);
+        control.push(SendAncillaryMessage::ScmRights(&descriptors));
+        // The buffer of a new connection is empty, so this doesn't block.
+        sendmsg(socket, &[IoSlice::new(&*self.secret)], &mut control, FLAGS.0)?;
+        Ok(())
+    }
+}
