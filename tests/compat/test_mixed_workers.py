@@ -15,7 +15,7 @@ PATIENCE = 90
 CONNECT = """
 import select, sys, gossip
 name, address, file = sys.argv[1:]
-pool = gossip.connect("shop", bind_addr=address, bind_port=17946, map_file=file, leave_timeout=60)
+pool = gossip.connect("shop", bind_addr=address, bind_port=17946, map_file=file, keys=[bytes(32)], leave_timeout=60)
 """
 # It keeps its odd keys and deletes the even ones, until its input ends. The ballast makes the file a large one.
 WRITER = """

@@ -1,5 +1,6 @@
 """Which process has the seed port. `gossip-core/tests/runtime/seed_port.rs` has the cases that fit into one process."""
 
+import base64
 import logging
 import os
 import re
@@ -25,6 +26,12 @@ from serving import (
 REFUSAL = "a process of another user asks for the seed port"
 
 WITHOUT_UNIX_SOCKETS = ("./without_unix_sockets",)
+
+
+@pytest.fixture
+def shared_key(programs: None) -> None:
+    """Workers of several users need a key, and so do those without Unix sockets. The sandbox restores the variables."""
+    os.environ["GOSSIP_KEY"] = base64.b64encode(bytes(32)).decode()
 
 
 def as_user(user: int) -> list[str]:
@@ -75,6 +82,7 @@ def test_a_restarted_server_gets_the_port_from_scripts() -> None:
         script.assert_quiet()
 
 
+@pytest.mark.usefixtures("shared_key")
 def test_only_the_same_user_and_root_make_a_holder_give_way() -> None:
     holder = Server("worker", "nothing", prefix=as_user(1001))
     stranger = Server("worker", prefix=as_user(1002))
@@ -136,6 +144,7 @@ def test_the_seed_port_has_the_configured_receive_buffer() -> None:
     assert len(sizes) >= 2 and len(set(sizes)) == 1, sizes
 
 
+@pytest.mark.usefixtures("shared_key")
 def test_a_holder_that_serves_has_no_complaint_about_another_user() -> None:
     holder, other = Server("worker"), Server("worker", prefix=as_user(1002))
     eventually(lambda: tickets("ask") == 1, "the other one asks")
@@ -160,6 +169,7 @@ def test_a_frozen_server_keeps_the_port_closed_only_briefly() -> None:
     eventually(lambda: serves(frozen), "the server serves")
 
 
+@pytest.mark.usefixtures("shared_key")
 def test_workers_without_unix_sockets_only_poll() -> None:
     script = Server("worker", "nothing", prefix=WITHOUT_UNIX_SOCKETS)
     server = Server("worker", prefix=WITHOUT_UNIX_SOCKETS)

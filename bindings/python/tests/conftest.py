@@ -2,6 +2,7 @@
 
 import signal
 import sys
+import tempfile
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack
 from importlib.util import find_spec
@@ -50,6 +51,14 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
     if report.failed and (logs := supervised_logs()):
         report.sections.append(("Logs of the processes", logs))
     return report
+
+
+@pytest.fixture
+def public_path() -> Iterator[Path]:
+    """A folder that all users can enter. In `tmp_path`, even a file with mode 0644 is private."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+        Path(folder).chmod(0o755)
+        yield Path(folder)
 
 
 @pytest.fixture

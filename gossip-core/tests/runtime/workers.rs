@@ -13,6 +13,9 @@ use gossip_testing::uninterrupted;
 
 use super::support::*;
 
+/// Lets nodes that aren't workers join without a key.
+const UNENCRYPTED: &[(&str, &str)] = &[("allow_unencrypted", "true")];
+
 pub(crate) struct Host(String);
 
 impl Host {
@@ -133,7 +136,7 @@ fn hosts_with_equal_names_meet_at_their_seed_ports() {
 #[test]
 fn the_seed_port_moves_to_another_worker_and_admits_ordinary_nodes() {
     let host = Host::new();
-    let (first, second) = (host.worker(&[]), host.worker(&[]));
+    let (first, second) = (host.worker(UNENCRYPTED), host.worker(UNENCRYPTED));
     assert!(first.node().holds_seed_port() && !second.node().holds_seed_port());
 
     first.disconnect(PATIENCE).unwrap();
@@ -150,7 +153,7 @@ fn the_seed_port_moves_to_another_worker_and_admits_ordinary_nodes() {
 #[test]
 fn a_ping_at_the_seed_port_is_answered_from_there() {
     let host = Host::new();
-    let _worker = host.worker(&[]);
+    let _worker = host.worker(UNENCRYPTED);
     // Like a firewall that tracks connections, a connected socket accepts datagrams only from its peer.
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.connect(host.seed()).unwrap();

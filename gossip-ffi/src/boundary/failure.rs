@@ -248,7 +248,9 @@ fn command_status(error: &CommandError) -> Status {
         CommandError::QueueFull { .. } => GOSSIP_ERR_AGAIN,
         CommandError::DoctorBusy | CommandError::MigrationBusy => GOSSIP_ERR_AGAIN,
         CommandError::MapFull { .. } => GOSSIP_ERR_MAP_FULL,
-        CommandError::HasLeft | CommandError::TopicServed(_) => GOSSIP_ERR_INVALID_STATE,
+        CommandError::HasLeft | CommandError::TopicServed(_) | CommandError::GeneratedKey => {
+            GOSSIP_ERR_INVALID_STATE
+        }
         CommandError::UnknownMember(_) => GOSSIP_ERR_NOT_FOUND,
         CommandError::OwnAddressNotAllowed(_) => GOSSIP_ERR_REJECTED,
         CommandError::Keyring(KeyringError::NotInstalled(_)) => GOSSIP_ERR_NOT_FOUND,

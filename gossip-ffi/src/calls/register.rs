@@ -20,7 +20,8 @@ use crate::calls::pool_config::{gossip_pool_config_t, pool_id};
 /// called exactly once, even if this call fails, unless its `struct_size` is invalid.
 ///
 /// Memory: copies `config` and `delegate`. `pool` may be NULL; otherwise free it with
-/// gossip_pool_free. Threads: any. Blocks: only to read and write a `key_file` or `map_file`.
+/// gossip_pool_free. Threads: any. Blocks: to read and write a `key_file` or `map_file`, and on a
+/// running node as gossip_start.
 /// Status: NULL_ARG, CLOSED (the node or the queue), FORKED, CONFIG; EXISTS if the id or label is
 /// in use, or for a second bare pool; INVALID_ARG for an invalid `struct_size`, or if there is both
 /// a delegate and a queue; ABI_MISMATCH if the delegate sets callbacks of a later version; REJECTED

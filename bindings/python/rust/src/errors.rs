@@ -186,7 +186,9 @@ fn command(error: CommandError, text: String) -> PyErr {
             new("ConfigError", (None::<&str>, None::<&str>, text))
         }
         CommandError::Keyring(error) => keyring(&error),
-        CommandError::NotEncrypted | CommandError::AlreadyEncrypted => keyring(&text),
+        CommandError::NotEncrypted | CommandError::AlreadyEncrypted | CommandError::GeneratedKey => {
+            keyring(&text)
+        }
         _ => internal(&text),
     }
 }

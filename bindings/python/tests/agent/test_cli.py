@@ -296,9 +296,9 @@ def test_flags_go_before_the_environment_and_that_before_the_file(tmp_path: Path
     ("mode", "refused"), [(0o600, False), (0o640, False), (0o400, False), (0o644, True), (0o660, False), (0o602, True)]
 )
 def test_a_key_file_that_others_can_read_is_refused(
-    tmp_path: Path, mode: int, refused: bool, capsys: pytest.CaptureFixture[str]
+    public_path: Path, mode: int, refused: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    path = key_file(tmp_path, KEYS[0], mode=mode)
+    path = key_file(public_path, KEYS[0], mode=mode)
     assert main(["agent", "--check", "--key-file", path]) == (2 if refused else 0)
     err = capsys.readouterr().err
     if refused:

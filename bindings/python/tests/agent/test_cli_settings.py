@@ -226,16 +226,16 @@ def test_a_relative_path_lies_in_the_working_directory_or_beside_the_file(
         ("mount --bind ${1%/*} $0", False),
     ],
 )
-def test_a_key_file_on_a_read_only_mount_may_have_any_mode(tmp_path: Path, prepare: str, is_secret: bool) -> None:
+def test_a_key_file_on_a_read_only_mount_may_have_any_mode(public_path: Path, prepare: str, is_secret: bool) -> None:
     if subprocess.run(["unshare", "-m", "true"], capture_output=True, check=False).returncode:
         pytest.skip("cannot make a mount namespace")
-    file, mounted = key_file(tmp_path, KEYS[0], mode=0o644), tmp_path / "mounted"
+    file, mounted = key_file(public_path, KEYS[0], mode=0o644), public_path / "mounted"
     mounted.mkdir()
     check = f"{sys.executable} -m gossip agent --check --key-file $0/keys"
     script = f"{prepare}; chmod 644 $0/keys; mount -o remount,bind,ro $0; exec {check}"
     done = subprocess.run(
         ["unshare", "-m", "sh", "-euc", script, str(mounted), file],
-        capture_output=True, text=True, env=environment(tmp_path, container="docker"), check=False,
+        capture_output=True, text=True, env=environment(public_path, container="docker"), check=False,
     )  # fmt: skip
     assert done.returncode == 0, done.stderr
     assert (f"warning: key file {mounted}/keys has mode 0644" in done.stderr) != is_secret

@@ -69,6 +69,8 @@ def tickets(host: str, name: str) -> int:
 def start() -> Start:
     environment = {name: value for name, value in os.environ.items() if not name.startswith("GOSSIP_")}
     environment["PYTHONPATH"] = str(PACKAGE / "src")
+    # Some tests have workers of several users.
+    environment["GOSSIP_KEY"] = "A" * 22 + "=="
 
     def start(role: str, *hosts: str, under: tuple[str, ...] = (), **settings: object) -> Worker:
         command = [*under, sys.executable, "-c", WORKER, role, json.dumps(settings), *hosts]

@@ -32,10 +32,10 @@ multiprocessing.get_context("fork").Process(target=job).start()
 
 
 def test_only_the_node_of_a_backend_prints_and_only_without_a_handler(site: Site) -> None:
-    site.key_file.chmod(0o644)
+    site.key_file.chmod(0o660)
     plain, handled = (site.python("-c", HANDLERS, mode, str(site.port)).end()[1] for mode in ("plain", "handler"))
 
-    assert plain.count("other users have access") == 1 and " backend-" in plain
+    assert plain.count("the group of the key file") == 1 and " backend-" in plain
     assert [line.split()[0] for line in without_pauses(handled).splitlines()] == ["handled"] * 2
 
 

@@ -57,6 +57,12 @@ pub enum CommandError {
     /// The command needs an encrypted pool.
     #[error("pool is not encrypted; migrate to encryption first")]
     NotEncrypted,
+    /// The pool is a worker without keys of its own, so its keys, encryption and label can't change while it runs.
+    #[error(
+        "workers without an encryption key cannot change keys or labels while they run; stop them all, and start them \
+         with GOSSIP_KEY_FILE or the new settings"
+    )]
+    GeneratedKey,
     /// The pool is already encrypted with another key.
     #[error("pool is encrypted with another key; change the key instead")]
     AlreadyEncrypted,

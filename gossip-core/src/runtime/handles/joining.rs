@@ -83,7 +83,7 @@ interruptible!(
         if readiness == Readiness::Incomplete
             && let Ok(Some(addr)) = self.0.with_machine(|machine, _| Ok(machine.other_application())).await
         {
-            return Err(worker::other_application(addr).into());
+            return Err(worker::other_application(addr, own_host::is_keyless(self.config())).into());
         }
         Ok(readiness)
     }

@@ -9,6 +9,7 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress, MigrationReport, Step};
 use crate::pool::core::Task;
+use crate::pool::machine::Machine;
 use crate::runtime::call::Output;
 use crate::runtime::driver::input::{Command, Progress};
 use crate::runtime::error::Error;
@@ -18,9 +19,12 @@ use crate::runtime::threads::interrupt::{block_briefly, block_on};
 use crate::wire::keyring::{Key, KeyChange, Keyring};
 
 brief!(
-    /// The keys, primary first.
+    /// The keys, primary first. A worker without keys doesn't show the one that it has generated.
     pub async fn keys(&self) -> Result<Vec<Key>, Error> {
-        self.0.with_machine(|machine, _| Ok(machine.keyring().keys().to_vec())).await
+        let keys = |machine: &Machine| {
+            if machine.has_user_key() { Vec::new() } else { machine.keyring().keys().to_vec() }
+        };
+        self.0.with_machine(move |machine, _| Ok(keys(machine))).await
     }
 
     /// Accepts messages encrypted with `key`, too.

@@ -7,8 +7,10 @@
 //!
 //! `open` and `save` wait for the disk, so the network threads must not call them.
 
+mod access;
 mod disk;
 mod format;
+mod shown_path;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -18,7 +20,9 @@ use std::sync::{Arc, Mutex, Weak};
 use sha2::{Digest, Sha256};
 use tracing::warn;
 
+pub use self::access::SecretAccess;
 use self::format::KeyText;
+use self::shown_path::shown_path;
 use crate::base::config_error::ConfigError;
 use crate::base::ids::PoolId;
 use crate::base::lock::lock;
@@ -27,30 +31,6 @@ use crate::wire::keyring::{Key, Keyring};
 /// The keys in the content of a key file, the primary key first. An error names the line, and never contains a key.
 pub fn parse_keys(data: &[u8]) -> Result<Keyring, String> {
     Ok(KeyText::parse(data)?.keyring())
-}
-
-/// Who has access to a secret file, besides its owner.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SecretAccess {
-    /// At most its group, and only for reading.
-    Private,
-    /// Its group may also write. That may be intended: several users save keys in it, or Kubernetes applies `fsGroup`.
-    GroupWrites,
-    /// All users.
-    Open,
-}
-
-impl SecretAccess {
-    /// The access that a file's mode grants.
-    pub const fn of(mode: u32) -> Self {
-        if mode & 0o007 != 0 {
-            Self::Open
-        } else if mode & 0o020 != 0 {
-            Self::GroupWrites
-        } else {
-            Self::Private
-        }
-    }
 }
 
 /// The key files of a node's pools. The lock is held during a save, because two of them may be the same file.
@@ -87,7 +67,12 @@ impl KeyFile {
         }
         let missing = || problem(&path, "does not exist; create it, or give the pool a key to put in it");
         let keyring = read(&path)?.ok_or_else(missing)?.keyring();
-        let access = disk::mode_if_writable(&path).map_or(SecretAccess::Private, SecretAccess::of);
+        let access = SecretAccess::of(&path).map_err(|error| unreadable(&path, &error))?;
+        if access == SecretAccess::Open {
+            let flaw = "all users can read or change; run chmod 600 on it, or chmod 640 to share it with a group, and \
+                        replace the key if this host has other users";
+            return Err(problem(&path, flaw));
+        }
         let file = Arc::new(Self {
             pool,
             path,
@@ -112,9 +97,11 @@ impl KeyFile {
                 hint = "run chmod g-w on it, unless the group must save keys in it, as with fsGroup in Kubernetes",
                 "the group of the key file can change it"
             ),
-            SecretAccess::Open => {
-                warn!(%path, hint = "run chmod o-rwx on it", "other users have access to the key file");
-            }
+            SecretAccess::ReadOnlyMount | SecretAccess::Open => warn!(
+                %path,
+                hint = "it is on a read-only mount; run chmod 600 on it where it is writable",
+                "other users have access to the key file"
+            ),
         }
     }
 
@@ -219,7 +206,7 @@ fn with_change(stored: &Keyring, before: &Keyring, after: &Keyring, others: &[Ke
 }
 
 fn read(path: &Path) -> Result<Option<KeyText>, ConfigError> {
-    let data = disk::read(path).map_err(|error| problem(path, &format!("cannot be read: {error}")))?;
+    let data = disk::read(path).map_err(|error| unreadable(path, &error))?;
     let text = data.map(|data| KeyText::parse(&data)).transpose();
     text.map_err(|flaw| problem(path, &format!("is invalid: {flaw}")))
 }
@@ -228,10 +215,14 @@ fn digest(key: &Key) -> [u8; 32] {
     Sha256::digest(key.as_bytes()).into()
 }
 
+fn unreadable(path: &Path, error: &io::Error) -> ConfigError {
+    problem(path, &format!("cannot be read: {error}"))
+}
+
 fn unwritable(path: &Path, error: &io::Error) -> ConfigError {
     problem(path, &format!("cannot be written: {error}; make it writable, or change the keys in it first"))
 }
 
 fn problem(path: &Path, what: &str) -> ConfigError {
-    ConfigError::new("key_file", format!("{path:?}"), format!("which {what}"))
+    ConfigError::new("key_file", shown_path(path), format!("which {what}"))
 }

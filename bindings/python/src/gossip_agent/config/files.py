@@ -65,7 +65,7 @@ def read_text(path: str, what: str) -> str:
 def read_secret(path: str, what: str) -> bytes:
     """The content of a file to which only its owner and group have access.
 
-    On a read-only mount any mode is accepted; see `access_warnings`.
+    In a private folder or on a read-only mount, any mode is accepted; see `access_warnings`.
     """
     try:
         data, status = _read(path, LIMIT, lambda descriptor: _check_access(descriptor, path, what))
@@ -112,7 +112,7 @@ def _check_access(descriptor: int, path: str, what: str) -> None:
     if not stat.S_ISREG(status.st_mode) and not stat.S_ISFIFO(status.st_mode):
         raise Failure(f"{what} {path} is not a file", USAGE)
     mode = stat.S_IMODE(status.st_mode)
-    if secret_access(mode) == "open" and not _is_on_read_only_mount(descriptor):
+    if secret_access(path) == "open":
         raise Failure(
             f"{what} {path} has mode {mode:04o}: other users could read or change it; run: chmod 600 {path}", USAGE
         )
@@ -122,7 +122,7 @@ def access_warnings(path: str, what: str) -> list[str]:
     """A warning if `read_secret` has accepted a file only because the agent cannot change its mode."""
     try:
         mode = stat.S_IMODE(os.stat(path).st_mode)
-        if secret_access(mode) == "private" or not _is_on_read_only_mount(path) or _is_secret_of_container(path):
+        if secret_access(path) != "read_only_mount":
             return []
     except OSError:
         return []
@@ -136,7 +136,7 @@ def group_warnings(path: str, what: str) -> list[str]:
     """A warning if the group can change a file. It is not an error: Kubernetes' `fsGroup` sets it at each mount."""
     try:
         mode = stat.S_IMODE(os.stat(path).st_mode)
-        if secret_access(mode) != "group_writes" or _is_on_read_only_mount(path):
+        if secret_access(path) != "group_writes":
             return []
     except OSError:
         return []
@@ -144,34 +144,6 @@ def group_warnings(path: str, what: str) -> list[str]:
         f"{what} {path} has mode {mode:04o}: its group can change it; "
         "run chmod g-w on it, unless that is intended, as with fsGroup in Kubernetes"
     ]
-
-
-def _is_on_read_only_mount(file: int | str) -> bool:
-    return bool(os.statvfs(file).f_flag & os.ST_RDONLY)
-
-
-def _is_secret_of_container(path: str) -> bool:
-    """Whether a file is a mounted secret. Its mode is usually 0444 or 0644, and the container cannot change it.
-
-    Docker mounts secrets in `/run/secrets`; Kubernetes uses an in-memory file system at any path. Any other file that
-    is mounted read-only may be readable by all users of the host: systemd mounts all files that way (`ProtectSystem`).
-    """
-    if not _in_container():
-        return False
-    if Path("/run/secrets") in Path(path).resolve().parents:
-        return True
-    device = os.stat(path).st_dev
-    mounts = (
-        line.split(" - ", 1) for line in Path("/proc/self/mountinfo").read_text(errors="replace").split("\n") if line
-    )
-    kinds = {mount.split()[2]: rest.split()[0] for mount, rest in mounts}
-    return kinds.get(f"{os.major(device)}:{os.minor(device)}") in ("tmpfs", "ramfs")
-
-
-def _in_container() -> bool:
-    """Whether podman, systemd, Kubernetes or Docker has marked this as a container."""
-    by_environment = {"container", "KUBERNETES_SERVICE_HOST"} & os.environ.keys()
-    return bool(by_environment) or any(map(os.path.exists, ("/.dockerenv", "/run/.containerenv")))
 
 
 def encoding_of(data: bytes) -> tuple[str, int]:
