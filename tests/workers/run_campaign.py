@@ -38,7 +38,7 @@ from rig.paths import ROOT, TARGET
 
 # Between them, they have both kinds of plan, packet loss, a large map and hosts with the last release.
 FIXED_SEEDS = [9, 26, 27, 32]
-FIXED_STEPS = 10
+FIXED_STEPS = plans.SHORT_PLAN
 STEPS = 24
 # The checks have deadlines, so other jobs on the machine must not delay the workers.
 NICENESS = -10
@@ -60,7 +60,7 @@ def parse() -> argparse.Namespace:
     overriding.add_argument("--preparation", help="the steps before the first start, such as drop_udp 0")
     overriding.add_argument("--hosts", type=int, default=0)
     overriding.add_argument("--workers", type=int)
-    overriding.add_argument("--min-hosts", type=int, help="below a majority, waits are only measured")
+    overriding.add_argument("--min-hosts", type=int, help="0 is the default; with 1, the checks of the start must fail")
     overriding.add_argument("--ballast", type=int, help="the number of entries of 64 kB")
     overriding.add_argument("--released-hosts", type=int)
     overriding.add_argument("--delete-journals", action="store_true", default=None, dest="deletes_journals")

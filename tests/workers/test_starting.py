@@ -15,10 +15,11 @@ from lab import (
     stop,
 )
 from rig.network import register_names
+from rig.waiting import eventually
 
 
 def test_an_outdated_host_starts_first(lab: Lab) -> None:
-    outdated, second, third, laptop = lab.make(others=1, GOSSIP_MAP_FILE="shop.map", GOSSIP_MIN_HOSTS="2")
+    outdated, second, third, laptop = lab.make(others=1, GOSSIP_MAP_FILE="shop.map")
     ready(lab.start(outdated, second, third), {})
     outdated.script({}, "put flag on", "put old x")
     lab.expect_one_pool(map={"flag": "on", "old": "x"})
@@ -31,7 +32,7 @@ def test_an_outdated_host_starts_first(lab: Lab) -> None:
     waiting = lab.start(outdated)
     script = outdated.worker(timeout=timeout)
     # The laptop has only the seeds and the key.
-    del laptop.variables["GOSSIP_MAP_FILE"], laptop.variables["GOSSIP_MIN_HOSTS"]
+    del laptop.variables["GOSSIP_MAP_FILE"]
     visitor = laptop.worker(timeout=timeout)
     refused(script, "TIMEOUT", "min_hosts", second.address, third.address)
     refused(visitor, "TIMEOUT")
@@ -42,6 +43,27 @@ def test_an_outdated_host_starts_first(lab: Lab) -> None:
     # The last running host can still replace a worker.
     kill([*third.workers, outdated.seed_holder()])
     ready([outdated.worker()], {"flag": "disabled"})
+
+
+def test_a_majority_waits_for_the_host_that_stopped_last(lab: Lab) -> None:
+    lab.size = 2
+    first, second, last = lab.make(GOSSIP_MAP_FILE="shop.map")
+    ready(lab.start(first, second, last), {})[0].do("put flag off")
+    lab.expect_one_pool(map={"flag": "off"})
+    stop(first.workers)
+    stop(second.workers)
+    last.workers[0].do("put flag on")
+    stop(last.workers)
+    for file in second.folder.glob("shop.map*"):
+        file.unlink()
+
+    timeout = shorten_ready_timeout(lab) + 2
+    waiting = lab.start(first, second)
+    refused(first.worker(timeout=timeout), "TIMEOUT", "stopped last", last.address, "GOSSIP_MIN_HOSTS=1")
+    assert_waiting(waiting)
+
+    ready(lab.start(last) + waiting, MAP)
+    eventually(lambda: not any((it.folder / "shop.map.behind").exists() for it in lab.hosts), "no host is behind")
 
 
 def test_the_other_hosts_are_down(lab: Lab) -> None:

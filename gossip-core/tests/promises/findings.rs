@@ -36,6 +36,47 @@ pub struct Findings {
     pub broken: BTreeMap<Fault, String>,
     /// The longest time by which a promise has missed its limit.
     pub worst_delay: Option<(Duration, Promise)>,
+    pub starts: Starts,
+}
+
+/// The goal for a start beside a ready worker.
+const QUICK: Duration = Duration::from_secs(3);
+
+/// How many nodes have become ready, and how many of them within [`QUICK`].
+#[derive(Default, Clone, Copy)]
+struct Share {
+    all: u64,
+    quick: u64,
+}
+
+impl Share {
+    fn add(&mut self, other: Self) {
+        self.all += other.all;
+        self.quick += other.quick;
+    }
+}
+
+impl fmt::Display for Share {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.1} % of {}", 100.0 * self.quick as f64 / self.all.max(1) as f64, self.all)
+    }
+}
+
+#[derive(Default)]
+pub struct Starts {
+    /// Many of these have to wait for hosts that the plan starts later.
+    all: Share,
+    beside_ready_node: Share,
+}
+
+impl Starts {
+    pub fn count(&mut self, waited: Duration, is_beside_ready_node: bool) {
+        let start = Share { all: 1, quick: (waited <= QUICK).into() };
+        self.all.add(start);
+        if is_beside_ready_node {
+            self.beside_ready_node.add(start);
+        }
+    }
 }
 
 impl Findings {
@@ -63,11 +104,14 @@ pub struct Totals {
     broken: BTreeSet<(Fault, u64)>,
     /// With its seed.
     worst_delay: Option<((Duration, Promise), u64)>,
+    starts: Starts,
 }
 
 impl Totals {
     pub fn add(&mut self, findings: &Findings) {
         self.seeds += 1;
+        self.starts.all.add(findings.starts.all);
+        self.starts.beside_ready_node.add(findings.starts.beside_ready_node);
         self.worst_delay = self.worst_delay.max(findings.worst_delay.map(|delay| (delay, findings.seed)));
         self.events += findings.events;
         self.longest = self.longest.max((findings.events, findings.seed));
@@ -95,6 +139,8 @@ impl fmt::Display for Totals {
         let (most, seed) = self.longest;
         writeln!(f, "{} events, of which {most} in seed {seed}", self.events)?;
         writeln!(f, "fingerprint: {:016x}", self.fingerprint)?;
+        let Starts { all, beside_ready_node } = &self.starts;
+        writeln!(f, "starts within {QUICK:?}: {all}; beside a ready node: {beside_ready_node}")?;
         writeln!(f, "seeds that block a release: {}", self.failed(blocks_release))?;
         match self.worst_delay {
             Some(((delay, promise), seed)) => {

@@ -75,6 +75,10 @@ impl Run {
         }
         if self.mix.joining == Joining::Setting {
             config.seeds = self.seeds();
+            // lifecycle.md: Half of the seed hosts or more are gone for good
+            if self.mix.has_silent_seed && config.seeds.len() == 2 {
+                config.min_hosts = 1;
+            }
         }
         if self.mix.is_encrypted {
             config.keyring = Keyring::new([], Some(Key::new(&[7; 16]).unwrap())).unwrap();

@@ -84,7 +84,7 @@ promises! {
     WorkersKeepTheirNames: Safety, "rule 8", "workers that start before their network have no name conflict", "once all hosts run";
     LastHostReloads: Eventually, "rule 24", "the last running host can replace all its workers", "after its reload";
     MajorityServesInTime: Timeliness, "lifecycle.md", "beside a healthy majority, a worker is ready within ready_timeout and 2 s", "after a reload beside troubled hosts";
-    ReadyHostIsCurrent: Safety, "rule 23", "no ready node under min_hosts has an outdated map", "when it becomes ready";
+    ReadyHostIsCurrent: Safety, "rule 23", "no ready worker lacks a confirmed write, unless crashes have left an outdated majority", "when it becomes ready";
 
     AcknowledgedHasArrived: Safety, "memberlist.md", "an acknowledged message has been accepted", "when the call returns";
     RefusedNeverArrives: Safety, "memberlist.md", "after not taken or no connection, nothing is delivered", "at return and delivery";

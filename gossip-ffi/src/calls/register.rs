@@ -50,13 +50,9 @@ pub unsafe extern "C-unwind" fn gossip_register_pool(
             (None, Some(attachment)) => Some(attachment.delegate(config.wants)?),
             (None, None) => None,
         };
-        let (config, warnings, is_of_connect) =
-            (config.config.clone(), config.warnings.clone(), config.is_of_connect);
+        let (config, warnings) = (config.config.clone(), config.warnings.clone());
         let _blocked = SignalsBlocked::new();
         let registered = gossip.register_pool(config, delegate)?;
-        if is_of_connect {
-            registered.withhold_early_reads();
-        }
         gossip.warn_about_settings(Some(registered.id()), warnings);
         if let Some(pool) = pool {
             write_handle(Some(pool), "pool", || Ok(gossip_pool_t::new(sibling(node, registered)?)))?;

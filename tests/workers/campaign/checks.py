@@ -105,7 +105,8 @@ class Checks:
         started_with = self.observed(worker).disks.items()
         disks = {it: copy if original is it.disk else {} for it, (original, copy) in started_with}
         self.require("ready without a write on its own disk", worker, disks.pop(host))
-        if host.is_cold and self._cluster.min_hosts > 1:
+        self.require("ready without a confirmed write", worker, self._cluster.confirmed)
+        if host.is_cold and disks:
             keys = set().union(*disks.values())
             on_all = {key: min(disk.get(key, 0) for disk in disks.values()) for key in keys}
             self.require("ready without a write that all other hosts have", worker, on_all)

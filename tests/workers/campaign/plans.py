@@ -1,7 +1,7 @@
 """A seed decides a deployment and its plan, but not the kernel's timing.
 
-A plan is a text such as "power_cut 2; wait 1; restart 0; wait 20". `wait` and `rest` have a number of seconds. The other
-steps have the number of a host, and are explained in `steps`. A step that doesn't apply does nothing, so any part of a
+A plan is a text such as "power_cut 2; wait 1; restart 0; wait 20". `wait`, `rest` and `outage` have a number of seconds. The
+other steps have the number of a host, and are explained in `steps`. A step that doesn't apply does nothing, so any part of a
 plan is a plan.
 """
 
@@ -47,6 +47,8 @@ BURST_WEIGHTS = WEIGHTS | {
 FAULTS = {"stop", "crash", "power_cut", "partition", "cut_link", "lose", "move", "wipe"}
 # The choices for a step's second number: seconds, or per cent.
 AMOUNTS = {"freeze": [2, 8, 25], "freeze_all": [2, 8, 25], "lose": [3, 3, 30]}
+# Longer plans end with an orderly outage.
+SHORT_PLAN = 10
 # Entries of 64 kB that make a file larger than 1 MiB. Such a file lags behind its journals.
 LARGE_MAP = 24
 
@@ -63,7 +65,7 @@ class Deployment:
     hosts: int = 3
     # On each host.
     workers: int = 2
-    # 0 stands for a majority.
+    # With 0, the workers get no GOSSIP_MIN_HOSTS.
     min_hosts: int = 0
     # So many hosts, the last ones, begin with the last release.
     released_hosts: int = 0
@@ -137,6 +139,10 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     plan = list(make_steps(rng, hosts, steps))
     # The last release has no tunnels.
     preparation, plan = ([], plan) if is_mixed else _with_firewalls(seed, hosts, plan)
+    # The last release lets a host serve alone by default, and keeps no note that a file is behind.
+    is_explicit = is_mixed or Random(f"min_hosts {seed}").random() < 0.1
+    if steps > SHORT_PLAN and not is_mixed:
+        plan.append("outage 14")
     return Deployment(
         name=str(seed),
         seed=seed,
@@ -144,6 +150,7 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
         preparation="; ".join(preparation),
         hosts=hosts,
         workers=workers,
+        min_hosts=hosts // 2 + 1 if is_explicit else 0,
         released_hosts=released_hosts if is_mixed else 0,
         is_mixed=is_mixed,
         is_cloud=is_cloud,
@@ -179,9 +186,19 @@ WRITTEN = [
         seed=0,
         plan="switch_version 0; rest 70; power_cut 2; wait 1; switch_version 1; rest 70; repair 2; rest 70; "
         "switch_version 0; rest 70",
+        min_hosts=2,
         released_hosts=3,
         is_mixed=True,
     ),
+    Deployment(
+        "upgrade-by-default",
+        seed=0,
+        plan="switch_version 0; expect_ready 0; rest 70; switch_version 1; rest 70; switch_version 2; rest 70",
+        released_hosts=3,
+        is_mixed=True,
+    ),
+    Deployment("orderly-outage", seed=0, plan="outage 14"),
+    Deployment("boot-without-network", seed=0, plan="power_cut 2; wait 10; boot_cut_off 2; wait 14"),
     Deployment(
         "rotations-during-reloads",
         seed=0,

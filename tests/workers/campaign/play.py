@@ -80,10 +80,30 @@ class Play:
             elif name == "rest":
                 self.wait(1)
                 self.wait(float(first), self._have_all_started)
+            elif name == "outage":
+                self._stop_and_start_in_order(float(first))
             else:
                 self._timeline.note("STEP", step)
                 getattr(self._steps, name)(self._cluster.hosts[int(first)], *map(float, amounts))
                 self.read_timeline()
+
+    def _stop_and_start_in_order(self, seconds: float) -> None:
+        """The hosts of a calm pool stop one by one, while the others write. The last one returns so much later."""
+        if not self._settle("before the outage"):
+            return
+        cluster = self._cluster
+        *earlier, last = range(len(cluster.hosts))
+        self._execute("; ".join(f"stop {number}" for number in earlier))
+        written = self._counts["wrote"]
+        for worker in cluster.serving:
+            self._traffic.put(worker)
+        self.wait(10, lambda: self._counts["wrote"] > written)
+        self._execute(f"stop {last}")
+        cluster.confirmed = dict(cluster.hosts[last].disk)
+        self._execute("; ".join(f"repair {number}" for number in earlier))
+        self.wait(seconds)
+        self._settle("after the outage")
+        cluster.confirmed = {}
 
     def _have_all_started(self) -> bool:
         hosts = [host for host in self._cluster.hosts if self._waits.has_majority(host)]

@@ -112,9 +112,9 @@ class Host:
             "EPOCH": str(EPOCH),
             "LOG_LEVEL": str(cluster.programs.log_level),
             "GOSSIP_SEEDS": ",".join(host.name for host in cluster.hosts),
-            "GOSSIP_MIN_HOSTS": str(cluster.min_hosts),
             "GOSSIP_KEY_FILE": str(self.key_file),
             "GOSSIP_MAP_FILE": str(self.folder / "shop.map"),
+            **({"GOSSIP_MIN_HOSTS": str(explicit)} if (explicit := cluster.deployment.min_hosts) else {}),
             **({"LD_LIBRARY_PATH": str(cluster.programs.released)} if self.is_released else {}),
         }
 
@@ -130,6 +130,10 @@ class Host:
     @property
     def has_ready_worker(self) -> bool:
         return any(it.ready is not None and not it.is_frozen for it in self.workers)
+
+    @property
+    def is_behind(self) -> bool:
+        return (self.folder / "shop.map.behind").exists() or not (self.folder / "shop.map").exists()
 
     def reaches(self, other: Host) -> bool:
         return self.interface.reaches(other.interface)
@@ -161,6 +165,8 @@ class Cluster:
     def __init__(self, deployment: Deployment, programs: Programs, timeline: Timeline) -> None:
         self.deployment, self.programs, self.timeline = deployment, programs, timeline
         self.min_hosts = deployment.min_hosts or deployment.majority
+        # During an orderly outage, the time of each key's latest write on any disk.
+        self.confirmed: dict[str, float] = {}
         # All processes of the run, by their ids.
         self.everyone: dict[str, Worker] = {}
         self.network = Lan(deployment.hosts, deployment.is_cloud)

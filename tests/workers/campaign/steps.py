@@ -125,6 +125,11 @@ class Steps:
         # A real boot has a new id, which ends the mark of the last host.
         (host.folder / "shop.map.last").unlink(missing_ok=True)
 
+    def boot_cut_off(self, host: Host) -> None:
+        """The host's service starts before its network works."""
+        self.repair(host)
+        host.interface.cut()
+
     def partition(self, host: Host) -> None:
         if host.interface.has_power:
             host.interface.cut()

@@ -31,13 +31,19 @@ class Waits:
         self.starts: dict[Worker, Start] = {}
 
     def has_majority(self, host: Host) -> bool:
-        """Whether the host reaches a majority, including itself, on which workers run."""
+        """Whether the host reaches a majority, including itself, on which workers run.
+
+        A majority whose files are all behind has to wait for the other hosts.
+        """
 
         def is_healthy(other: Host) -> bool:
             return any(not it.is_frozen for it in other.workers)
 
-        others = sum(it is not host and host.reaches(it) and is_healthy(it) for it in self._cluster.hosts)
-        return 1 + others >= self._cluster.deployment.majority
+        hosts = self._cluster.hosts
+        reached = [it for it in hosts if it is host or host.reaches(it) and is_healthy(it)]
+        if all(it.is_behind and not it.has_ready_worker for it in reached):
+            return len(reached) == len(hosts)
+        return len(reached) >= self._cluster.deployment.majority
 
     def _reaches_ready_worker(self, host: Host) -> bool:
         return any(host.reaches(it) and it.has_ready_worker for it in self._cluster.hosts)

@@ -78,7 +78,8 @@ class ConnectedPool(Pool):
     """A `Pool` whose node opens at the first use in each process, created by `connect`.
 
     Until the node has joined and loaded the map, calls wait within their timeout, or for 10 s. The map and the member
-    list wait until 3 s after the opening. Then they raise `NotReadyError`. Only `map.watch` keeps waiting.
+    list wait until 3 s after the opening. Then they raise `NotReadyError`. `map.watch` keeps waiting, and
+    `subscribe` works at once.
 
     Use `with pool:` in a script. It waits 30 s for readiness, and makes SIGTERM leave first unless you handle that signal.
     The end of the last block leaves, and raises `WritesLostError` if shared writes may be lost. Without a block, or if
@@ -169,8 +170,14 @@ class ConnectedPool(Pool):
     @contextmanager
     def _subscribing(self, subject: str, prefix: bool) -> Iterator[Any]:
         with super()._subscribing(subject, prefix) as parts:
-            self._worker().may_be_alone = True
+            worker = self._worker()
+            worker.raise_failure()
+            worker.may_be_alone = True
             yield parts
+
+    def _begin_subscription(self, operation: _core.Operation) -> None:
+        """Doesn't wait for readiness, so that a subscription survives an outage at the start."""
+        self._worker().pool._begin_subscription(operation)
 
     def _worker(self) -> Worker:
         return self._connection.worker()

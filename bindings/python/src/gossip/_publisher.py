@@ -60,8 +60,11 @@ class Publisher:
             Publication(subject='room:42', data=b'hello', sender='a', headers={})
         """
         with self._subscribing(subject, prefix) as (operation, subscription):
-            self._core.run(operation, None)
+            self._begin_subscription(operation)
             return subscription
+
+    def _begin_subscription(self, operation: Operation) -> None:
+        self._core.run(operation, None)
 
     @contextmanager
     def _subscribing(

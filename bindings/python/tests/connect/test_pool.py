@@ -161,7 +161,6 @@ def test_a_pool_that_is_not_ready_says_why(host: Host, second_host: Callable[[],
         lambda: pool.map.get("a"),
         lambda: pool.map.put("a", b""),
         lambda: pool.publish("a", b""),
-        lambda: pool.subscribe("a"),
         lambda: pool.request_all("a", b"", timeout=0.01),
         lambda: pool.wait_for(1, timeout=0),
     ]
@@ -170,9 +169,12 @@ def test_a_pool_that_is_not_ready_says_why(host: Host, second_host: Callable[[],
             use()
     assert pool.wait_ready(0) is gossip.Readiness.INCOMPLETE
     assert pool.join([pool.local_node]).joined and pool.doctor(pool.local_node).checks
+    news = pool.subscribe("news")
 
-    second_host().serve("echo", lambda request: request.data)
+    (second := second_host()).serve("echo", lambda request: request.data)
     assert pool.call("echo", b"hello", timeout=DEADLINE).data == b"hello" and "a" not in pool.map
+    second.publish("news", b"first", timeout=DEADLINE)
+    assert isinstance(event := news.get(timeout=DEADLINE), gossip.Publication) and event.data == b"first"
 
 
 def test_coroutines_wait_for_readiness(run: Run, second_host: Callable[[], gossip.Pool]) -> None:
@@ -185,9 +187,13 @@ def test_coroutines_wait_for_readiness(run: Run, second_host: Callable[[], gossi
             call = asyncio.create_task(async_pool.call("price", b"", timeout=DEADLINE))
             with pytest.raises(gossip.NotReadyError, match="min_hosts"):
                 await async_pool.publish("a", b"", timeout=0.05)
-            assert not state.done() and not call.done()
-            second_host()
+            early = asyncio.ensure_future((await async_pool.subscribe("early")).get())
+            await asyncio.sleep(0)
+            assert not state.done() and not call.done() and not early.done()
+            second = second_host()
             assert (await call).data == b"none" and await state is None
+            await asyncio.to_thread(second.publish, "early", b"first", timeout=DEADLINE)
+            assert isinstance(event := await early, gossip.Publication) and event.data == b"first"
             news = await async_pool.subscribe("news")
             reading = asyncio.ensure_future(anext(aiter(news), "ended"))
         assert await reading == "ended" and not open_workers()

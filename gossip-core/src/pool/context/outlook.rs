@@ -24,6 +24,17 @@ pub(crate) struct Outlook {
     pub(crate) needs_witnesses: bool,
 }
 
+/// What a new node knows about the files whose entries it has. Merging two maps gives the greater value.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Freshness {
+    #[default]
+    NoFile,
+    /// Each file is new, or its host stopped while another host kept running.
+    Behind,
+    /// One file isn't known to be behind, or a ready member has supplied its map.
+    Current,
+}
+
 /// Whether there may be a pool that this node hasn't reached.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Doubts {

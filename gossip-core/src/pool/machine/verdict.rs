@@ -14,7 +14,9 @@
 //! A node with seeds or minimums has its *own wait*, which runs for `ready_timeout` unless that is zero. An obstacle prolongs
 //! it by a second at a time. While it runs, it is a worker's only deciding wait, because any request handler may wait briefly.
 //!
-//! The first node of a pool has to serve alone, although its seeds don't respond. So a silent seed doesn't count as an
+//! A wait with the timeout zero only asks: it never makes a node ready.
+//!
+//! With a map, the [minimums](super::minimums) decide how many seeds may be silent. Beyond that, a silent seed doesn't count as an
 //! obstacle, but any evidence of other members does. If a node that the pool refuses counted as alone, a rolling update
 //! would replace all copies that have the map.
 //!
@@ -54,6 +56,8 @@ pub(super) struct Facts {
     pub(super) min_members: MinMembers,
     /// `min_hosts` is unmet.
     pub(super) lacks_hosts: bool,
+    /// It is on the only seed host, and a running pool may still find it.
+    pub(super) may_be_found: bool,
     pub(super) map: MapProgress,
     pub(super) lacks_room: bool,
     pub(super) file: SecondRead,
@@ -113,6 +117,7 @@ pub(super) enum Obstacle {
     SilentNeighbour,
     StillJoining,
     MetNodesAreGone,
+    MayBeFound,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -254,6 +259,7 @@ impl Facts {
             _ if may_lose_map || self.neighbours == Neighbourhood::Refusing => Obstacle::SilentNeighbour,
             _ if self.has_peers => Obstacle::StillJoining,
             _ if self.has_met_others || has_part => Obstacle::MetNodesAreGone,
+            _ if self.may_be_found => Obstacle::MayBeFound,
             _ => return None,
         })
     }

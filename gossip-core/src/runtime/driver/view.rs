@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::base::time::Time;
 use crate::pool::api::action::Notice;
+use crate::pool::api::map::{MapChange, MapView};
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::Driver;
 use crate::runtime::events::subscriber::PendingNotice;
@@ -40,6 +41,9 @@ impl Driver {
         if self.shared.update_map_view(&self.core.machine) {
             self.core.machine.check_clocks(Clock::wall());
         }
+        if self.shared.withholds_map_events.load(Relaxed) {
+            self.withhold_map_events();
+        }
         self.held_messages.sort(&mut self.pending_notices, &self.core.machine, &self.shared);
         let count = self.pending_notices.len();
         self.pending_bytes = 0;
@@ -55,6 +59,18 @@ impl Driver {
         }
         if self.pending_notices.capacity() > PENDING_KEPT && count < self.pending_notices.capacity() / 4 {
             self.pending_notices.shrink_to(PENDING_KEPT);
+        }
+    }
+
+    /// Drops the map's events until the worker is ready. One event then says that anything may have changed.
+    fn withhold_map_events(&mut self) {
+        self.pending_notices.retain(|pending| !matches!(pending.notice, Notice::Entry(_)));
+        if self.shared.is_starting.load(Relaxed) {
+            return;
+        }
+        self.shared.withholds_map_events.store(false, Relaxed);
+        if self.core.machine.map().is_ok_and(MapView::is_first_event_sent) {
+            self.emit(Notice::Entry(MapChange::Reload));
         }
     }
 

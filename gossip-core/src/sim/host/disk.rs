@@ -1,5 +1,6 @@
 //! The disk of a simulated host, which holds its `map_file` across restarts.
 
+use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
 
 use crate::base::time::Time;
@@ -35,6 +36,8 @@ pub(crate) struct HostDisk {
     state: Disk,
     pub(crate) file: Option<Vec<u8>>,
     pub(crate) saved_at: Option<Time>,
+    /// Whether the file is behind, and since when. `None` before the first start.
+    pub(crate) behind: Option<(Time, bool)>,
     /// The save that is running.
     writing: Option<MapSnapshot>,
     /// It would have ended if the disk didn't hang.
@@ -65,8 +68,8 @@ impl Host {
     }
 
     /// Where a real pool would not start, the scenario fails.
-    pub(super) fn restore_map(&mut self, now: Time, machine: &mut Machine) {
-        let config = self.pool.config();
+    pub(super) fn restore_map(&mut self, fabric: &Fabric, machine: &mut Machine) {
+        let (now, config) = (fabric.now, self.pool.config());
         let restored = match &self.disk.file {
             _ if config.map_file.is_empty() => return,
             Some(file) => RestoredMap::read(config, file, now, self.clock(now)),
@@ -74,13 +77,31 @@ impl Host {
         };
         match restored {
             Ok(restored) => machine.restore_map(restored),
-            Err(error) => self.fail_invariant(error.at(&config.map_file).to_string()),
+            Err(error) => return self.fail_invariant(error.at(&config.map_file).to_string()),
+        }
+        if self.disk.behind.is_none() {
+            self.disk.behind = Some((now, self.disk.file.is_none() && config.counts_hosts()));
+        }
+        machine.set_file_behind(self.disk.behind.is_some_and(|(_, is_behind)| is_behind));
+        if let Some(marked) = fabric.last_host_marks.get(&self.disk_address()) {
+            machine.resume_as_last_host(now.since(*marked));
         }
     }
 
-    /// Renews or ends the mark of the last host.
+    /// The address of the computer that has this host's disk.
+    pub(crate) fn disk_address(&self) -> IpAddr {
+        self.worker_host.unwrap_or_else(|| self.addr().ip())
+    }
+
+    /// Renews or ends the mark of the last host, and notes whether the file is behind.
     pub(super) fn keep_mark(&mut self, fabric: &mut Fabric) {
-        let Some(ip) = self.worker_host.filter(|_| !self.pool.config().map_file.is_empty()) else { return };
+        if self.pool.config().map_file.is_empty() {
+            return;
+        }
+        if let Some(is_behind) = self.machine_mut().and_then(|machine| machine.poll_behind(fabric.now)) {
+            self.disk.behind = Some((fabric.now, is_behind));
+        }
+        let ip = self.disk_address();
         match self.machine_mut().and_then(|machine| machine.poll_last_host(fabric.now)) {
             Some(MarkChange::Renew) => _ = fabric.last_host_marks.insert(ip, fabric.now),
             Some(MarkChange::End) => _ = fabric.last_host_marks.remove(&ip),

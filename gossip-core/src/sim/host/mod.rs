@@ -217,15 +217,12 @@ impl Host {
         match machine {
             Ok(mut machine) => {
                 machine.report_details();
-                self.restore_map(fabric.now, &mut machine);
+                self.restore_map(fabric, &mut machine);
                 if self.has_links {
                     machine.use_links(self.link_limits);
                 }
                 machine.detect_crashes(self.watcher());
                 if let Some(worker) = &self.worker {
-                    if let Some(marked) = self.worker_host.and_then(|ip| fabric.last_host_marks.get(&ip)) {
-                        machine.resume_as_last_host(fabric.now.since(*marked));
-                    }
                     machine.set_worker(worker.clone());
                 }
                 self.core = Some(PoolCore::new(Box::new(machine)));

@@ -112,9 +112,7 @@ impl World {
     pub fn power_off(&mut self, host: HostId) {
         let silence = self.isolate(host);
         self.powered_off.insert(self.fabric.ports.computer(host), silence);
-        if let Some(ip) = self.hosts[host.index()].worker_host {
-            self.fabric.last_host_marks.remove(&ip);
-        }
+        self.fabric.last_host_marks.remove(&self.hosts[host.index()].disk_address());
         self.crash(host);
     }
 

@@ -4,6 +4,7 @@
 //! The other checks identify a process by its host, so each seed plays these in worlds of their own.
 
 mod balancer;
+mod outages;
 mod shapes;
 mod troubled_hosts;
 mod workers;
@@ -12,6 +13,7 @@ use std::time::Duration;
 
 use gossip_core::sim::guest::Failure;
 use gossip_core::sim::{HostId, World};
+use gossip_core::{PoolConfig, Time};
 
 use crate::findings::Findings;
 use crate::table::Promise;
@@ -29,11 +31,28 @@ pub fn play_shapes(findings: &mut Findings, is_replay: bool) {
 pub fn play_workers(findings: &mut Findings, is_replay: bool) {
     play_script(workers::play, findings, is_replay);
     play_script(troubled_hosts::play, findings, is_replay);
+    play_script(outages::play, findings, is_replay);
+}
+
+/// With `min_hosts` 1, a timer makes a worker ready.
+#[test]
+fn the_checks_notice_workers_that_wait_for_no_other_host() {
+    let is_noticed = |seed| {
+        let mut findings = Findings { seed, ..Findings::default() };
+        play_script(|stage| outages::play_with(stage, 1), &mut findings, false);
+        findings.broken.keys().any(|(promise, _)| *promise == Promise::ReadyHostIsCurrent)
+    };
+
+    let noticed = (0..20).filter(|&seed| is_noticed(seed)).count();
+
+    println!("{noticed} of 20 seeds have a ready worker with an outdated map");
+    assert!(noticed >= 5);
 }
 
 fn play_script(script: fn(&mut Stage<'_>), findings: &mut Findings, is_replay: bool) {
     let world = World::new(findings.seed).quiet();
-    let mut stage = Stage { world, findings: &mut *findings, is_replay, starting: Vec::new() };
+    let mut stage =
+        Stage { world, findings: &mut *findings, is_replay, starting: Vec::new(), ready: Vec::new() };
     let result = Failure::catch(|| script(&mut stage));
     stage.check(Promise::SimulatorInvariants, result.is_ok(), |_| result.unwrap_err().what);
     let report = stage.world.report();
@@ -46,6 +65,8 @@ struct Stage<'a> {
     findings: &'a mut Findings,
     is_replay: bool,
     starting: Vec<Starting>,
+    /// The watched nodes that have become ready.
+    ready: Vec<HostId>,
 }
 
 /// A node that isn't ready yet, and the version of the map that it must have by then.
@@ -53,9 +74,25 @@ struct Starting {
     node: HostId,
     version: u32,
     promise: Promise,
+    begun: Time,
+    /// Another node was ready and running when this one started. It may be out of reach.
+    is_beside_ready_node: bool,
 }
 
 impl Stage<'_> {
+    /// Three of four seeds play the default.
+    fn min_hosts(&self, explicit: usize) -> usize {
+        if self.findings.seed.is_multiple_of(4) { explicit } else { PoolConfig::lan(1).min_hosts }
+    }
+
+    /// The node has just started, and must have this version of the map when it becomes ready.
+    fn watch_start(&mut self, node: HostId, version: u32, promise: Promise) {
+        let world = &self.world;
+        self.ready.retain(|&other| world.is_up(other) && world.is_ready(other));
+        let is_beside_ready_node = self.ready.iter().any(|&other| !world.is_paused(other));
+        self.starting.push(Starting { node, version, promise, begun: world.now(), is_beside_ready_node });
+    }
+
     fn step(&mut self, what: &str) {
         self.findings.steps += 1;
         if self.is_replay {
@@ -86,7 +123,9 @@ impl Stage<'_> {
             let world = &self.world;
             self.starting.retain(|it| world.is_up(it.node));
             let ready: Vec<_> = self.starting.extract_if(.., |it| world.is_ready(it.node)).collect();
-            for Starting { node, version, promise } in ready {
+            for Starting { node, version, promise, begun, is_beside_ready_node } in ready {
+                self.ready.push(node);
+                self.findings.starts.count(self.world.now().since(begun), is_beside_ready_node);
                 self.step(&format!("{} is ready", self.world.name(node)));
                 if version > 0 {
                     self.check(promise, has_version(&self.world, node, version), |world| {

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use super::*;
 use crate::for_each_seed;
 
+/// These nodes wait for no majority, so that only their loads decide.
 fn with_seeds() -> PoolConfig {
-    PoolConfig { seeds: vec!["seeds".to_owned()], ..config() }
+    PoolConfig { seeds: vec!["seeds".to_owned()], min_hosts: 1, ..config() }
 }
 
 /// A node with ten entries that can't be reached, and a node that has it and itself as seeds.

@@ -300,7 +300,7 @@ fn a_node_that_has_members_gets_the_map_of_the_cluster_that_it_joins() {
 #[test]
 fn the_first_event_waits_while_seeds_are_being_looked_up() {
     for_each_seed(1, |world| {
-        let config = PoolConfig { seeds: vec!["slow".to_owned()], ..config() };
+        let config = PoolConfig { seeds: vec!["slow".to_owned()], min_hosts: 1, ..config() };
         let identity = Identity { name: "n".into(), addr: SocketAddr::from(([10, 0, 0, 9], 1)).into() };
         let (pool, now) = (config.check().unwrap(), world.now());
         let mut machine = Machine::new(pool, identity, Asks::default(), 1, Nonces::seeded(1), now).unwrap();
@@ -551,8 +551,12 @@ fn the_first_event_comes_after_one_attempt_although_the_next_has_begun() {
         let seed = world.spawn(1, &config())[0];
         world.set_dns("seed", &[seed]);
         let _silence = world.isolate(seed);
-        let config =
-            PoolConfig { seeds: vec!["seed".to_owned()], reconnect_interval: SECOND * 2, ..config() };
+        let config = PoolConfig {
+            seeds: vec!["seed".to_owned()],
+            reconnect_interval: SECOND * 2,
+            min_hosts: 1,
+            ..config()
+        };
 
         let node = world.spawn(1, &config)[0];
 
@@ -586,7 +590,8 @@ fn the_first_event_comes_although_the_node_is_cut_off_while_it_loads() {
         fill(world, old[0], "key", 10);
         world.set_quality(Quality::wan().with_loss(0.0));
         world.set_dns("seed", &old[..1]);
-        let node = world.spawn(1, &PoolConfig { seeds: vec!["seed".to_owned()], ..config() })[0];
+        let node =
+            world.spawn(1, &PoolConfig { seeds: vec!["seed".to_owned()], min_hosts: 1, ..config() })[0];
         world.run_until(SECOND * 3, |world| world.machine(node).stats().map_comparisons > 0);
 
         let _firewall = world.rule(move |packet: &Packet<'_>| match packet.carrier {

@@ -85,7 +85,8 @@ fn a_first_node_is_confirmed_if_the_ports_of_its_seeds_are_closed_or_it_has_been
         for_each_seed(2, |world| {
             let seed = world.spawn(1, &config())[0];
             end(world, seed);
-            let first = script(world, seed, PoolConfig { ready_timeout: SECOND * 3, ..config() });
+            let first =
+                script(world, seed, PoolConfig { ready_timeout: SECOND * 3, min_hosts: 1, ..config() });
             world.run_for(SECOND * seconds);
             let begun = world.now();
 

@@ -88,7 +88,7 @@ fn doubts_reach_nodes_with_other_seeds_and_end_with_their_cause() {
 fn a_ready_member_with_an_empty_map_is_believed_while_another_seed_is_silent() {
     for count in [1, 3] {
         for_each_seed(5, |world| {
-            let seeds = world.spawn(1 + count, &pod());
+            let seeds = world.spawn(1 + count, &PoolConfig { min_hosts: 1, ..pod() });
             let _off = world.isolate(seeds[0]);
             world.set_dns("service", &seeds);
             assert_ne!(wait(world, seeds[1], DEADLINE), Readiness::Incomplete);

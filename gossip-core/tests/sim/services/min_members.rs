@@ -27,8 +27,10 @@ fn no_timeout_makes_a_node_ready_and_members_that_go_later_do_not_make_it_unread
                         assert_eq!(wait_ready(world, node), Readiness::Incomplete);
                     }
                     assert!(all_list(world, &nodes, &[]));
-                    let node =
-                        world.spawn(1, &PoolConfig { min_members: 3, ready_timeout, map_size, ..config })[0];
+                    let node = world.spawn(
+                        1,
+                        &PoolConfig { min_members: 3, min_hosts: 1, ready_timeout, map_size, ..config },
+                    )[0];
                     world.serve(node, TOPIC, 1).unwrap();
                     nodes.push(node);
                     world.set_dns("first", &nodes[..1]);
@@ -60,7 +62,8 @@ fn a_number_that_the_member_list_cannot_hold_is_refused() {
 #[test]
 fn a_member_that_has_gone_does_not_count() {
     for_each_seed(3, |world| {
-        let node = world.spawn(1, &PoolConfig { min_members: 2, map_size: 1 << 20, ..seeded("never") })[0];
+        let node = world
+            .spawn(1, &PoolConfig { min_members: 2, min_hosts: 1, map_size: 1 << 20, ..seeded("never") })[0];
         let script = world.spawn(1, &PoolConfig::lan(1))[0];
         world.join(script, node);
         world.run_for(SECOND);

@@ -32,7 +32,7 @@ class AnyLoopCalls:
 
     async def take_or_wait(self, queue: _core.Events) -> RawEvent | None:
         """Opens no node, because a subscription ends with its own."""
-        if (worker := self._connection.ready) is None:
+        if (worker := self._connection.latest) is None or worker.ended.count:
             queue.close()
             return None
         return await _calls_of_this_loop(worker).take_or_wait(queue)

@@ -13,6 +13,7 @@ from .._changes import ConnectSettings
 from .._config import PoolConfig
 from .._connect import ConnectedPool as SyncPool
 from .._connection import connection_to, open_workers
+from .._core import Operation
 from .._types import PoolStats
 from .._wait import deadline_of, seconds_until
 from .._worker import Worker
@@ -144,6 +145,10 @@ class ConnectedPool(Pool):
     ) -> None:
         worker = self._held.pop()
         worker.report(await _end_block(worker, ends_program=False), error)
+
+    async def _begin_subscription(self, operation: Operation) -> None:
+        """Doesn't wait for readiness, so that a subscription survives an outage at the start."""
+        await pool_on_this_loop(self._connection.worker())._begin_subscription(operation)
 
     def __repr__(self) -> str:
         return f"<gossip.aio.ConnectedPool {self._connection.app!r}>"

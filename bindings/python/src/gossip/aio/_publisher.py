@@ -71,5 +71,8 @@ class Publisher:
 
     async def _subscription(self, subject: str, prefix: bool) -> Subscription[Publication | PublicationsLost]:
         with self._sync._subscribing(subject, prefix) as (operation, subscription):
-            await self._calls.run(self._core, operation, None)
+            await self._begin_subscription(operation)
             return Subscription._without_descriptor(subscription, self._calls)
+
+    async def _begin_subscription(self, operation: Operation) -> None:
+        await self._calls.run(self._core, operation, None)

@@ -63,6 +63,7 @@ fn any_facts(choose: &mut Choices) -> Facts {
         refusal,
         min_members,
         lacks_hosts,
+        may_be_found: !has_peers && balancers == Balancers::None && choose.flag(),
         map,
         lacks_room: matches!(map, Map::Missing | Map::Partial | Map::Stranded) && choose.flag(),
         file: choose.of(if has_file {

@@ -42,7 +42,7 @@ pub(super) struct LoadFacts {
     pub(super) outlook: Outlook,
     pub(super) is_worker: bool,
     pub(super) is_loading: bool,
-    /// A member has passed on doubts.
+    /// A member has passed on doubts, or this node waits for the source of a load that has broken off.
     pub(super) has_doubter: bool,
     /// This fact and the next matter only for a node that has loaded nothing and expects no others.
     pub(super) has_peers: bool,

@@ -17,7 +17,8 @@ use crate::pool::context::{Context, Doubts, SILENT_SEED_WAIT, TaskKind, target};
 use crate::swim::node::State;
 
 /// A pool in which no seed is a member is that eager too, for the time that the restart of a host may take. New nodes
-/// would join the restarted seed, and miss the pool.
+/// would join the restarted seed, and miss the pool. A pool whose `min_hosts` follows the seeds stays eager for good,
+/// because the only seed host waits for it no longer after a long absence.
 const RESTART_TIME: Duration = Duration::from_secs(300);
 
 /// If nothing is missing, names and load balancers are checked once in this many `reconnect_interval`s.
@@ -220,7 +221,8 @@ impl Rejoin {
         } else if seed.is_own_seed_port(context) {
             seed.backoff.due(urgency.longest)
         } else if urgency.entrance == Entrance::Hidden
-            || urgency.entrance == Entrance::Missing && context.now() < seed.backoff.since + RESTART_TIME
+            || urgency.entrance == Entrance::Missing
+                && (context.derives_min_hosts || context.now() < seed.backoff.since + RESTART_TIME)
         {
             seed.backoff.due(urgency.longest.min(EAGER_WAIT))
         } else {

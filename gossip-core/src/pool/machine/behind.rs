@@ -1,0 +1,78 @@
+//! A map file is *behind* if it is new, or if its host stopped while another host kept running. Such a file may lack later
+//! writes, however many hosts have one like it. `minimums.rs` says what that means for a new node.
+//!
+//! The host keeps a note beside the file. The last node of a host writes it at the end of its leave, and a ready node
+//! removes it. A crash leaves no note.
+
+use crate::base::time::Time;
+use crate::pool::context::Freshness;
+use crate::pool::machine::Machine;
+use crate::swim::node::State;
+use crate::swim::roster::Record;
+
+#[derive(Debug, Default)]
+pub(super) struct Behind {
+    ready_since: Option<Time>,
+    has_removed_note: bool,
+    leave_begun: Option<Time>,
+}
+
+impl Machine {
+    /// Says whether the restored file is behind. Call it before any input.
+    pub(crate) fn set_file_behind(&mut self, is_behind: bool) {
+        let freshness = if is_behind { Freshness::Behind } else { Freshness::Current };
+        self.with_map(|map, _| map.add_freshness(freshness));
+    }
+
+    /// Whether the file is behind, if that has changed. A host with a map file calls it after each drain.
+    pub(crate) fn poll_behind(&mut self, now: Time) -> Option<bool> {
+        // A command, or a node without seeds, may only be reading an outdated file.
+        if self.context.is_command() || self.context.config.seeds.is_empty() {
+            return None;
+        }
+        if self.has_left() {
+            return self.behind_after_leave(now);
+        }
+        if self.behind.has_removed_note {
+            return None;
+        }
+        if self.may_serve() || self.map.as_ref()?.is_loaded() {
+            self.behind.ready_since.get_or_insert(now);
+        }
+        self.behind.has_removed_note = self.has_saved_since(self.behind.ready_since?);
+        self.behind.has_removed_note.then_some(false)
+    }
+
+    fn behind_after_leave(&mut self, now: Time) -> Option<bool> {
+        let ready_since = self.behind.ready_since?;
+        let begun = *self.behind.leave_begun.get_or_insert(now);
+        if self.leaves.is_in_progress() {
+            return None;
+        }
+        self.behind = Behind::default();
+        let context = &self.context;
+        let heirs = self.map.as_ref()?.heirs().live(&context.swim);
+        let staying: Vec<_> = heirs.filter(|it| it.state == State::Alive && !it.is_command()).collect();
+        if staying.iter().any(|record| context.is_local_worker_addr(record.node.addr.socket_addr())) {
+            return None;
+        }
+        if context.counts_hosts() && staying.iter().any(|record| self.keeps_serving(record, begun)) {
+            return Some(true);
+        }
+        self.has_saved_since(ready_since).then_some(false)
+    }
+
+    /// Whether the file has all that the map had at `time`.
+    fn has_saved_since(&self, time: Time) -> bool {
+        self.map.as_ref().is_some_and(|map| map.unsaved_since().is_none_or(|change| change > time))
+    }
+
+    /// Whether this member is on another host, and has been running and ready during the leave. A member that is still
+    /// starting may be behind itself, and both hosts would then wait for a third.
+    fn keeps_serving(&self, record: &Record, leave_begun: Time) -> bool {
+        let is_settled = record.since + self.context.config.tcp_timeout < leave_begun;
+        let has_answered = record.last_heard() >= leave_begun;
+        let is_ready = self.map.as_ref().and_then(|map| map.is_ready_heir(&record.node.name));
+        self.is_on_other_host(record) && is_ready.unwrap_or(is_settled && has_answered)
+    }
+}

@@ -1,0 +1,125 @@
+//! Hosts whose files are new, or that stopped while another host kept running.
+
+use super::*;
+
+const LONG: Duration = Duration::from_secs(40);
+
+/// Runs the test with the default, and with the same majority as an explicit value.
+fn with_each_setting(test: impl Fn(&mut World, &PoolConfig)) {
+    for min_hosts in [0, 2] {
+        let config = PoolConfig { min_hosts, map_file: "map".into(), ..seeded(3) };
+        for_each_seed(3, |world| test(world, &config));
+    }
+}
+
+fn spawn(world: &mut World, hosts: &[u8], config: &PoolConfig) -> Vec<HostId> {
+    hosts.iter().flat_map(|&host| world.spawn_workers(ip(host), 2, config)).collect()
+}
+
+/// The three hosts stop in order. Only the last has the entry "late".
+fn stop_in_order(world: &mut World, config: &PoolConfig) {
+    let all = spawn(world, &[1, 2, 3], config);
+    world.run_until(SECOND * 3, |world| are_ready(world, &all));
+    put(world, all[0], "early");
+    stop(world, &all[..4]);
+    put(world, all[4], "late");
+    stop(world, &all[4..]);
+    world.run_for(SECOND * 100);
+}
+
+fn assert_current(world: &mut World, nodes: &[HostId]) {
+    world.run_until(READY_TIMEOUT + SECOND * 2, |world| {
+        assert!(nodes.iter().all(|&node| has(world, node, "late") || !world.is_ready(node)));
+        are_ready(world, nodes)
+    });
+}
+
+#[test]
+fn a_majority_waits_for_the_host_that_stopped_last() {
+    with_each_setting(|world, config| {
+        stop_in_order(world, config);
+        let mut nodes = spawn(world, &[1, 2], config);
+        world.run_for(SECOND);
+        nodes.extend(world.spawn_workers(
+            ip(1),
+            1,
+            &PoolConfig { map_file: String::new(), ..config.clone() },
+        ));
+
+        world.run_for(LONG);
+        for &node in &nodes[..4] {
+            let why = why(world, node);
+            assert!(why.contains("stopped last") && why.contains("10.5.0.3:7946"), "{why}");
+        }
+        assert!(!world.is_ready(nodes[4]));
+
+        nodes.extend(spawn(world, &[3], config));
+        assert_current(world, &nodes);
+    });
+}
+
+#[test]
+fn the_host_that_stopped_last_needs_only_a_majority() {
+    with_each_setting(|world, config| {
+        stop_in_order(world, config);
+
+        let nodes = spawn(world, &[1, 3], config);
+
+        assert_current(world, &nodes);
+    });
+}
+
+#[test]
+fn a_new_disk_does_not_release_a_host_that_is_behind() {
+    with_each_setting(|world, config| {
+        stop_in_order(world, config);
+        world.replace_disk(ip(2));
+        let nodes = spawn(world, &[1, 2], config);
+
+        world.run_for(LONG);
+
+        assert!(nodes.iter().all(|&node| !world.is_ready(node)));
+    });
+}
+
+#[test]
+fn all_seed_hosts_begin_a_pool_even_if_each_is_behind() {
+    with_each_setting(|world, config| {
+        stop_in_order(world, config);
+        world.replace_disk(ip(3));
+
+        let nodes = spawn(world, &[1, 2, 3], config);
+
+        world.run_until(SECOND * 3, |world| are_ready(world, &nodes));
+        assert!(nodes.iter().all(|&node| has(world, node, "early")));
+    });
+}
+
+#[test]
+fn fewer_seeds_or_min_hosts_1_end_the_wait() {
+    with_each_setting(|world, config| {
+        stop_in_order(world, config);
+        let fewer_seeds = PoolConfig { seeds: seeded(2).seeds, ..config.clone() };
+        let changed =
+            if config.min_hosts == 0 { fewer_seeds } else { PoolConfig { min_hosts: 1, ..config.clone() } };
+
+        let nodes = spawn(world, &[1, 2], &changed);
+
+        world.run_until(READY_TIMEOUT + SECOND * 2, |world| are_ready(world, &nodes));
+    });
+}
+
+#[test]
+fn a_host_that_has_caught_up_is_no_longer_behind() {
+    with_each_setting(|world, config| {
+        stop_in_order(world, config);
+        let nodes = spawn(world, &[1, 2, 3], config);
+        assert_current(world, &nodes);
+        world.run_for(SECOND * 3);
+        nodes.iter().for_each(|&node| world.kill(node));
+
+        let nodes = spawn(world, &[1, 2], config);
+
+        assert_current(world, &nodes);
+    });
+}
