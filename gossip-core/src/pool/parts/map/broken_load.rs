@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::SharedMap;
+use super::comparison::{Compared, Comparison};
+use super::loaded::MapLoaded;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
@@ -20,16 +22,37 @@ pub(super) struct BrokenLoad {
 }
 
 impl BrokenLoad {
-    pub(super) fn lacks_source(&self) -> bool {
-        !self.sources.is_empty()
-    }
-
     pub(super) fn due(&self) -> Option<Time> {
-        self.lacks_source().then_some(self.ask_at)
+        (!self.sources.is_empty()).then_some(self.ask_at)
     }
 }
 
+/// Whether a peer that had finished loading has sent new entries, and so may have more.
+fn is_transfer(comparison: &Comparison) -> bool {
+    comparison.standing.is_some() && comparison.has_news
+}
+
 impl SharedMap {
+    /// A worker with a file goes on without a silent source, because it waits for the files of most hosts.
+    fn depends_on_sources(&self, context: &Context) -> bool {
+        let counts_files = context.is_worker() && context.trusts_host_count() && self.table.file.is_some();
+        self.joining.loaded != MapLoaded::Yes && !self.joining.outlook.is_founder && !counts_files
+    }
+
+    /// Whether this node has only a part of some source's map, because the transfer is running or has broken off.
+    pub(super) fn lacks_source(&self, context: &Context) -> bool {
+        self.depends_on_sources(context)
+            && (!self.joining.broken_load.sources.is_empty() || self.comparisons.values().any(is_transfer))
+    }
+
+    pub(super) fn note_source(&mut self, context: &Context, ended: &Comparison) {
+        if ended.result == Compared::Whole {
+            self.joining.broken_load.sources.remove(&ended.peer);
+        } else if ended.result == Compared::Failed && is_transfer(ended) && self.depends_on_sources(context) {
+            self.joining.broken_load.sources.insert(ended.peer.clone());
+        }
+    }
+
     /// A node whose map this node has loaded only in part, and for which it waits.
     pub(crate) fn awaited_source(&self) -> Option<&NodeName> {
         self.joining.broken_load.sources.first()
