@@ -19,7 +19,7 @@ metadata: {name: gossip}
 spec:
   serviceName: gossip
   replicas: 3
-  # With min_members, the first pod isn't ready until a second one runs.
+  # With min_hosts, the first pod isn't ready until a second one runs.
   podManagementPolicy: Parallel
   selector: {matchLabels: {app: gossip}}
   template:
@@ -31,8 +31,8 @@ spec:
         - name: gossip
           image: YOUR-IMAGE              # with the Python package
           command: [gossip, agent]       # the first process, so that it leaves and saves on SIGTERM
-          # With min_members=2, one pod with an outdated or empty volume doesn't become ready by itself.
-          args: [--pool, "1,map_size=64MiB,map_file=/var/lib/gossip/pool-1.map,min_members=2"]
+          # DNS lists only the running pods. With min_hosts=2, one pod with an outdated or empty volume doesn't become ready by itself.
+          args: [--pool, "1,map_size=64MiB,map_file=/var/lib/gossip/pool-1.map,min_hosts=2"]
           env:
             - {name: GOSSIP_SEEDS, value: gossip}
             - {name: GOSSIP_KEY_FILE, value: /run/secrets/gossip/key}

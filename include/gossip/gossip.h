@@ -2750,7 +2750,7 @@ gossip_status_t gossip_event_header_at(const gossip_event_t *event,
 /// end of the process.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
-/// a leave; CLOSED, FORKED.
+/// a leave; AGAIN for a shared entry in a worker that isn't ready; CLOSED, FORKED.
 GOSSIP_API
 gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
                                 const char *key,
@@ -2784,13 +2784,13 @@ gossip_status_t gossip_pool_put_many(const gossip_pool_t *pool,
 /// Copies the value of the shared entry `key`, without adding a NUL. For entries that were written
 /// with GOSSIP_PUT_OWN, use `gossip_pool_each`.
 ///
-/// The call reads this node's copy of the map, and never waits for the network. So before the node
-/// is ready, it can return NOT_FOUND for an entry that other members have.
+/// The call reads this node's copy of the map, and never waits for the network. A worker returns
+/// AGAIN until it is ready. Any other node that isn't ready can return NOT_FOUND for an entry that
+/// other members have.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
-/// waiting for those hosts.
+/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
 GOSSIP_API
 gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
                                 const char *key,
@@ -2806,8 +2806,7 @@ gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
-/// waiting for those hosts.
+/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
 GOSSIP_API
 gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
                                     const char *prefix,
@@ -2819,8 +2818,7 @@ gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
-/// waiting for those hosts.
+/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
 GOSSIP_API
 gossip_status_t gossip_pool_each(const gossip_pool_t *pool,
                                  const char *key,

@@ -528,10 +528,9 @@ public:
     }
 
     /// The value of the shared entry `key`, if it exists. For own entries, use `each`. It reads this node's copy of
-    /// the map, so before the node is ready it can miss an entry that other members have.
+    /// the map, so a node that isn't a worker can miss an entry until it is ready.
     ///
-    /// Errors: invalid_utf8; config if `map_size` is 0; again if the pool has the settings of `connected_pool` with
-    /// `min_hosts` above 1, and is still waiting for those hosts.
+    /// Errors: invalid_utf8; config if `map_size` is 0; again in a worker that isn't ready.
     std::optional<std::string> get(string_arg key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (!detail::is_given(key, fail))

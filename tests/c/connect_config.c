@@ -73,7 +73,7 @@ static void the_first_log_after_connect_gets_the_warnings(void)
     gossip_queue_free(log);
 }
 
-static void reads_while_waiting_for(const char *minimum, int are_refused)
+static void the_map_is_withheld_while_waiting_for(const char *minimum)
 {
     gossip_pool_t *pool, *other_handle;
     gossip_entries_t *all = NULL, *each = NULL;
@@ -82,9 +82,16 @@ static void reads_while_waiting_for(const char *minimum, int are_refused)
 
     OK(gossip_connect("shop", SETTINGS(minimum, "2", "log_level", "off"), NULL, 0, &pool, &err));
     EXPECT(GOSSIP_OK, gossip_get_pool(gossip_pool_node(pool), 1, &other_handle));
-    EXPECT(are_refused ? GOSSIP_ERR_AGAIN : GOSSIP_ERR_NOT_FOUND, gossip_pool_get(pool, "flag", text, 1, &len, NULL));
-    EXPECT(are_refused ? GOSSIP_ERR_AGAIN : GOSSIP_OK, gossip_pool_entries(other_handle, "", &all, NULL));
-    EXPECT(are_refused ? GOSSIP_ERR_AGAIN : GOSSIP_OK, gossip_pool_each(pool, "flag", &each, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_get(pool, "flag", text, 1, &len, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_entries(other_handle, "", &all, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_each(pool, "flag", &each, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_put(pool, "flag", "on", 2, GOSSIP_PUT_SHARED, 0, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_put(pool, "flag", NULL, 0, GOSSIP_PUT_SHARED, 0, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_publish(pool, "news", "", 0, WAIT_MS, NULL));
+    OK(gossip_pool_put(pool, "load", "1", 1, GOSSIP_PUT_OWN, 0, &err));
+    int32_t is_complete;
+    OK(gossip_pool_map_is_complete(pool, &is_complete, &err));
+    CHECK(!is_complete);
     EXPECT(GOSSIP_OK, gossip_pool_why_not_ready(pool, text, sizeof text, NULL));
     CHECK(strstr(text, minimum) != NULL);
     gossip_entries_free(all);
@@ -124,8 +131,8 @@ int main(void)
     start_watchdog();
     an_own_node_has_the_variables_and_warnings_of_connect();
     the_first_log_after_connect_gets_the_warnings();
-    reads_while_waiting_for("min_hosts", 1);
-    reads_while_waiting_for("min_members", 0);
+    the_map_is_withheld_while_waiting_for("min_hosts");
+    the_map_is_withheld_while_waiting_for("min_members");
     a_further_pool_refuses_reads_while_it_waits_for_min_hosts();
     EVENTUALLY(is_single_threaded(SANITIZER));
     return 0;

@@ -67,7 +67,9 @@ def test_a_start_during_an_outage(sandbox: Sandbox, min_hosts: str, is_ready: in
         """
         const char *quick[] = {"map_file", "shop.map", "ready_timeout", "1s", NULL};
         if (gossip_connect("shop", quick, NULL, 0, &pool, NULL) != GOSSIP_OK) return 1;
-        while (getchar() != EOF) printf("%d\\n", module_is_ready());
+        char value[8];
+        while (getchar() != EOF)
+            printf("%d\\n", gossip_pool_get(pool, "tea", value, sizeof value, NULL, NULL) != GOSSIP_ERR_AGAIN);
         module_exit();
         """,
     )

@@ -9,6 +9,7 @@ from lab import (
     MAP,
     Host,
     Lab,
+    Process,
     assert_waiting,
     kill,
     ready,
@@ -16,6 +17,7 @@ from lab import (
     shorten_ready_timeout,
     stop,
 )
+from rig.namespaces import SCRATCH
 from rig.waiting import eventually
 
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
@@ -35,6 +37,20 @@ def test_the_last_host_reloads(lab: Lab) -> None:
     kill(last.workers)
     last.script({"flag": "off"})
     refused(other.worker(timeout=2), "TIMEOUT", "min_hosts")
+
+
+def test_the_last_host_reloads_without_proc_sys(lab: Lab) -> None:
+    def hardened_worker() -> Process:
+        script = 'mount -t tmpfs none /proc/sys && exec "$0" shop 20000'
+        return last.spawn("unshare", "--mount", "sh", "-c", script, str(SCRATCH / "worker"))
+
+    last, other = lab.make(2, GOSSIP_MAP_FILE="shop.map")
+    ready([hardened_worker(), other.worker()], {})
+    stop(other.workers)
+    last.workers[0].do("put flag on")
+    stop(last.workers)
+
+    ready([hardened_worker()], MAP)
 
 
 def test_the_mark_of_the_last_host_ends(lab: Lab) -> None:

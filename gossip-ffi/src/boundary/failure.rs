@@ -245,7 +245,7 @@ fn command_status(error: &CommandError) -> Status {
     match error {
         CommandError::TooLarge { .. } => GOSSIP_ERR_TOO_LARGE,
         CommandError::Headers(HeaderError::TooMany | HeaderError::TooLarge(_)) => GOSSIP_ERR_TOO_LARGE,
-        CommandError::QueueFull { .. } => GOSSIP_ERR_AGAIN,
+        CommandError::QueueFull { .. } | CommandError::NotReady => GOSSIP_ERR_AGAIN,
         CommandError::DoctorBusy | CommandError::MigrationBusy => GOSSIP_ERR_AGAIN,
         CommandError::MapFull { .. } => GOSSIP_ERR_MAP_FULL,
         CommandError::HasLeft | CommandError::TopicServed(_) | CommandError::GeneratedKey => {

@@ -78,7 +78,6 @@ pub unsafe extern "C-unwind" fn gossip_connect(
         // The shutdown can't fail: the node has no callbacks, and no time limit.
         let close = |_: &Failure| drop(node.shutdown(FOREVER));
         let pool = start(&node, settings.pool, log_level, queue).inspect_err(close)?;
-        pool.withhold_early_reads();
         // Ctrl-C must work during the wait.
         drop(blocked);
         let ready = await_worker(&pool, Timeout(timeout_ms).duration());
@@ -121,7 +120,7 @@ pub unsafe extern "C-unwind" fn gossip_connect_config(
         let given = unsafe { Settings::read(settings, &connect::OWN_KEYS) }?;
         let settings = ConnectSettings::read(name, &given.without_log_level(), std::env::vars_os())?;
         let of_node = gossip_config_t { config: settings.node, warnings: settings.warnings };
-        let of_pool = gossip_pool_config_t { is_of_connect: true, ..settings.pool.into() };
+        let of_pool = gossip_pool_config_t::from(settings.pool);
         config.write(Box::into_raw(Box::new(of_node)));
         pool_config.write(Box::into_raw(Box::new(of_pool)));
         Ok(())

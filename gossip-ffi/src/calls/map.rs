@@ -4,12 +4,12 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 use std::time::Duration;
 
-use gossip_core::{MAP_VALUE_MAX, Pool, Put};
+use gossip_core::{MAP_VALUE_MAX, Put};
 
 use crate::boundary::entry::cancellable;
 use crate::boundary::failure::{Failure, gossip_error_t};
 use crate::boundary::pointers::{bytes_up_to, fill_array, list, text, write_handle, write_out};
-use crate::boundary::status::Status::{GOSSIP_ERR_AGAIN, GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
+use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
 use crate::boundary::status::gossip_status_t;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::entries::gossip_entries_t;
@@ -49,7 +49,7 @@ pub enum gossip_put_t {
 /// end of the process.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
-/// a leave; CLOSED, FORKED.
+/// a leave; AGAIN for a shared entry in a worker that isn't ready; CLOSED, FORKED.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_put(
     pool: Option<&gossip_pool_t>,
@@ -131,25 +131,16 @@ fn put_of(kind: i32, ttl_ms: i64) -> Result<Put, Failure> {
     Ok(Put { own, ttl: (ttl > 0).then(|| Duration::from_millis(ttl)) })
 }
 
-fn readable(pool: Option<&gossip_pool_t>) -> Result<Pool, Failure> {
-    let pool = pool_of(pool)?;
-    if pool.withholds_reads() && pool.config().map_size > 0 {
-        let text = "the map may be outdated, because this worker still waits for min_hosts; read it when the worker is ready";
-        return Err(Failure::new(GOSSIP_ERR_AGAIN, text));
-    }
-    Ok(pool)
-}
-
 /// Copies the value of the shared entry `key`, without adding a NUL. For entries that were written
 /// with GOSSIP_PUT_OWN, use `gossip_pool_each`.
 ///
-/// The call reads this node's copy of the map, and never waits for the network. So before the node
-/// is ready, it can return NOT_FOUND for an entry that other members have.
+/// The call reads this node's copy of the map, and never waits for the network. A worker returns
+/// AGAIN until it is ready. Any other node that isn't ready can return NOT_FOUND for an entry that
+/// other members have.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
-/// waiting for those hosts.
+/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_get(
     pool: Option<&gossip_pool_t>,
@@ -161,7 +152,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_get(
 ) -> gossip_status_t {
     cancellable(err, || {
         // SAFETY: the header's rule for texts.
-        let entry = readable(pool)?.get(unsafe { text(key, "key") }?)?;
+        let entry = pool_of(pool)?.get(unsafe { text(key, "key") }?)?;
         let entry =
             entry.ok_or_else(|| Failure::new(GOSSIP_ERR_NOT_FOUND, "no shared entry has this key"))?;
         // SAFETY: the header's rule for arrays.
@@ -176,8 +167,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_get(
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
-/// waiting for those hosts.
+/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_entries(
     pool: Option<&gossip_pool_t>,
@@ -187,7 +177,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_entries(
 ) -> gossip_status_t {
     cancellable(err, || {
         // SAFETY: the header's rule for texts.
-        let (pool, prefix) = (readable(pool)?, unsafe { text(prefix, "prefix") }?);
+        let (pool, prefix) = (pool_of(pool)?, unsafe { text(prefix, "prefix") }?);
         write_handle(entries, "entries", || Ok(pool.entries(prefix)?.into()))
     })
 }
@@ -197,8 +187,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_entries(
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN if the pool has the settings of gossip_connect with `min_hosts` above 1, and is still
-/// waiting for those hosts.
+/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_each(
     pool: Option<&gossip_pool_t>,
@@ -208,7 +197,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_each(
 ) -> gossip_status_t {
     cancellable(err, || {
         // SAFETY: the header's rule for texts.
-        let (pool, key) = (readable(pool)?, unsafe { text(key, "key") }?);
+        let (pool, key) = (pool_of(pool)?, unsafe { text(key, "key") }?);
         write_handle(entries, "entries", || Ok(pool.map()?.each(key).cloned().collect::<Vec<_>>().into()))
     })
 }
@@ -230,5 +219,5 @@ pub extern "C-unwind" fn gossip_pool_map_is_complete(
     is_complete: Option<&mut MaybeUninit<i32>>,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || write_out(is_complete, "is_complete", pool_of(pool)?.map()?.is_complete().into()))
+    cancellable(err, || write_out(is_complete, "is_complete", pool_of(pool)?.is_map_complete()?.into()))
 }

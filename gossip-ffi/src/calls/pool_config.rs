@@ -26,19 +26,11 @@ pub struct gossip_pool_config_t {
     pub(crate) queue: Option<Attachment>,
     /// The events that the queue receives.
     pub(crate) wants: EventKinds,
-    /// The map can't be read while the pool waits for `min_hosts`.
-    pub(crate) is_of_connect: bool,
 }
 
 impl From<PoolConfig> for gossip_pool_config_t {
     fn from(config: PoolConfig) -> Self {
-        Self {
-            config,
-            warnings: keys::Warnings::default(),
-            queue: None,
-            wants: kinds_of(DEFAULT_TYPES),
-            is_of_connect: false,
-        }
+        Self { config, warnings: keys::Warnings::default(), queue: None, wants: kinds_of(DEFAULT_TYPES) }
     }
 }
 
@@ -94,8 +86,8 @@ pub extern "C-unwind" fn gossip_pool_config_further_pool(
 ) -> gossip_status_t {
     cancellable(err, || {
         let first = required(first, "first")?;
-        let (further, is_of_connect) = (first.config.further_pool(pool_id(id)?), first.is_of_connect);
-        write_handle(config, "config", || Ok(gossip_pool_config_t { is_of_connect, ..further.into() }))
+        let further = first.config.further_pool(pool_id(id)?);
+        write_handle(config, "config", || Ok(gossip_pool_config_t::from(further)))
     })
 }
 

@@ -174,6 +174,7 @@ fn command(error: CommandError, text: String) -> PyErr {
         CommandError::HasLeft => new("NotJoinedError", text),
         CommandError::UnknownMember(_) => new("UnknownMemberError", text),
         CommandError::MapFull { limit } => new("MapFullError", (text, limit)),
+        CommandError::NotReady => new("NotReadyError", text),
         CommandError::NoMap => new("ConfigError", ("map_size", "0", "so this pool has no shared map")),
         CommandError::ReservedMark
         | CommandError::InvalidMapKey

@@ -138,6 +138,11 @@ impl Pool {
         wait::attached(|| pool.map())?.map(MapView).map_err(errors::to_python)
     }
 
+    fn is_map_complete(&self) -> PyResult<bool> {
+        let pool = self.pool.get()?;
+        wait::attached(|| pool.is_map_complete())?.map_err(errors::to_python)
+    }
+
     fn put(
         &self,
         py: Python<'_>,

@@ -93,7 +93,7 @@ class NotStartedError(GossipError, RuntimeError):
 
 
 class NotReadyError(GossipError, TimeoutError):
-    """The pool of `connect` hasn't joined or loaded the map yet. Nothing was read or sent, so you can try again."""
+    """This worker hasn't joined or loaded the map yet. Nothing was read or sent, so you can try again."""
 
     member: None = None
     """Other exceptions of a call name the member that was tried last."""

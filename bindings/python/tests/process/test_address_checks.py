@@ -22,7 +22,8 @@ from contextlib import suppress
 from support import PYTHONPATH, eventually
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
-with gossip.connect("shop", seeds=["10.0.0.1"], keys=[bytes(32)], ready_timeout=0.1, tcp_timeout=0.2) as pool:
+settings = {"seeds": ["10.0.0.1"], "keys": [bytes(32)], "min_hosts": 1, "ready_timeout": 0.1, "tcp_timeout": 0.2}
+with gossip.connect("shop", **settings) as pool:
     files, seen = [], set()
 
     def attempts():

@@ -29,6 +29,16 @@ impl Context {
         self.worker.is_some()
     }
 
+    /// Whether this node has had to count hosts before it became ready, or still does.
+    pub(crate) fn counts_hosts(&self) -> bool {
+        self.config.min_hosts > 1 || self.derives_min_hosts
+    }
+
+    /// A single seed may stand for a part of the pool, so a load may not skip a host because of its count.
+    pub(crate) fn trusts_host_count(&self) -> bool {
+        self.config.min_hosts > 1 || self.derives_min_hosts && self.config.seeds.len() > 1
+    }
+
     pub(crate) fn is_further_pool(&self) -> bool {
         self.worker.as_ref().is_some_and(|worker| worker.is_further_pool)
     }

@@ -79,6 +79,9 @@ impl Machine {
             }
         }
         let outlook = self.rejoin.outlook();
-        self.with_map(|map, context| map.on_outlook(context, outlook));
+        if let Some(map) = &mut self.map {
+            map.forget_sources(&self.context, |name| self.rejoin.is_lost(name));
+            map.on_outlook(&self.context, outlook);
+        }
     }
 }

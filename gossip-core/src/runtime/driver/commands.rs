@@ -1,9 +1,10 @@
 //! The part of the driver that carries out the application's commands.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::pool::api::action::Outcome;
+use crate::pool::api::action::{Notice, Outcome};
 use crate::pool::api::labels::Labels;
 use crate::pool::core::Task;
 use crate::runtime::driver::Driver;
@@ -89,6 +90,9 @@ impl Driver {
         self.deliver();
         let mut present = self.core.first_events(subscriber.options.with_members);
         present.retain(|notice| subscriber.wants(notice));
+        if self.shared.withholds_map_events.load(Relaxed) {
+            present.retain(|notice| !matches!(notice, Notice::Entry(_)));
+        }
         if !present.is_empty() {
             let mut pending: Vec<_> = present.into_iter().map(PendingNotice::from).collect();
             let (_, waker) = subscriber.emit(self.shared.id(), pending.iter_mut(), true);

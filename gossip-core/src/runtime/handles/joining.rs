@@ -14,6 +14,7 @@ use crate::pool::api::joined::{Joined, SeedError, family_hint};
 use crate::pool::api::readiness::Readiness;
 use crate::pool::core::{PoolCore, Task};
 use crate::pool::exchange::ExchangeError;
+use crate::pool::machine::Machine;
 use crate::runtime::call::{Call, Output};
 use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::driver::reply::ReplyTo;
@@ -92,7 +93,13 @@ interruptible!(
 brief!(
     /// Why this node isn't [ready](Self::wait_ready), as a text for operators. `None` if it is.
     pub async fn why_not_ready(&self) -> Result<Option<String>, Error> {
-        self.0.with_machine(|machine, _| Ok(machine.why_not_ready())).await
+        let pool = Arc::downgrade(&self.0);
+        let ask = move |machine: &mut Machine, _| {
+            // A caller that learns of the readiness may read the map at once.
+            pool.upgrade().inspect(|pool| _ = pool.update_map_view(machine));
+            Ok(machine.why_not_ready())
+        };
+        self.0.with_machine(ask).await
     }
 );
 

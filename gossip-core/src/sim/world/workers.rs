@@ -32,6 +32,14 @@ impl World {
         self.spawn_workers_as(ip, ip, 1, config, true)[0]
     }
 
+    /// Gives the stopped workers' host at `ip` an empty disk.
+    pub fn replace_disk(&mut self, ip: IpAddr) {
+        self.fabric.last_host_marks.remove(&ip);
+        for host in self.hosts.iter_mut().filter(|host| host.worker_host == Some(ip)) {
+            (host.disk.file, host.disk.behind) = (None, None);
+        }
+    }
+
     /// Makes `name` resolve to the seed ports of these hosts, whether workers run there or not.
     pub fn set_host_records(&mut self, name: &str, hosts: &[IpAddr]) {
         let addrs = hosts.iter().map(|&ip| SocketAddr::new(ip, SEED_PORT)).collect();
@@ -80,6 +88,8 @@ impl World {
         let saver =
             self.hosts_at(ip).filter(|host| host.worker.is_some()).max_by_key(|host| host.disk.saved_at);
         let file = saver.and_then(|host| host.disk.file.clone());
+        let behind =
+            self.hosts_at(ip).filter(|host| host.worker.is_some()).filter_map(|host| host.disk.behind).max();
 
         let mut workers = Vec::new();
         for addr in free {
@@ -96,6 +106,7 @@ impl World {
             host.worker_host = Some(ip);
             host.identity.addr = addr.into();
             host.disk.file.clone_from(&file);
+            host.disk.behind = behind;
             self.also_reach_at(id, SocketAddr::new(ip, addr.port()));
             self.also_reach_at(id, addr);
             workers.push(id);

@@ -51,9 +51,10 @@ fn a_single_node_restores_its_shared_entries_and_is_complete() {
 }
 
 #[test]
-fn a_restored_node_whose_seeds_are_down_serves_its_file_but_is_not_complete() {
+fn with_min_hosts_1_a_node_whose_seeds_are_down_serves_its_file_but_is_not_complete() {
     for_each_seed(1, |world| {
-        let config = PoolConfig { seeds: vec!["10.0.0.1".into(), "10.0.0.2".into()], ..with_file() };
+        let config =
+            PoolConfig { min_hosts: 1, seeds: vec!["10.0.0.1".into(), "10.0.0.2".into()], ..with_file() };
         let nodes = world.spawn(2, &config);
         world.put(nodes[0], "flag", b"on", SHARED).unwrap();
         world.run_for(SECOND * 3);

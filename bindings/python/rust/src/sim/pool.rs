@@ -248,6 +248,10 @@ impl SimulatedPool {
         Ok(servers.iter().map(|member| convert::name(py, member.name())).collect())
     }
 
+    fn is_map_complete(&self) -> PyResult<bool> {
+        self.machine(|machine| machine.map().map(|map| map.is_complete()))?.map_err(refused)
+    }
+
     fn map(&self) -> PyResult<MapView> {
         self.machine(|machine| machine.map().cloned())?.map(MapView).map_err(refused)
     }

@@ -78,7 +78,9 @@ class View(EventBus):
             if (missing := view.members_missing)
         ]
         pools = (
-            pool for pool in self.node.pools.values() if self.node.config.worker_ports or pool.config.min_hosts > 1
+            pool
+            for pool in self.node.pools.values()
+            if self.node.config.worker_ports or pool.config.min_hosts > 1 or pool.config.map_size and pool.config.seeds
         )
         with suppress(GossipError):
             needs += [f"pool {pool.id}: {why}" for pool in pools if (why := why_not_ready(pool))]
