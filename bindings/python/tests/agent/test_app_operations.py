@@ -49,6 +49,20 @@ def shop(host: Host) -> Iterator[gossip.Pool]:
         yield pool
 
 
+def test_topics_says_which_pool_it_covers(shop: gossip.Pool) -> None:
+    assert "this covers only pool 1" in app("topics").stdout
+
+
+def test_a_command_that_finds_no_worker_names_the_seeds_and_no_variable_that_is_set(host: Host) -> None:
+    seed = new_address()
+
+    with_seeds, without = app("members", status=UNREACHABLE, GOSSIP_SEEDS=seed), app("members", status=UNREACHABLE)
+
+    error = with_seeds.stderr.splitlines()[-1]
+    assert seed in error and "GOSSIP_" not in error
+    assert "GOSSIP_SEEDS" in without.stderr and "GOSSIP_BIND" not in without.stderr
+
+
 def test_metrics_topics_and_the_doctor_need_no_agent(shop: gossip.Pool) -> None:
     shop.serve("price", lambda _: b"")
     name, (_, port) = shop.local_node.name, shop.local_node.address

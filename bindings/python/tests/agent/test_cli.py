@@ -105,6 +105,9 @@ def test_the_entry_point_is_the_same() -> None:
         (["agent", "--config", "/nowhere.toml"], {}, "/nowhere.toml cannot be read: no such file or directory"),
         (["agent"], {"GOSSIP_META": "x" * 513}, "pool 1: meta is 513 bytes"),
         (["agent"], {"GOSSIP_HTTP": "public"}, "http is 'public', must be one of token, local, open, off"),
+        (["agent", "--http-port", "0"], {}, "--http-port is '0', must be a port from 1 to 65535"),
+        (["agent", "--http", "off", "--http-port", "7900"], {}, "http is off, but http_port is set"),
+        (["topics", "--app", "shop", "--pool", "2"], {}, "with --app, the command joins only pool 1"),
         (["agent"], {"GOSSIP_TOKEN": "short"}, "the token has 5 characters, must be 16 or more"),
         (["agent"], {"GOSSIP_READ_TOKEN": "short"}, "the read token has 5 characters, must be 16 or more"),
         (

@@ -1,6 +1,7 @@
 """The commands that `gossip demo` and its pages suggest work there."""
 
 import json
+import os
 import re
 import shlex
 import signal
@@ -34,6 +35,20 @@ def test_the_suggested_commands_reach_the_demo(tmp_path: Path) -> None:
     demo.send_signal(signal.SIGINT)
     demo.wait()
     assert not Path(control).parent.exists()
+
+
+@pytest.mark.slow
+def test_the_demo_goes_on_after_the_user_has_killed_its_members(tmp_path: Path) -> None:
+    demo = start_command(tmp_path, "demo", "--nodes", "3", stdout="log", stderr="lines", own_group=True)
+    demo.says(".*another terminal.*")
+
+    for pid in subprocess.check_output(["pgrep", "-P", str(demo.pid)]).split():
+        os.kill(int(pid), signal.SIGKILL)
+
+    for step in ("ben was ended from outside", "ben comes back", "cleo comes back", "cleo sends a message"):
+        demo.says(f"-- {step}.*")
+    demo.send_signal(signal.SIGINT)
+    assert demo.wait() == 0
 
 
 @pytest.mark.slow

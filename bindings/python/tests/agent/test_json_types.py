@@ -42,6 +42,8 @@ NUMBERS = {
     "encrypted": bool,
     "health_score": int,
     "isolated": bool,
+    "others_ended": bool,
+    "first_contact": TEXT_OR_NULL,
     "not_ready": TEXT_OR_NULL,
     "udp_blocked": [str],
     "declared_dead": int,
@@ -281,7 +283,7 @@ def test_commands_and_routes(agent: StartAgent, node: gossip.Gossip, tmp_path: P
     check_command(a, EXPLANATION, "explain", "a")
     check_command(a, DIAGNOSIS, "doctor", "a")
     check(page(a, "/explain?pool=1&to=a"), {"time": TIME, "pool": int, "name": str, "text": str})
-    check(page(a, "/doctor"), {"allowed": bool, "with_token": bool})
+    check(page(a, "/doctor"), {"allowed": bool, "with_token": bool, "control": str})
 
     result = {"pool": int, "to": str, "topic": str, "result": str}
     timed, refused = {**result, "took_ms": float}, {"error": str, "reason": str}
@@ -305,7 +307,7 @@ def test_commands_and_routes(agent: StartAgent, node: gossip.Gossip, tmp_path: P
     a.tell("map", "--dump", "--file", dump).check_returncode()
     check_command(a, keyed, "map", "--delete", "flag")
     check_command(a, {"pool": int, "loaded": int, "expired": int, "own": int, "complete": bool}, "map", "--load", dump)
-    check(page(a, "/map.json?pool=1"), {**head, "entries": [ENTRY], "with_token": bool})
+    check(page(a, "/map.json?pool=1"), {**head, "entries": [ENTRY], "with_token": bool, "control": str})
     lines = objects(a.get("/map.jsonl?pool=1")[2])
     check(lines, [{**head, "count": int}, WHOLE_ENTRY, WHOLE_ENTRY, WHOLE_ENTRY])
 

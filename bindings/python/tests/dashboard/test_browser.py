@@ -90,8 +90,10 @@ def browser() -> Iterator[Any]:
 def start(tmp_path: Path) -> Iterator[Any]:
     agents: list[AgentProcess] = []
 
-    def start(name: str, *arguments: str, pool: str = FAST_POOL, bind: str = "127.0.0.1:0") -> AgentProcess:
-        agents.append(AgentProcess(tmp_path, "--name", name, "--bind", bind, "--pool", pool, *arguments))
+    def start(
+        name: str, *arguments: str, pool: str = FAST_POOL, bind: str = "127.0.0.1:0", **variables: str
+    ) -> AgentProcess:
+        agents.append(AgentProcess(tmp_path, "--name", name, "--bind", bind, "--pool", pool, *arguments, **variables))
         return agents[-1]
 
     yield start
@@ -118,8 +120,9 @@ class Watched:
         self.context.set_default_timeout(WAIT)
         self.page = self.context.new_page()
         self.wrong: list[str] = []
-        address = agent.address if isinstance(agent.address, str) else "{}:{}".format(*agent.address)
-        self.origin = f"http://{address}/"
+        self.origin: str = (
+            "http://{}:{}/".format(*agent.address) if isinstance(agent, Served) else agent.ready["dashboard"]
+        )
         self.page.on("console", lambda message: self.wrong.append(message.text))
         self.page.on("pageerror", lambda error: self.wrong.append(str(error)))
         self.page.on("dialog", self._asked)

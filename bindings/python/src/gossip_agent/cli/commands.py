@@ -50,7 +50,9 @@ def members(arguments: argparse.Namespace) -> int:
 
 
 def _warn_of_absences(pool: dict[str, Any]) -> None:
-    if pool.get("isolated"):
+    if pool.get("isolated") and pool.get("others_ended"):
+        complain(f"warning: this node is alone in pool {pool['id']}, because the other members' processes have ended")
+    elif pool.get("isolated"):
         complain(f"warning: this node is isolated in pool {pool['id']}; check its network and its seeds")
     unreachable = pool.get("unreachable", ())
     for node in unreachable:

@@ -8,11 +8,11 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-from gossip import Config, GossipError
+from gossip import Config, GossipError, UnknownMemberError
 
 from ..config.control_socket import NoControlSocket, open_control
 from ..config.settings import Settings
@@ -102,6 +102,10 @@ class _Narrator:
             print(paint(f"-- {text}", "strong", has_colour(sys.stderr)), file=sys.stderr, flush=True)
 
 
+class _EndedByUser(Exception):
+    """The member whose turn it is has ended, and the demo did not end it."""
+
+
 class Cluster:
     """The other members, and what they do."""
 
@@ -116,6 +120,7 @@ class Cluster:
         self._pause = pause
         self._members: dict[int, MemberProcess] = {}
         self._ports: dict[int, int] = {}
+        self._turn: int | None = None
 
     @property
     def ending(self) -> bool:
@@ -146,19 +151,31 @@ class Cluster:
             commands = [f"export GOSSIP_AGENT={shlex.quote(self._control)}", *COMMANDS]
             self._say("\n     ".join(["try these in another terminal:", *commands]))
         for round in itertools.count():
-            if not self._round(round):
-                return self.ending
+            try:
+                if not self._round(round):
+                    return self.ending
+            except _EndedByUser as name:
+                self._say(f"{name} was ended from outside the demo")
+            self._turn = None
             if once or self.ending:
                 break
-            number = 1 + round % (self._size - 1)
+            if not self._restart_ended():
+                return self.ending
+        return True
+
+    def _restart_ended(self) -> bool:
+        """Starts the member that has left, and those that the user has killed."""
+        for number in range(1, self._size):
+            if number in self._members and not self._members[number].has_ended:
+                continue
             self._rest(f"{NAMES[number]} comes back")
             if not self._start(number):
-                return self.ending
+                return False
         return True
 
     def _round(self, round: int) -> bool:
         """One member broadcasts, slows down, crashes, returns, writes to the map, changes its metadata and leaves."""
-        number = 1 + round % (self._size - 1)
+        number = self._turn = 1 + round % (self._size - 1)
         name, pool = NAMES[number], self._first.pool(1)
         self._rest(f"{name} sends a message to all members")
         text = f"hello from {name}, round {round + 1}"
@@ -171,7 +188,7 @@ class Cluster:
         self._rest(f"{name} crashes: kill -9 {self._members[number].pid}", SLOW_PAUSES)
         killed = time.monotonic()
         self._members.pop(number).kill()
-        if not self._seen(number, False):
+        if not self._is_gone(number):
             return False
         self._say(f"{NAMES[0]} has declared {name} dead after {(time.monotonic() - killed) * 1000:.0f} ms")
         self._rest(f"{name} comes back")
@@ -184,7 +201,7 @@ class Cluster:
         self._members[number].tell("meta", f"role={ROLES[round % 4]} round={round + 1}")
         self._rest(f"{name} leaves")
         self._members.pop(number).leave(PATIENCE)
-        return self._seen(number, False)
+        return self._is_gone(number)
 
     def close(self) -> None:
         """Ends all members except the first."""
@@ -195,15 +212,27 @@ class Cluster:
         """Starts a member, and waits until it has joined."""
         if self.ending:
             return False
+        if former := self._members.get(number):
+            former.kill()
         # Reuse the port, because a name that returns at another address is checked first.
-        self._members[number] = MemberProcess(number, self._ports.get(number, 0), endpoint(self._first.address))
-        if has_joined := self._seen(number, True):
-            self._ports[number] = self._first.pool(1).member(NAMES[number]).port
-        return has_joined
+        process = MemberProcess(number, self._ports.get(number, 0), endpoint(self._first.address))
+        self._members[number] = process
+        pool, name = self._first.pool(1), NAMES[number]
+        if not self._wait(lambda: name in pool or process.was_killed):
+            if not self.ending:
+                self._say(f"{name} has not joined after {PATIENCE:g} s")
+            return False
+        with suppress(UnknownMemberError):
+            self._ports[number] = pool.member(name).port
+        return True
 
     def _rest(self, next_text: str, pauses: int = 1) -> None:
         deadline = time.monotonic() + self._pause * pauses
-        while time.monotonic() < deadline and not self.ending:
+        while not self.ending:
+            if self._turn in self._members and self._members[self._turn].has_ended:
+                raise _EndedByUser(NAMES[self._turn])
+            if time.monotonic() >= deadline:
+                break
             time.sleep(0.1)
         if not self.ending:
             self._say(next_text)
@@ -212,11 +241,11 @@ class Cluster:
         if event["event"] == "message":
             self._heard.add(event["text"])
 
-    def _seen(self, number: int, there: bool) -> bool:
+    def _is_gone(self, number: int) -> bool:
         pool, name = self._first.pool(1), NAMES[number]
-        if not (seen := self._wait(lambda: (name in pool) == there)) and not self.ending:
-            self._say(f"{name} {'has not joined' if there else 'is still a member'} after {PATIENCE:g} s")
-        return seen
+        if not (is_gone := self._wait(lambda: name not in pool)) and not self.ending:
+            self._say(f"{name} is still a member after {PATIENCE:g} s")
+        return is_gone
 
     def _wait(self, condition: Callable[[], bool], seconds: float = PATIENCE) -> bool:
         deadline = time.monotonic() + seconds

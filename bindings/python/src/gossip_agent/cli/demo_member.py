@@ -76,7 +76,19 @@ class MemberProcess:
 
         The order `slow` delays its replies from then on.
         """
-        self._orders.write(f"{order} {text}\n".encode())
+        # The user may have killed it; see `has_ended`.
+        with suppress(BrokenPipeError):
+            self._orders.write(f"{order} {text}\n".encode())
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the process has exited."""
+        return self._process.poll() is not None
+
+    @property
+    def was_killed(self) -> bool:
+        """Whether a signal has ended the process."""
+        return (self._process.poll() or 0) < 0
 
     def leave(self, timeout: float) -> None:
         """Makes it leave and exit."""

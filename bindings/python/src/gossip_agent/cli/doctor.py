@@ -1,12 +1,16 @@
 """`gossip doctor`: diagnoses the connection to a node."""
 
 import argparse
+import ipaddress
 import json
 import os
+import shlex
 import socket
+import sys
+from contextlib import suppress
 from typing import Any
 
-from gossip import Config, Finding, Gossip, GossipError
+from gossip import Config, Finding, Gossip, GossipError, PoolConfig
 
 from ..binding import split
 from ..config.settings import one_pool
@@ -14,7 +18,7 @@ from ..daemon.control import DOCTOR_LONGEST, DOCTOR_TIMEOUT, diagnosed
 from ..output.terminal import complain, spinner
 from ..state import endpoint
 from ..status import DONE, FAILED, USAGE, Failure
-from .client import agent_of
+from .client import Agent, agent_of
 from .commands import lines_of
 
 __all__ = ["run"]
@@ -35,6 +39,9 @@ def run(arguments: argparse.Namespace) -> int:
             answer = _alone(arguments, timeout)
     print(json.dumps(answer, separators=(",", ":")) if arguments.json else lines_of(answer["text"]))
     if not arguments.json:
+        # The warnings refer to the report, so they follow it in a pipe too.
+        with suppress(BrokenPipeError):
+            sys.stdout.flush()
         for warning in answer.get("warnings", ()):
             complain(f"warning: {warning}")
     return DONE if answer["healthy"] else FAILED
@@ -47,7 +54,32 @@ def _by_agent(arguments: argparse.Namespace, timeout: float) -> dict[str, Any]:
         )
     agent = agent_of(arguments)
     with spinner("diagnosing"):
-        return agent.command("doctor", pool=arguments.pool, to=arguments.to, timeout=timeout)
+        answer = agent.command("doctor", pool=arguments.pool, to=arguments.to, timeout=timeout)
+    if arguments.app is None:
+        return answer
+    if Finding.CANNOT_SEND in answer["findings"]:
+        _check_can_leave_host(agent, arguments)
+    if Finding.LARGE_DATAGRAMS_LOST in answer["findings"]:
+        answer["warnings"].append(
+            f"this command sends datagrams of {PoolConfig.lan(1).udp_buffer_size} bytes, whatever udp_buffer_size the "
+            "workers have; if you have already lowered theirs, test that size by replacing --app with "
+            f"--as {shlex.quote(f'1,label={arguments.app},udp_buffer_size=SIZE')}"
+        )
+    return answer
+
+
+def _check_can_leave_host(agent: Agent, arguments: argparse.Namespace) -> None:
+    """A worker without seeds listens on loopback. The findings would then blame a healthy network."""
+    hosts = [split(address)[0] for address in agent.members()["node"]["addresses"]]
+    if not all(ipaddress.ip_address(host).is_loopback for host in hosts):
+        return
+    has_seeds = bool(os.environ.get("GOSSIP_SEEDS", "").strip())
+    cause = "GOSSIP_SEEDS or GOSSIP_BIND names only loopback" if has_seeds else "GOSSIP_SEEDS is not set"
+    raise Failure(
+        f"this command listens only on loopback, because {cause}, so it cannot test the path to {arguments.to}; "
+        f"give it the seeds and addresses of the workers of {arguments.app!r}",
+        USAGE,
+    )
 
 
 def _alone(arguments: argparse.Namespace, timeout: float) -> dict[str, Any]:

@@ -229,6 +229,9 @@ def _add_agent(commands: Any) -> None:
         choices=ACCESS,
         help="who may read the dashboard on the gossip port (default: token; see gossip dashboard)",
     )
+    shown.add_argument(
+        "--http-port", metavar="PORT", help="also serve HTTP on this port; with --app, it keeps the URL the same"
+    )
     shown.add_argument("--token-file", metavar="FILE", help="token that allows reading and commands over HTTP")
     shown.add_argument(
         "--read-token-file", metavar="FILE", help="token that allows only reading over HTTP (default: a random one)"

@@ -29,7 +29,9 @@ def run(arguments: argparse.Namespace) -> int:
     elif rows:
         print_table(HEAD, [_cells(row) for row in rows], [_style(row) for row in rows])
     else:
-        print("no member serves a topic")
+        print(f"no member serves a topic in pool {' or '.join(map(str, ids))}")
+    if arguments.app is not None and not arguments.json:
+        print("with --app, this covers only pool 1; gossip metrics --app also has the topics of further pools")
     return DONE
 
 

@@ -60,7 +60,17 @@ PRESETS = {"lan": PoolConfig.lan, "wan": PoolConfig.wan, "local": PoolConfig.loc
 NODE_KEYS = {key.name: key for key in CONFIG_KEYS} | {"leave_timeout": Key("leave_timeout", "duration", "", "", "5000")}
 KEYS_OF_POOLS = {key.name: key for key in POOL_KEYS if key.name != "key_file"}
 MORE_OF_POOLS = ("id", "preset", "seeds", "key_file")
-AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_level", "message_text", "ready_timeout")
+AGENT_KEYS = (
+    "http",
+    "http_port",
+    "token_file",
+    "read_token_file",
+    "control",
+    "json",
+    "log_level",
+    "message_text",
+    "ready_timeout",
+)
 TABLES: dict[str, Collection[str]] = {
     "[node]": NODE_KEYS,
     "[agent]": AGENT_KEYS,
@@ -91,6 +101,8 @@ class Settings:
     token_files: tuple[str, ...] = ()
     ready_timeout: float = READY_TIMEOUT
     message_text: str = "auto"
+    http_port: int | None = None
+    """A further port for HTTP alone. A worker's gossip port changes with each start."""
     ignored: tuple[str, ...] = ()
     """Warnings about settings that have no effect."""
 
@@ -153,6 +165,8 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
     for name in ("http", "control", "log_level", "message_text"):
         if value := given(getattr(arguments, name), f"GOSSIP_{name.upper()}", environ):
             agent[name] = value
+    if arguments.http_port is not None:
+        agent["http_port"] = _port(arguments.http_port, "--http-port")
     agent["json"] = arguments.json or agent.get("json", False)
     token, token_file = _token("token", agent, arguments, environ)
     reader, reader_file = _token("read_token", agent, arguments, environ)
@@ -272,6 +286,9 @@ def _agent(table: Any, path: str | None) -> dict[str, Any]:
         if name == "ready_timeout":
             agent[name] = duration(str(value), f"{name} in [agent] of {path}")
             continue
+        if name == "http_port":
+            agent[name] = _port(str(value), f"{name} in [agent] of {path}")
+            continue
         kind, expected = (bool, "true or false, without quotes") if name == "json" else (str, "text in quotes")
         if not isinstance(value, kind):
             raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {expected}", USAGE)
@@ -283,6 +300,12 @@ def _agent(table: Any, path: str | None) -> dict[str, Any]:
         if path and name in agent:
             agent[name] = resolve_path(agent[name], path)
     return agent
+
+
+def _port(text: str, what: str) -> int:
+    if (port := parse_amount(text, "")) is None or not 0 < port <= 65535:
+        raise Failure(f"{what} is {text!r}, must be a port from 1 to 65535", USAGE)
+    return port
 
 
 def _flags_of_node(node: dict[str, Any], arguments: argparse.Namespace, environ: Mapping[str, str]) -> None:
@@ -451,6 +474,8 @@ def _checked(
         raise Failure(f"log_level is {level!r}, must be one of {', '.join(LOG_LEVELS)}", USAGE)
     if (message_text := parse_word(agent.get("message_text", "auto"))) not in MESSAGE_TEXT:
         raise Failure(f"message_text is {message_text!r}, must be one of {', '.join(MESSAGE_TEXT)}", USAGE)
+    if http == "off" and "http_port" in agent:
+        raise Failure("http is off, but http_port is set; leave out one of them", USAGE)
     if token is not None and read_token is not None and bare_token(token) == bare_token(read_token):
         raise Failure("the read token is the same as the token, which allows commands; use different tokens", USAGE)
     try:
@@ -471,6 +496,7 @@ def _checked(
         files,
         read_token,
         message_text=message_text,
+        http_port=agent.get("http_port"),
     )
 
 

@@ -32,7 +32,7 @@ def link_of(settings: Settings, address: tuple[str, int]) -> Link | None:
     if settings.http == "off":
         return None
     host, port = address
-    url = f"http://{endpoint((LOOPBACK_FOR.get(host, host), port))}/"
+    url = f"http://{endpoint((LOOPBACK_FOR.get(host, host), settings.http_port or port))}/"
     if settings.http == "token" and settings.read_token is None:
         return Link(url, new_token(), is_generated=True)
     return Link(url, settings.read_token)

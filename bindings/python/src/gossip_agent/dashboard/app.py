@@ -62,8 +62,8 @@ class App:
         self._view = view
         self._control = control
         self._metrics = metrics
-        self.named_control: str | None = None
-        """The path from `--control`. Commands find that socket only with `--agent`, so the pages suggest the option."""
+        self.control_path: str | None = None
+        """The control socket. The pages name it in the commands that they suggest, as a host may have several agents."""
         self._followers = 0
         self._listing = asyncio.Lock()
         self._is_draining = False
@@ -150,7 +150,7 @@ class App:
         return _json(self._view.snapshot())
 
     def _how_to_command(self, access: Access) -> dict[str, Any]:
-        control = {"control": self.named_control} if self.named_control else {}
+        control = {"control": self.control_path} if self.control_path else {}
         return {"with_token": access.token is not None, **control}
 
     def _methods(self, path: str) -> tuple[str, ...]:
@@ -197,7 +197,7 @@ class App:
         if not (pool.isascii() and pool.isdigit() and len(pool) <= 3):
             raise HttpError(400, "pool and member are required: /explain?pool=ID&to=NAME")
         try:
-            explanation = await asyncio.to_thread(self._view.pool(int(pool)).pool.explain, name)
+            explanation = await asyncio.to_thread(self._view.pool(int(pool)).explain, name)
         except (UnknownPoolError, UnknownMemberError) as error:
             raise HttpError(404, str(error)) from None
         return {"time": now(), "pool": int(pool), "name": name, "text": str(explanation)}

@@ -11,6 +11,7 @@ from statistics import median
 from gossip import Explanation, Member, MemberState, PathState, Pool, UnknownMemberError
 
 from ..binding import absent, ask_for_lost_members, members_by_name, unreachable_nodes, why_not_ready
+from .deaths import Deaths
 from .formats import Event, describe, now
 from .topics import Survey
 
@@ -42,6 +43,7 @@ class PoolView:
         self.publication_history: deque[tuple[str, int, int]] = deque(maxlen=HISTORY)
         self._created = now()
         self.gone: dict[str, Event] = {}
+        self.deaths = Deaths()
         self.suspects: set[str] = set()
         self.shown_suspects: dict[str, Member] = {}
         self.last_scanned: object = None
@@ -51,6 +53,7 @@ class PoolView:
         self.declared_dead = 0
         self.survey = Survey(pool)
         self.is_ready = False
+        self._first_contact: str | None = None
         self._lost_due = 0.0
         self._lost_since: dict[str, str] = {}
 
@@ -61,7 +64,10 @@ class PoolView:
 
     def add_member(self, member: Member) -> None:
         self.gone.pop(member.name, None)
+        self.deaths.remove(member.name)
         self.since[member.name] = member.state, now()
+        if self._first_contact is None and len(self.since) > 1:
+            self._first_contact = now()
 
     def remove_member(self, member: Member) -> None:
         self.since.pop(member.name, None)
@@ -74,8 +80,23 @@ class PoolView:
         # The latest come last.
         self.gone.pop(member.name, None)
         self.gone[member.name] = {**describe(member), "since": now()}
+        self.deaths.remove(member.name)
+        if member.state is MemberState.DEAD:
+            self.deaths.add(member.name)
         while len(self.gone) > GONE:
-            del self.gone[next(iter(self.gone))]
+            oldest = next(iter(self.gone))
+            del self.gone[oldest]
+            self.deaths.remove(oldest)
+
+    def explain(self, name: str) -> Explanation:
+        """Like `Pool.explain`, but a dead worker stays dead. Waits for the pool: call it on a thread."""
+        return self.deaths.explain(self.pool, name)
+
+    async def explain_new_deaths(self) -> None:
+        """Notes why members have died, before the pool forgets them."""
+        if names := self.deaths.unexplained():
+            for why in await asyncio.to_thread(self.explain_all, names):
+                self.deaths.note(why)
 
     def target(self, name: str) -> str:
         """The doctor's target for a member, even one that the pool has forgotten."""
@@ -188,6 +209,8 @@ class PoolView:
             "encrypted": self.verifies_outgoing and len(self.pool.keyring) > 0,
             "health_score": stats.health_score,
             "isolated": bool(stats.counters["isolated"]) or self.probes_fail or self._suspects_everyone(),
+            "others_ended": len(self.pool) == 1 and bool(self.gone) and self.deaths.are_crashes(lost),
+            "first_contact": self._first_contact,
             "not_ready": why_not_ready(self.pool),
             "udp_blocked": sorted(self.udp_blocked),
             "declared_dead": self.declared_dead,

@@ -21,6 +21,7 @@ from gossip import (
 
 from ..binding import members_by_name, why_not_ready
 from .bus import RECENT, EventBus
+from .deaths import is_worker
 from .formats import Event, endpoint, host_in, is_meant, now
 from .pool import PoolView
 
@@ -114,6 +115,10 @@ class View(EventBus):
                 await asyncio.sleep(SUSPECTS_PERIOD)
                 with suppress(GossipError):
                     self._find_suspects()
+            for view in self._pools.values():
+                # Commands may occupy all threads, and followers need their sign of life.
+                with suppress(GossipError, TimeoutError):
+                    await asyncio.wait_for(view.explain_new_deaths(), NUMBERS_PERIOD)
             with suppress(GossipError):
                 pools = {str(id): view.numbers() for id, view in self._pools.items()}
                 for view in self._pools.values():
@@ -140,7 +145,9 @@ class View(EventBus):
                     view.probes_fail = why.is_isolated and len(view.pool) > 2
                     if name not in dead:
                         await view.check_udp(why.member, why.path)
-                    elif why.member.state is MemberState.LEFT:
+                    elif why.member.state is not MemberState.LEFT:
+                        view.deaths.note(why)
+                    elif not is_worker(name):
                         self._publish_forgotten(id, dead[name])
                     if name in view.udp_blocked:
                         # The pings took seconds, so the other explanations are out of date.
@@ -171,6 +178,7 @@ class View(EventBus):
         gone, name = self._pools[id].gone, dead["name"]
         if gone.get(name) is dead:
             del gone[name]
+            self._pools[id].deaths.remove(name)
             gone[name] = {**dead, "state": "left", "since": now()}
             self.publish("leave", id, **gone[name])
 

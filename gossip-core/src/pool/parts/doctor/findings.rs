@@ -264,6 +264,9 @@ impl Facts {
         }
         let failed_calls = self.calls.checks().into_iter().filter(|(check, _)| check.result == Failed);
         findings.extend(failed_calls.map(|(_, finding)| finding));
+        if findings.is_empty() && self.is_blocked_for_helpers() {
+            findings.push(Finding::UdpBlocked);
+        }
         if findings.is_empty() {
             // Any other finding is more urgent, and may be the cause.
             let lacks_watch = self.watch.as_ref().is_some_and(|check| check.result == Failed);
@@ -402,10 +405,23 @@ impl Facts {
         let parts = [(Some(true), "got an answer"), (Some(false), "got none"), (None, "did not respond")];
         let result = match self.is_reached() {
             true => Passed,
-            false if self.waits_for_nacks => Failed,
+            false if self.is_blocked_for_helpers() => Failed,
+            // Silent helpers say nothing about a peer that answers this node.
+            false if self.waits_for_nacks && !self.has_ack() => Failed,
             false => Unknown,
         };
-        check(kind, result, parts.into_iter().filter_map(describe).collect::<Vec<_>>().join("; "))
+        let mut detail = parts.into_iter().filter_map(describe).collect::<Vec<_>>().join("; ");
+        if self.is_blocked_for_helpers() {
+            detail += "; it answers this node, so look for a firewall rule about the other members, or for stale NAT \
+                       entries on its host (conntrack -D -p udp)";
+        }
+        check(kind, result, detail)
+    }
+
+    /// The peer answers this node's pings, but not those of other members.
+    fn is_blocked_for_helpers(&self) -> bool {
+        let has_failed = |helper: &Helper| helper.answered == Some(false);
+        self.has_ack() && !self.is_reached() && self.helpers.iter().any(has_failed)
     }
 
     fn is_reached(&self) -> bool {

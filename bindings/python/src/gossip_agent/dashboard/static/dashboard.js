@@ -4,7 +4,7 @@ import { asked, keep } from "./address.js";
 import { Picture, glyph } from "./cluster.js";
 import { Details } from "./details.js";
 import { Events, KINDS } from "./events.js";
-import { Table, isNews, isTroubled, matcher } from "./members.js";
+import { Table, isNews, isOlder, isTroubled, matcher } from "./members.js";
 import { Numbers, SECONDS } from "./numbers.js";
 import { Publications } from "./publications.js";
 import { request } from "./request.js";
@@ -36,7 +36,7 @@ const publications = new Publications();
 const events = new Events(local);
 const details = new Details({ find, events, local, changed: address });
 const tiles = new Map();
-const stream = new Stream(["snapshot", "numbers", "ping", ...Object.keys(KINDS)], (event, facts) => take({ event, ...facts }), broken);
+const stream = new Stream(["snapshot", "numbers", "ping", "serving", ...Object.keys(KINDS)], (event, facts) => take({ event, ...facts }), broken);
 let dirty = false;
 
 const pool = () => state.pools.get(state.chosen);
@@ -45,8 +45,8 @@ const now = () => (state.isStale ? state.frozen : Date.now() - state.skew);
 
 function find(name) {
   const shown = pool();
-  const member = shown?.members.get(name) ?? shown?.gone.get(name);
-  return member && { pool: shown.id, member, own: shown.own, isStale: state.isStale };
+  const member = shown?.members.get(name) ?? shown?.gone.get(name) ?? shown?.lost.find((one) => one.name === name);
+  return member && { pool: shown.id, member, own: shown.own, isStale: state.isStale, isOlder: isOlder(member, shown) };
 }
 
 function take(event) {
@@ -98,7 +98,7 @@ function takeNumbers(event) {
     const shown = state.pools.get(Number(id));
     if (!shown) continue;
     Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, not_ready: news.not_ready, encrypted: news.encrypted, declared_dead: news.declared_dead });
-    Object.assign(shown, { hosts_missing: news.hosts_missing ?? [], lost: news.lost ?? [] });
+    Object.assign(shown, { hosts_missing: news.hosts_missing ?? [], lost: news.lost ?? [], others_ended: news.others_ended, first_contact: news.first_contact });
     // The curves start from this when the user switches to the pool.
     shown.history = [...shown.history.slice(1 - SECONDS), [event.time, news.stats.packets_received, news.stats.packets_sent]];
     shown.publication_history = [...(shown.publication_history ?? []).slice(1 - SECONDS), [event.time, news.stats.publications_received ?? 0, news.stats.publications_sent ?? 0]];
@@ -146,7 +146,8 @@ function later() {
 function draw() {
   const shown = pool();
   if (!shown) return;
-  $("isolated").hidden = !shown.isolated || state.isStale;
+  $("isolated").hidden = !shown.isolated || shown.others_ended || state.isStale;
+  $("alone").hidden = !shown.isolated || !shown.others_ended || state.isStale;
   $("not-ready").hidden = !shown.not_ready || state.isStale;
   if (shown.not_ready) say($("not-ready"), `This node is not ready: ${visible(shown.not_ready)}.`);
   drawAbsent(shown);
@@ -163,7 +164,7 @@ function draw() {
   drawTiles(shown, all);
   picture.draw(all.filter((member) => isNews(member, now())), shown.own, matches);
   const longest = Math.max(...all.map((member) => member.rtt_ms ?? 0), 0.001);
-  table.draw(all.filter(matches), { own: shown.own, now: now(), longest, isFiltered: state.only || words.trim() });
+  table.draw(all.filter(matches), { pool: shown, now: now(), longest, isFiltered: state.only || words.trim() });
   topics.follow(state.isStale ? null : shown.id);
   topics.draw();
   events.draw(state.chosen);
@@ -193,7 +194,7 @@ function drawTiles(shown, all) {
     drawTile(one, one, count, count && one !== "left" ? one : "");
   }
   drawTile("trip", "round trip", trips.length ? trip(trips[trips.length >> 1]) : "–", "");
-  if (shown.isolated) drawTile("self", "this node", "isolated", "dead");
+  if (shown.isolated) drawTile("self", "this node", shown.others_ended ? "alone" : "isolated", "dead");
   else if (shown.not_ready) drawTile("self", "this node", "not ready", "suspect");
   else if (shown.health_score) drawTile("self", "this node", `degraded (${shown.health_score})`, "suspect");
   else drawTile("self", "this node", "healthy", "");
@@ -237,6 +238,7 @@ function address() {
 
 function drawTabs() {
   const tabs = $("pools");
+  const hadFocus = tabs.contains(document.activeElement);
   tabs.hidden = state.pools.size < 2;
   tabs.replaceChildren(...[...state.pools.values()].map((one) => {
     const name = one.label ? `pool ${one.id} · ${visible(one.label)}` : `pool ${one.id}`;
@@ -247,6 +249,7 @@ function drawTabs() {
     return tab;
   }));
   markTab();
+  if (hadFocus) $(`tab-${state.chosen}`)?.focus({ preventScroll: true });
 }
 
 function markTab() {

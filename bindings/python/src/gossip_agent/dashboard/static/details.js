@@ -1,15 +1,14 @@
 // The details of one member: its record, why it is in its state, and what the doctor finds.
 
 import { request } from "./request.js";
-import { $, agentOption, el, say, trip, visible, visibleLines } from "./text.js";
+import { $, agentOption, el, say, shellWord, trip, visible, visibleLines } from "./text.js";
 
 const PERIOD = 3000; // milliseconds between requests for the explanation
 const EVENTS = 6;
-const PLAIN = /^\w[\w.:@-]*$/; // names that need no quotes in a shell
 const MARKS = { ok: "✓", failed: "✗", unknown: "?" };
 
 export class Details {
-  /** `find` gives `{pool, member, own, isStale}` for a name; `changed` is called when another member is shown, or none. */
+  /** `find` gives `{pool, member, own, isStale, isOlder}` for a name; `changed` is called when another member is shown, or none. */
   constructor({ find, events, local, changed }) {
     Object.assign(this, { find, events, local, changed });
     this.dialog = $("details");
@@ -24,7 +23,11 @@ export class Details {
       this.isPressedOutside = x < left || x > right || y < top || y > bottom;
     });
     this.dialog.addEventListener("click", (event) => event.target === this.dialog && this.isPressedOutside && this.dialog.close());
-    this.dialog.addEventListener("close", () => this.show(null));
+    this.dialog.addEventListener("close", () => {
+      this.show(null);
+      // The row that opened the dialog may be gone.
+      if (document.activeElement === document.body || this.dialog.contains(document.activeElement)) $("members").focus({ preventScroll: true });
+    });
     $("doctor").addEventListener("submit", (event) => {
       event.preventDefault();
       this.examine();
@@ -53,29 +56,20 @@ export class Details {
 
   /** Updates the dialog. */
   draw() {
-    const found = this.name === null ? null : this.find(this.name);
-    if (!found) return;
-    const { pool, member, own, isStale } = found;
+    if (this.name === null) return;
+    const found = this.find(this.name);
+    if (!found) return this.drawUnknown();
+    const { pool, member, own, isStale, isOlder } = found;
     say($("details-title").firstChild, visible(member.name));
-    const facts = {
-      state: member.state + (member.name === own ? ", this node" : ""),
-      since: member.since ? new Date(this.local(member.since)).toLocaleString() : "not known",
+    drawFacts({
+      state: member.state + (member.name === own ? ", this node" : "") + (isStale ? ", when the agent last answered" : ""),
+      since: member.since ? new Date(this.local(member.since)).toLocaleString() + (isOlder ? " or earlier" : "") : "not known",
       address: member.endpoint,
       "round trip": member.udp_blocked ? "UDP blocked" : member.rtt_ms > 0 ? trip(member.rtt_ms) : "not measured",
       metadata: member.meta || "none",
       incarnation: member.incarnation,
       protocol: `uses ${member.protocol[2]}, supports ${member.protocol[0]} to ${member.protocol[1]}`,
-    };
-    const list = $("details-facts");
-    for (const [key, value] of Object.entries(facts)) {
-      let fact = list.querySelector(`[data-fact="${key}"]`);
-      if (!fact) {
-        fact = el("dd", { className: `foreign ${["address", "metadata"].includes(key) ? "mono" : ""}` });
-        fact.dataset.fact = key;
-        list.append(el("dt", { textContent: key }), fact);
-      }
-      say(fact, visible(value));
-    }
+    });
     const lately = this.events.of(pool, member.name, EVENTS);
     if (lately[0] !== this.latest) {
       this.latest = lately[0];
@@ -84,10 +78,20 @@ export class Details {
     }
     $("lately-title").hidden = !lately.length;
     $("doctor").hidden = member.name === own;
-    const target = PLAIN.test(member.name) ? member.name : "NAME";
+    const target = member.name.startsWith("-") ? "NAME" : shellWord(member.name, "NAME");
     say($("no-doctor").lastElementChild, `gossip doctor ${target} --pool ${pool}${agentOption(this.access?.control)}`);
     if (!isStale && performance.now() - this.askedAt > PERIOD) this.explain(pool, member.name);
     if (!this.access) this.ask();
+  }
+
+  /** A restarted agent knows nothing of the members that ended while it was down. */
+  drawUnknown() {
+    this.asking++;
+    this.askedAt = -Infinity;
+    drawFacts({ state: "unknown" });
+    say($("why"), "The agent does not list this member any more. It may have ended while the agent was not running.");
+    $("doctor").hidden = true;
+    $("examine").disabled = false;
   }
 
   async explain(pool, name) {
@@ -106,10 +110,11 @@ export class Details {
     this.access = { allowed: false, with_token: false };
     const [isDone, access] = await request("doctor");
     if (isDone) this.access = access;
-    const { allowed, with_token } = this.access;
+    const { allowed, with_token, control } = this.access;
     $("examine").hidden = !allowed && !with_token;
     $("token-field").hidden = allowed || !with_token;
-    $("no-doctor").hidden = allowed || with_token;
+    $("no-doctor").hidden = allowed || with_token || !control;
+    $("no-commands").hidden = allowed || with_token || Boolean(control) || !isDone;
     this.draw();
   }
 
@@ -132,6 +137,21 @@ export class Details {
     $("examine").disabled = false;
     $("found").replaceChildren(...(isDone ? findings(answer) : [el("p", { className: "bad", textContent: visible(answer) })]));
   }
+}
+
+/** Shows these facts, and hides the others. */
+function drawFacts(facts) {
+  const list = $("details-facts");
+  for (const [key, value] of Object.entries(facts)) {
+    let fact = list.querySelector(`[data-fact="${key}"]`);
+    if (!fact) {
+      fact = el("dd", { className: `foreign ${["address", "metadata"].includes(key) ? "mono" : ""}` });
+      fact.dataset.fact = key;
+      list.append(el("dt", { textContent: key }), fact);
+    }
+    say(fact, visible(value));
+  }
+  for (const fact of list.querySelectorAll("dd")) fact.hidden = fact.previousSibling.hidden = !(fact.dataset.fact in facts);
 }
 
 function findings({ healthy, findings, warnings, checks }) {

@@ -14,17 +14,24 @@ export const KINDS = {
   join: ["joined", "good"], refuted: ["refuted", "good"], leave: ["left", "calm"], fail: ["dead", "bad"],
   suspect: ["suspect", "warn"], update: ["updated", "news"], restart: ["restarted", "warn"], conflict: ["conflict", "bad"],
   isolated: ["isolated", "bad"], healed: ["healed", "good"], migrated: ["migrated", "news"], message: ["message", "news"],
-  declared_dead: ["was dead", "bad"], log: ["log", "calm"], ready: ["ready", "good"],
+  declared_dead: ["was dead", "bad"], log: ["log", "calm"], starting: ["starting", "warn"], ready: ["ready", "good"],
   leaving: ["leaving", "warn"], reloaded: ["reloaded", "news"],
 };
 const most = (kind) => (kind === "join" ? KEPT_JOINS : KEPT);
 const RUNS = ["join", "refuted", "leave", "fail", "suspect", "restart"];
 const TROUBLE = ["fail", "suspect", "refuted", "restart", "conflict", "isolated", "healed", "declared_dead"];
+const LEVELS = { warning: "warn", error: "bad", critical: "bad" };
 const GROUPS = {
   "": ["all", () => true],
-  "no-messages": ["all except messages", (kind) => kind !== "message"],
-  trouble: ["trouble", (kind) => TROUBLE.includes(kind)],
+  "no-messages": ["all except messages", ({ event }) => event !== "message"],
+  trouble: ["trouble", ({ event, level }) => TROUBLE.includes(event) || (event === "log" && level in LEVELS)],
 };
+
+/** An agent's first event is always `ready`. If it has to wait, `serving` marks the moment when it really is. */
+function renamed(event) {
+  if (event.event === "serving") return { ...event, event: "ready" };
+  return event.serving === false ? { ...event, event: "starting" } : event;
+}
 
 export class Events {
   /** `local` turns the agent's time into this machine's. */
@@ -52,11 +59,12 @@ export class Events {
     const oldest = events[0]?.time;
     const counts = {};
     const isKept = ({ event }) => (counts[event] = (counts[event] ?? 0) + 1) <= most(event);
-    this.all = [...events.reverse(), ...this.all.filter((event) => !oldest || event.time < oldest)].filter(isKept);
+    this.all = [...events.reverse().map(renamed), ...this.all.filter((event) => !oldest || event.time < oldest)].filter(isKept);
     this.isLive = false;
   }
 
-  add(event) {
+  add(given) {
+    const event = renamed(given);
     this.all.unshift(event);
     let count = 0;
     const last = this.all.findIndex((one) => one.event === event.event && ++count > most(event.event));
@@ -70,8 +78,8 @@ export class Events {
 
   draw(pool) {
     const kinds = this.choice.value;
-    const isWanted = GROUPS[kinds]?.[1] ?? ((kind) => kind === kinds);
-    const shown = this.all.filter((event) => (event.pool === undefined || event.pool === pool) && isWanted(event.event));
+    const isWanted = GROUPS[kinds]?.[1] ?? (({ event }) => event === kinds);
+    const shown = this.all.filter((event) => (event.pool === undefined || event.pool === pool) && isWanted(event));
     const list = $("events");
     // A line that was made yesterday has no date.
     const day = new Date().toDateString();
@@ -96,7 +104,8 @@ export class Events {
   /** One line for events of one kind. */
   line(events) {
     const [latest] = events;
-    const [kind, tone] = KINDS[latest.event] ?? [latest.event, ""];
+    const [kind, usualTone] = KINDS[latest.event] ?? [latest.event, ""];
+    const tone = LEVELS[latest.level] ?? usualTone;
     const at = this.local(latest.time);
     const time = el("time", { dateTime: latest.time, title: new Date(at).toLocaleString(), textContent: clock(at) });
     const what = events.length > 1 ? together(events) : said(latest);
@@ -145,7 +154,7 @@ function said(event) {
     case "declared_dead": return ["other members had declared this node dead"];
     case "healed": return [`members back: ${event.returned}, still missing: ${event.missing}`];
     case "migrated": return [`${event.kind}: ${event.step}, requested by ${visible(event.by)}`];
-    case "log": return [visible(event.text)];
+    case "log": return [visible(event.level ? `${event.level}: ${event.text}` : event.text)];
     case "update": return [who(), ` ${visible(event.meta)}`];
     default: return event.name === undefined ? [] : [who(), ` ${visible(event.endpoint ?? "")}`];
   }

@@ -65,7 +65,9 @@ function draw({ pool: id, total, values, with_token, control, entries }) {
 
 function emptyRow() {
   const classes = ["key", "meta", "since", "since", "writer", "since", "since"];
-  return el("tr", {}, ...classes.map((className) => el("td", { className }, foreign("", "span"))));
+  const row = el("tr", {}, ...classes.map((className) => el("td", { className }, foreign("", "span"))));
+  document.querySelectorAll("th").forEach((head, column) => (row.children[column].dataset.label = head.textContent));
+  return row;
 }
 
 function cells({ key, text, shortened, size, own, writer, written, expires }) {

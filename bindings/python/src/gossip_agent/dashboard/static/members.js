@@ -1,11 +1,13 @@
 // The table of members: unhealthy members first, filtered by state and by words.
 
 import { glyph } from "./cluster.js";
+import { arrange } from "./rows.js";
 import { $, FAILED, el, foreign, say, span, trip, visible } from "./text.js";
 
 const ROWS = 300;
 // Seconds for which former members stay in the diagram.
 const NEWS = { dead: 86400, left: 120 };
+const JOINING = 2000; // milliseconds in which a node that has found the pool learns all its members
 const ORDER = { dead: 0, suspect: 1, alive: 2, left: 3 };
 const VALUES = {
   name: (member) => member.name, state: (member) => ORDER[member.state], rtt: (member) => member.rtt_ms ?? Infinity,
@@ -16,6 +18,13 @@ const compare = (a, b) => (a < b ? -1 : a > b ? 1 : 0);
 
 /** Whether a member is live, or has gone recently. */
 export const isNews = (member, now) => !(now - Date.parse(member.since) > NEWS[member.state] * 1000);
+
+/** Whether the member may have had its state for longer, because the agent only found it so. */
+export function isOlder(member, pool) {
+  if (member.name === pool.own) return false;
+  if (pool.lost.includes(member)) return true;
+  return member.state === "alive" && !(Date.parse(member.since) > Date.parse(pool.first_contact) + JOINING);
+}
 
 export const isTroubled = (member, now) => member.udp_blocked || member.state === "suspect" || (member.state === "dead" && isNews(member, now));
 
@@ -50,7 +59,7 @@ export class Table {
   }
 
   clear() {
-    for (const row of this.rows.values()) row.remove();
+    arrange($("rows"), [], $("members"));
     this.rows.clear();
   }
 
@@ -60,7 +69,7 @@ export class Table {
   }
 
   /** Shows the members that match; `longest` is the round trip that fills a bar. */
-  draw(members, { own, now, longest, isFiltered }) {
+  draw(members, { pool, now, longest, isFiltered }) {
     const value = VALUES[this.sort.by];
     const sign = this.sort.down ? -1 : 1;
     const place = (member) => {
@@ -70,21 +79,9 @@ export class Table {
     };
     members.sort((a, b) => place(a) - place(b) || sign * (compare(value(a), value(b)) || compare(a.name, b.name)));
     const drawn = members.slice(0, ROWS);
-    const kept = new Set(drawn.map((member) => member.name));
-    for (const [name, row] of this.rows) {
-      if (!kept.has(name)) {
-        row.remove();
-        this.rows.delete(name);
-      }
-    }
-    const body = $("rows");
-    drawn.forEach((member, index) => {
-      let row = this.rows.get(member.name);
-      if (!row) this.rows.set(member.name, row = this.add(member.name));
-      fill(row, member, own, now, longest);
-      // Moved only if it has to be: that keeps the focus.
-      if (body.children[index] !== row) body.insertBefore(row, body.children[index] ?? null);
-    });
+    this.rows = new Map(drawn.map(({ name }) => [name, this.rows.get(name) ?? this.add(name)]));
+    for (const member of drawn) fill(this.rows.get(member.name), member, pool, now, longest);
+    arrange($("rows"), [...this.rows.values()], $("members"));
     say($("more"), members.length > ROWS ? `${ROWS} of ${members.length}; filter to see others`
       : isFiltered && !members.length ? "no member matches" : "");
   }
@@ -105,18 +102,21 @@ export class Table {
   }
 }
 
-function fill(row, member, own, now, longest) {
+function fill(row, member, pool, now, longest) {
   const [state, who, rtt, meta, since] = row.children;
   if (row.dataset.state !== member.state) {
     row.dataset.state = member.state;
     state.replaceChildren(el("span", { className: "state" }, glyph(member.state), member.state));
   }
-  who.querySelector(".you").hidden = member.name !== own;
+  who.querySelector(".you").hidden = member.name !== pool.own;
   say(who.querySelector(".address"), visible(member.endpoint));
   rtt.firstChild.className = member.udp_blocked ? "warn" : "";
   say(rtt.firstChild, member.udp_blocked ? "UDP blocked" : member.rtt_ms > 0 ? trip(member.rtt_ms) : "–");
   rtt.lastChild.hidden = !(member.rtt_ms > 0);
   rtt.lastChild.firstChild.style.width = `${Math.max(3, (100 * (member.rtt_ms ?? 0)) / longest)}%`;
   say(meta.firstChild, visible(member.meta));
-  say(since, member.since ? `${span(now - Date.parse(member.since))} ago` : "");
+  const age = `${span(now - Date.parse(member.since))} ago`;
+  const isBound = isOlder(member, pool);
+  say(since, !member.since ? "" : isBound ? `at least ${age}` : age);
+  since.title = isBound ? "The agent does not know how long this member had been running when they first met." : "";
 }

@@ -60,5 +60,11 @@ export function clock(milliseconds) {
   return at.toLocaleString([], { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 }
 
-/** The option with which a command finds the agent, if its control socket isn't in the usual folder. */
-export const agentOption = (control) => (control ? ` --agent ${/^[\w./-]+$/.test(control) ? control : "SOCKET"}` : "");
+/** The text as one word of a command line, or the placeholder if shells would not agree on its quotes. */
+export function shellWord(text, placeholder) {
+  if (/^[\w./:@-]+$/.test(text)) return text;
+  return /['\\]| {2}/.test(text) || visible(text) !== text ? placeholder : `'${text}'`;
+}
+
+/** The option with which a command finds this agent among those of its host. */
+export const agentOption = (control) => (control ? ` --agent ${shellWord(control, "SOCKET")}` : "");

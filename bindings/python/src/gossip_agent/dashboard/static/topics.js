@@ -1,6 +1,7 @@
 // The topics of all members. The agent asks the members for each response, so a hidden page doesn't poll.
 
 import { request } from "./request.js";
+import { arrange } from "./rows.js";
 import { $, el, foreign, say, trip, visible } from "./text.js";
 
 const ROWS = 100;
@@ -15,6 +16,8 @@ export class Topics {
     this.changed = changed;
     this.pool = null;
     this.rows = [];
+    this.poolOfRows = null;
+    this.drawn = new Map(); // the elements, by member and topic
     this.problem = "";
     this.turn = 0;
   }
@@ -25,7 +28,8 @@ export class Topics {
     this.pool = pool;
     this.turn++;
     if (pool === null) return;
-    this.rows = [];
+    if (pool !== this.poolOfRows) this.rows = [];
+    this.poolOfRows = pool;
     this.poll(this.turn);
   }
 
@@ -47,20 +51,28 @@ export class Topics {
   }
 
   draw() {
-    $("topics").hidden = !this.isUsed && !this.problem;
+    const isHidden = !this.isUsed && !this.problem;
     const troubled = this.rows.filter((row) => row.troubled).length;
     say($("topics-troubled"), troubled ? `${troubled} of ${this.rows.length} in trouble` : "");
     say($("topics-more"), this.problem || (this.rows.length > ROWS ? `${ROWS} of ${this.rows.length}; gossip topics lists all` : ""));
-    // Rows are reused, so that the focus and selected text survive a refresh.
-    const body = $("topic-rows");
-    const drawn = this.isUsed ? this.rows.slice(0, ROWS) : [];
-    while (body.children.length > drawn.length) body.lastChild.remove();
-    drawn.forEach((topic, index) => fill(body.children[index] ?? body.appendChild(this.emptyRow()), topic));
+    const before = this.drawn;
+    this.drawn = new Map();
+    for (const topic of this.isUsed ? this.rows.slice(0, ROWS) : []) {
+      const key = JSON.stringify([topic.member, topic.topic]);
+      this.drawn.set(key, before.get(key) ?? this.emptyRow());
+      fill(this.drawn.get(key), topic);
+    }
+    arrange($("topic-rows"), [...this.drawn.values()], $(isHidden ? "pool" : "topics"));
+    $("topics").hidden = isHidden;
   }
 
   emptyRow() {
     const button = el("button", { type: "button", className: "name" }, foreign(""));
-    const figures = Array.from({ length: 8 }, () => el("td", { className: "figure" }));
+    const figures = [...$("topics").querySelectorAll("th.figure")].map((head) => {
+      const cell = el("td", { className: "figure" });
+      cell.dataset.label = head.textContent;
+      return cell;
+    });
     const row = el("tr", {}, el("td"), el("td", {}, button), el("td", { className: "topic" }, foreign("")), ...figures, el("td", { className: "note" }, foreign("")));
     button.addEventListener("click", () => this.choose(row.dataset.member));
     return row;
