@@ -30,6 +30,8 @@ pub(super) struct Facts {
     pub(super) helpers: Vec<Helper>,
     /// Whether the run lasts longer than `probe_timeout`. A helper that gets no ack is silent until then.
     pub(super) waits_for_nacks: bool,
+    /// This node is a command, whose new port may pass a NAT that blocks the ports of the workers.
+    pub(super) is_command: bool,
     /// No member responds to this node any more, so there were no helpers.
     pub(super) is_isolated: bool,
     pub(super) tries: Vec<Try>,
@@ -406,7 +408,7 @@ impl Facts {
         let result = match self.is_reached() {
             true => Passed,
             false if self.is_blocked_for_helpers() => Failed,
-            // Silent helpers say nothing about a peer that answers this node.
+            // If the peer answers this node, the helpers may be the ones in trouble.
             false if self.waits_for_nacks && !self.has_ack() => Failed,
             false => Unknown,
         };
@@ -418,10 +420,11 @@ impl Facts {
         check(kind, result, detail)
     }
 
-    /// The peer answers this node's pings, but not those of other members.
+    /// The peer answers a command's pings, but not those of the members. Any other node trusts its own pings more,
+    /// because a helper also reports a failure if it doesn't list the peer.
     fn is_blocked_for_helpers(&self) -> bool {
         let has_failed = |helper: &Helper| helper.answered == Some(false);
-        self.has_ack() && !self.is_reached() && self.helpers.iter().any(has_failed)
+        self.is_command && self.has_ack() && !self.is_reached() && self.helpers.iter().any(has_failed)
     }
 
     fn is_reached(&self) -> bool {

@@ -154,6 +154,7 @@ impl Doctor {
             is_known,
             is_advertised: is_advertised(context, to.addr),
             waits_for_nacks: timeout > probe_timeout,
+            is_command: context.is_command(),
             watch,
             own_addr: Some(swim.addr().socket_addr()),
             ..Facts::default()
