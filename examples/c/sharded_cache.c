@@ -215,7 +215,6 @@ static gossip_t *start(const char *own_name, const char *seeds)
         "bind_addr", "127.0.0.1",
         "bind_port", "0",
         "seeds",     seeds,
-        "sticky_keys", "true", /* only a key's owner has its value */
         key_file != NULL ? "key_file" : NULL, key_file, /* without a file, the list ends here */
         NULL,
     };

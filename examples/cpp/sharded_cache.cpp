@@ -267,7 +267,6 @@ void run(const std::string &name, const std::string &seeds)
     gossip::pool_config lan(1);
     lan.add_key(key).set("seeds", seeds).set("ready_timeout_ms", 10s);
     // Only a key's owner has its value, so a call must not move on because the owner is overloaded.
-    lan.set("sticky_keys", true);
     lan.set_queue(events).include(gossip::event_type::servers);
     const gossip::pool pool = node.register_pool(lan);
     shard own(name, pool);

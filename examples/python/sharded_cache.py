@@ -107,7 +107,7 @@ async def main(name: str, *seeds: str) -> None:
 
     async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
         # Only a key's owner has its value, so a call must not move on because the owner is overloaded.
-        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, keys=[KEY], ready_timeout=10, sticky_keys=True))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, keys=[KEY], ready_timeout=10))
         shard = Shard(name, pool)
         router = Router(pool, shard)
         following = asyncio.create_task(router.follow())

@@ -38,6 +38,7 @@ mod stack;
 mod streams;
 mod table;
 mod task;
+mod uptime;
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
@@ -64,6 +65,7 @@ pub use signals::{has_marked_action, let_sigurg_interrupt, mark_action};
 pub use stack::{stack_size, thread, with_stack};
 pub use streams::{StreamGuard, is_standard_stream};
 pub use task::TaskId;
+pub use uptime::uptime;
 
 /// Raised by each fork, in the child.
 static GENERATION: AtomicU32 = AtomicU32::new(0);

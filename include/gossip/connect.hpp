@@ -12,8 +12,8 @@ inline namespace GOSSIP_HPP_NAMESPACE {
 ///
 ///     gossip::connected_pool shop("shop", {{"map_file", "shop.map"}}, 30s);
 ///
-/// Memory: it owns its node. Without `disconnect`, the destructor ends the node without a leave, and the other
-/// members treat that as a crash. Threads: any.
+/// Memory: it owns its node. Without `disconnect`, the destructor leaves within 3.5 s, and only logs a failure.
+/// In a forked child it doesn't leave. Threads: any.
 class connected_pool : public pool {
 public:
     /// A configuration key and its value. A null pointer makes the constructor of the pool fail.
@@ -77,12 +77,19 @@ public:
 
     /// Leaves, and shuts the node down. This handle is empty afterwards, also after an error.
     ///
-    /// Blocks: up to `timeout`, and then until running handlers return. Errors: again, timeout.
+    /// Blocks: up to `timeout`, and then until running handlers return. Errors: again, timeout; writes_lost if
+    /// the worker has seeds or a map file, and its own shared writes are neither saved nor confirmed.
     outcome disconnect(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW)
     {
-        std::int32_t may_be_lost = 1;
-        fail.ok(gossip_disconnect(release(), detail::c_timeout(timeout), &may_be_lost, fail.c_handle()));
-        return {may_be_lost != 0};
+        // `gossip_disconnect` reports a loss in its status or in its flag, so a second handle supplies the flag.
+        std::int32_t pool_id = -1, kept = 0;
+        gossip_pool_t *second = nullptr;
+        if (gossip_pool_id(c_handle(), &pool_id) == GOSSIP_OK)
+            (void)gossip_get_pool(gossip_pool_node(c_handle()), pool_id, &second);
+        const pool ended(second);
+        fail.ok(gossip_disconnect(release(), detail::c_timeout(timeout), nullptr, fail.c_handle()));
+        (void)gossip_pool_leave_kept_map(ended.c_handle(), &kept);
+        return {kept == 0};
     }
 
 private:

@@ -48,6 +48,7 @@ enum class errc : gossip_status_t {
     not_migrated = GOSSIP_ERR_NOT_MIGRATED,
     map_full = GOSSIP_ERR_MAP_FULL,
     request_failed = GOSSIP_ERR_REQUEST_FAILED,
+    writes_lost = GOSSIP_ERR_WRITES_LOST,
 };
 
 } // namespace GOSSIP_HPP_NAMESPACE

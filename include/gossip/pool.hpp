@@ -718,8 +718,8 @@ public:
     }
 
     /// As above, but the request goes to the server that owns the routing key `key`. While this node is still
-    /// joining, the call waits for the list of servers, for up to half of its timeout. With `sticky_keys`, the call
-    /// fails with `not_taken` if the owner is overloaded or declines it.
+    /// joining, the call waits for the list of servers, for up to half of its timeout. Unless `sticky_keys` is off,
+    /// the call fails with `not_taken` if the owner is overloaded, declines it or stays silent.
     first_reply call(string_arg topic, bytes key, bytes data, milliseconds timeout,
                      on_error fail GOSSIP_HPP_OR_THROW) const
     {

@@ -30,6 +30,26 @@ static void the_last_worker_reports_that_the_map_is_lost(void)
     gossip_queue_free(queue);
 }
 
+static gossip_pool_t *lone_writer(const char *const *settings)
+{
+    gossip_pool_t *pool;
+
+    OK(gossip_connect("shop", settings, NULL, WAIT_MS, &pool, &err));
+    OK(gossip_pool_put(pool, "flag", "on", 2, GOSSIP_PUT_SHARED, 0, &err));
+    return pool;
+}
+
+static void a_stop_that_loses_writes_fails_if_the_worker_has_seeds(void)
+{
+    const char *const *with_seeds = SETTINGS("seeds", "127.0.0.1:1", "ready_timeout", "10ms", "log_level", "off");
+    int32_t may_be_lost = -1;
+
+    EXPECT(GOSSIP_ERR_WRITES_LOST, gossip_disconnect(lone_writer(with_seeds), WAIT_MS, NULL, NULL));
+    OK(gossip_disconnect(lone_writer(with_seeds), WAIT_MS, &may_be_lost, &err));
+    CHECK(may_be_lost == 1);
+    OK(gossip_disconnect(lone_writer(SETTINGS("log_level", "off")), WAIT_MS, NULL, &err));
+}
+
 static void fails(const char *const *settings, gossip_status_t status, const char *text)
 {
     gossip_pool_t *pool = NULL;
@@ -64,6 +84,7 @@ int main(void)
     CHECK(setenv("GOSSIP_BIND", ":0", 1) == 0);
     start_watchdog();
     the_last_worker_reports_that_the_map_is_lost();
+    a_stop_that_loses_writes_fails_if_the_worker_has_seeds();
     a_failure_names_its_cause();
     only_the_first_handle_owns_the_node();
     EVENTUALLY(is_single_threaded(SANITIZER));

@@ -446,6 +446,7 @@ static const struct {
     {GOSSIP_ERR_NOT_MIGRATED, NULL, "it takes a member that refuses; migration.c has one"},
     {GOSSIP_ERR_MAP_FULL, NULL, "entries.c fills a map"},
     {GOSSIP_ERR_REQUEST_FAILED, NULL, "requests.c has a handler that refuses"},
+    {GOSSIP_ERR_WRITES_LOST, NULL, "connect.c stops the last worker that has a write"},
 };
 
 static void every_status_that_can_be_provoked_is(void)

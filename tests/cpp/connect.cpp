@@ -1,9 +1,27 @@
 // Workers that one call opens. tests/c/connect.c tests the C functions.
 #include "check.hpp"
 
+static void the_end_of_the_scope_leaves_and_a_disconnect_reports_lost_writes()
+{
+    gossip::connected_pool service("shop", {{"bind_port", "0"}}, patience);
+    const std::string seed = service.own_node()->local_addr().str();
+    gossip::connected_pool last("shop", {{"bind_port", "0"}, {"seeds", seed}}, patience);
+    service.disconnect(patience);
+    {
+        const gossip::connected_pool tool("shop", {{"bind_port", "0"}, {"seeds", last.own_node()->local_addr().str()}}, patience);
+        for (int number = 0; number < 50; number++)
+            tool.put(std::to_string(number), "on");
+    }
+    CHECK(last.get("0") == "on" && last.get("49") == "on");
+
+    last.put("flag", "on");
+    THROWS(gossip::errc::writes_lost, last.disconnect(patience));
+}
+
 int main()
 {
     start_watchdog();
+    the_end_of_the_scope_leaves_and_a_disconnect_reports_lost_writes();
     const gossip::queue queue(100, 1 << 20);
     gossip::connected_pool first("shop", {{"bind_port", "0"}}, queue, patience);
     CHECK(queue.poll(patience) && first.own_node()->is_running());

@@ -13,10 +13,20 @@ const ATTRIBUTE: &str = "system.posix_acl_access";
 /// No attribute is larger (xattr(7)).
 const SIZE_MAX: usize = 65_536;
 
-#[derive(Default)]
+#[derive(Default, Clone)]
 pub(super) struct AccessList(Option<Vec<u8>>);
 
+impl From<Vec<u8>> for AccessList {
+    fn from(bytes: Vec<u8>) -> Self {
+        Self(Some(bytes))
+    }
+}
+
 impl AccessList {
+    pub(super) fn bytes(&self) -> Option<&[u8]> {
+        self.0.as_deref()
+    }
+
     /// `get_attribute` is `getxattr` or `fgetxattr` for the old file.
     pub(super) fn read(
         get_attribute: impl FnOnce(&str, &mut [u8]) -> rustix::io::Result<usize>,

@@ -2,15 +2,18 @@
 //!
 //! Everything else gets the time as an argument. A node counts it from its own creation.
 
-use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime};
+
+use gossip_os::uptime;
 
 use crate::base::time::Time;
 
-/// A node's clock: monotonic, counted from its creation.
+/// A node's clock: monotonic, counted from its creation. It includes a suspension of the host, so that entries expire
+/// meanwhile. To the node, a suspension looks like a pause of its process.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock {
-    epoch: Instant,
+    /// The host's uptime at the start.
+    epoch: Duration,
     /// The system time at `epoch`.
     wall: SystemTime,
 }
@@ -19,7 +22,7 @@ impl Clock {
     /// A clock that starts at zero now.
     #[allow(clippy::disallowed_methods)]
     pub(crate) fn start() -> Self {
-        Self { epoch: Instant::now(), wall: SystemTime::now() }
+        Self { epoch: uptime(), wall: SystemTime::now() }
     }
 
     /// The system time.
@@ -29,22 +32,22 @@ impl Clock {
     }
 
     pub(crate) fn now(self) -> Time {
-        Time::ZERO + self.epoch.elapsed()
+        Time::ZERO + self.elapsed()
+    }
+
+    fn elapsed(self) -> Duration {
+        uptime().saturating_sub(self.epoch)
     }
 
     /// When this clock started, in nanoseconds on a scale that all clocks of the process share.
     pub(crate) fn origin(self) -> u64 {
-        static REFERENCE: OnceLock<Instant> = OnceLock::new();
-        let reference = *REFERENCE.get_or_init(|| self.epoch);
-        // One of the two differences is zero.
-        (1 << 62) + self.epoch.saturating_duration_since(reference).as_nanos() as u64
-            - reference.saturating_duration_since(self.epoch).as_nanos() as u64
+        self.epoch.as_nanos() as u64
     }
 
     /// Converts `time` to system time, by the current setting of the system clock.
     #[allow(clippy::disallowed_methods)]
     pub(crate) fn wall_at(self, time: Time) -> SystemTime {
-        let start = self.started_at(SystemTime::now(), self.epoch.elapsed());
+        let start = self.started_at(SystemTime::now(), self.elapsed());
         start.checked_add(time.since(Time::ZERO)).unwrap_or(start)
     }
 
@@ -61,10 +64,11 @@ impl Clock {
         time.since(self.now())
     }
 
-    /// The instant at which a timer for `time` fires.
+    /// The instant at which a timer for `time` fires. A suspension delays that timer by at most the time that it had left.
+    #[allow(clippy::disallowed_methods)]
     pub(crate) fn moment(self, time: Time) -> tokio::time::Instant {
-        let ahead = time.since(Time::ZERO).min(FAR_AHEAD);
-        (self.epoch + ahead).into()
+        let ahead = self.until(time).min(FAR_AHEAD);
+        (Instant::now() + ahead).into()
     }
 }
 

@@ -93,6 +93,10 @@ pub enum Error {
     /// [`connect`](crate::connect) has timed out, for this reason. Nothing stays open.
     #[error("this worker is not ready: {0}")]
     NotReady(String),
+    /// This node has made shared writes, but neither its `map_file` nor a member that stays is known to have them. They
+    /// may still survive.
+    #[error("writes to the map may be lost: {0}")]
+    WritesLost(String),
 }
 
 impl Error {

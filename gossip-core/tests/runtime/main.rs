@@ -50,3 +50,5 @@ mod timeouts;
 mod topics;
 mod workers;
 mod workers_file;
+mod workers_keys;
+mod workers_stop;

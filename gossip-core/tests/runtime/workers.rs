@@ -50,7 +50,7 @@ impl Host {
         (TcpListener::bind((&*self.0, port)).unwrap(), UdpSocket::bind((&*self.0, port)).unwrap())
     }
 
-    fn seed(&self) -> String {
+    pub(crate) fn seed(&self) -> String {
         format!("{}:7946", self.0)
     }
 }

@@ -161,8 +161,51 @@ fn workers_share_their_file_with_no_other_application_and_no_ordinary_node() {
     let _ordinary = start(&path);
     let later = host.connect("shop", &settings(&path), PATIENCE).unwrap_err();
 
-    assert!(blog.to_string().contains("is in use by another application"), "{blog}");
+    assert!(blog.to_string().contains("belongs to another application"), "{blog}");
     for error in [ordinary, later] {
         assert!(error.to_string().contains("is in use by another process"), "{error}");
     }
+}
+
+#[test]
+fn a_file_belongs_to_one_application_until_that_is_renamed_on_purpose() {
+    let (folder, host) = (Folder::new("renamed"), Host::new());
+    let (path, copy) = (folder.0.join("map"), folder.0.join("copy"));
+    let shop = host.worker(&settings(&path));
+    put(&shop, "tea", "3.50");
+    leave(shop);
+    fs::copy(&path, &copy).unwrap();
+    let open = |name, path: &Path, more: &[_]| {
+        let worker = host.connect(name, &[&settings(path), more].concat(), PATIENCE);
+        worker.map(|worker| keys(&worker)).map_err(|error| error.to_string())
+    };
+    let labelled = PoolConfig { label: "blog".into(), ..with_file(&path) };
+
+    let errors = [
+        open("blog", &path, &[]).unwrap_err(),
+        node("a").register_pool(labelled, None).unwrap_err().to_string(),
+    ];
+
+    for error in errors {
+        assert!(error.contains("map.saver") && error.contains(r#"former_label to "label:shop""#), "{error}");
+    }
+    assert_eq!(open("blog", &copy, &[]).unwrap(), ["tea"]);
+    assert_eq!(open("store", &path, &[("former_label", "label:shop")]).unwrap(), ["tea"]);
+    assert_eq!(open("store", &path, &[]).unwrap(), ["tea"]);
+    assert!(open("shop", &path, &[]).is_err());
+    fs::remove_file(folder.0.join("map.saver")).unwrap();
+    assert_eq!(open("shop", &path, &[]).unwrap(), ["tea"]);
+}
+
+#[test]
+fn the_file_follows_a_change_of_the_label_in_a_running_pool() {
+    let (folder, host) = (Folder::new("relabelled"), Host::new());
+    let path = folder.0.join("map");
+    let worker = host.worker(&settings(&path));
+
+    worker.require_label(b"store").unwrap();
+
+    eventually("the note has the new name", || file_has(&folder.0.join("map.saver"), "store"));
+    leave(worker);
+    host.connect("store", &settings(&path), PATIENCE).unwrap();
 }

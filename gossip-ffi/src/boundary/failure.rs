@@ -150,6 +150,7 @@ impl From<Error> for Failure {
             Error::System(error) if error.kind() == io::ErrorKind::WouldBlock => GOSSIP_ERR_RESOURCE_LIMIT,
             Error::System(error) => io_status(error),
             Error::Fatal(_) => GOSSIP_ERR_FATAL,
+            Error::WritesLost(_) => GOSSIP_ERR_WRITES_LOST,
             _ => GOSSIP_ERR_INTERNAL,
         };
         let (os_errno, message) = (os_errno(&error), error.to_string());
@@ -248,6 +249,7 @@ fn command_status(error: &CommandError) -> Status {
         CommandError::QueueFull { .. } | CommandError::NotReady => GOSSIP_ERR_AGAIN,
         CommandError::DoctorBusy | CommandError::MigrationBusy => GOSSIP_ERR_AGAIN,
         CommandError::MapFull { .. } => GOSSIP_ERR_MAP_FULL,
+        CommandError::CannotSave { .. } => GOSSIP_ERR_IO,
         CommandError::HasLeft | CommandError::TopicServed(_) | CommandError::GeneratedKey => {
             GOSSIP_ERR_INVALID_STATE
         }

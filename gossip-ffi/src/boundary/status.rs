@@ -87,6 +87,8 @@ pub enum gossip_status_code_t {
     GOSSIP_ERR_MAP_FULL = -37,
     /// The handler rejected the request, failed, or dropped it without an answer.
     GOSSIP_ERR_REQUEST_FAILED = -38,
+    /// Neither the `map_file` nor a member that stays is known to have this node's shared writes.
+    GOSSIP_ERR_WRITES_LOST = -39,
 }
 
 pub(crate) use gossip_status_code_t as Status;

@@ -50,6 +50,8 @@ pub enum gossip_put_t {
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
 /// a leave; AGAIN for a shared entry in a worker that isn't ready; CLOSED, FORKED.
+/// While neither the `map_file` nor another host can keep a shared write: IO if nothing has changed,
+/// or WRITES_LOST if the map has the write but a restart may undo it.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_put(
     pool: Option<&gossip_pool_t>,

@@ -4,6 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 use std::time::UNIX_EPOCH;
 
+use gossip_core::runtime::connect::StopRule;
 use gossip_core::{Headers, Pool, Time};
 
 use crate::boundary::entry::{cancellable, uncancellable};
@@ -14,7 +15,7 @@ use crate::boundary::pointers::{
 };
 use crate::boundary::status::gossip_status_t;
 use crate::boundary::timeout::Timeout;
-use crate::calls::node::{gossip_free, gossip_t};
+use crate::calls::node::{gossip_free, gossip_t, node_of};
 use crate::calls::pool_config::gossip_pool_config_t;
 use crate::values::addr::gossip_size_t::GOSSIP_META_MAX;
 use crate::values::members::{ListCache, gossip_members_t};
@@ -27,7 +28,7 @@ pub struct gossip_pool_t {
     /// Those of `pool`, for calls that only borrow it.
     pub(crate) headers: Headers,
     /// The handle that `gossip_connect` returns owns the node.
-    pub(super) node: Option<Box<gossip_t>>,
+    pub(super) node: Option<(Box<gossip_t>, StopRule)>,
 }
 
 impl gossip_pool_t {
@@ -355,16 +356,22 @@ pub extern "C-unwind" fn gossip_pool_shutdown(
     cancellable(err, || timeout.classify(pool_ignoring_poison(pool)?.shutdown(timeout.duration())))
 }
 
-/// Frees a handle. The pool keeps running, unless the handle came from `gossip_connect`: its node
-/// then ends without a leave, as with `gossip_free`.
+/// Frees a handle. The pool keeps running, unless the handle came from `gossip_connect`. Its node
+/// then leaves and ends, and a failure is only logged; `gossip_disconnect` returns it instead. A
+/// forked child doesn't leave.
 ///
-/// Memory: frees `pool`. Threads: any. Blocks: only for such a handle, as gossip_free.
+/// Memory: frees `pool`. Threads: any. Blocks: only for such a handle: up to 3.5 s for the leave,
+/// and then as gossip_free.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_pool_free(pool: Option<Box<gossip_pool_t>>) {
     uncancellable(None, || {
-        if let Some(node) = pool.and_then(|pool| pool.node) {
-            gossip_free(Some(node));
+        let Some(mut handle) = pool else { return Ok(()) };
+        let Some((node, stop_rule)) = handle.node.take() else { return Ok(()) };
+        if let (Ok(gossip), Ok(pool)) = (node_of(Some(&node)), pool_of(Some(&handle))) {
+            stop_rule.leave_implicitly(&gossip, &pool);
         }
+        drop(handle);
+        gossip_free(Some(node));
         Ok(())
     });
 }

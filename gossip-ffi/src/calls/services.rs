@@ -122,7 +122,8 @@ unsafe fn key_of<'a>(key: *const c_void, len: usize) -> Result<Option<&'a [u8]>,
 /// the reply. These members are the topic's *servers*, and may include this node.
 ///
 /// `key` is a routing key, such as the id of a user. The request goes to the server that owns this
-/// key. If `key` is NULL, the calls are spread over all servers. If a server doesn't accept the
+/// key, or fails. An owner isn't a lock: two servers can own a key while the list of servers changes.
+/// If `key` is NULL, the calls are spread over all servers. If a server doesn't accept such a
 /// request, the call tries the next one, as `gossip_pool_request_first` does. At most one handler
 /// acts on the request. The settings `sticky_keys` and `prefer_idle_servers` change which server is
 /// chosen.

@@ -71,6 +71,7 @@ const TABLE: &[Row] = &[
     ),
     row(GOSSIP_ERR_MAP_FULL, c"GOSSIP_ERR_MAP_FULL", c"shared map is full", true),
     row(GOSSIP_ERR_REQUEST_FAILED, c"GOSSIP_ERR_REQUEST_FAILED", c"handler failed the request", false),
+    row(GOSSIP_ERR_WRITES_LOST, c"GOSSIP_ERR_WRITES_LOST", c"writes to the map may be lost", false),
 ];
 
 fn find(status: gossip_status_t) -> Option<&'static Row> {

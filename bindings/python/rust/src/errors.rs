@@ -81,6 +81,7 @@ fn with_text(text: String, error: Error) -> PyErr {
         Error::RequestFailed(reason) => new("RequestError", (text, reason)),
         Error::RequestNotTaken(refusal) => new("NotTakenError", (text, refusal.listed().1)),
         Error::RequestLost(_) => PyConnectionError::new_err(text),
+        Error::WritesLost(_) => new("WritesLostError", text),
         Error::Deadlock => PyRuntimeError::new_err(text),
         Error::Fatal(reason) | Error::Internal(reason) => internal(&reason),
         _ => internal(&text),
@@ -175,6 +176,7 @@ fn command(error: CommandError, text: String) -> PyErr {
         CommandError::UnknownMember(_) => new("UnknownMemberError", text),
         CommandError::MapFull { limit } => new("MapFullError", (text, limit)),
         CommandError::NotReady => new("NotReadyError", text),
+        CommandError::CannotSave { .. } => PyOSError::new_err(text),
         CommandError::NoMap => new("ConfigError", ("map_size", "0", "so this pool has no shared map")),
         CommandError::ReservedMark
         | CommandError::InvalidMapKey

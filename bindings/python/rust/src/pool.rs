@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossip_core::runtime::connect::why_writes_may_be_lost;
 use gossip_core::{
     Error, EventKinds, Events as CoreEvents, Key, Member, Pool as CorePool, SubscribeOptions, Target, Time,
     View as CoreView,
@@ -322,8 +323,8 @@ impl Pool {
         Ok(self.pool.get()?.leave_kept_map())
     }
 
-    fn has_written_map(&self) -> PyResult<bool> {
-        Ok(self.pool.get()?.has_written_map())
+    fn why_writes_may_be_lost(&self) -> PyResult<Option<String>> {
+        Ok(why_writes_may_be_lost(&*self.pool.get()?))
     }
 
     fn why_not_ready(&self, py: Python<'_>) -> PyResult<Option<String>> {

@@ -98,7 +98,7 @@ class Subscription(Generic[T_co]):
         while (event := self._next(None)) is not None:
             if not (_termination.has_begun and must_withhold(event)):
                 yield event
-        _termination.suspend(lambda: self._closed)
+        _termination.end_loop(lambda: self._closed)
 
     def __enter__(self) -> Self:
         return self

@@ -100,7 +100,10 @@ class NotReadyError(GossipError, TimeoutError):
 
 
 class WritesLostError(GossipError, RuntimeError):
-    """The pool of `connect` has left, and neither a remaining member nor `map_file` is known to have its writes."""
+    """Neither `map_file` nor a member that stays is known to have this node's shared writes.
+
+    The end of a `connect` block raises it. So does a write that the disk has refused, unless another host has the map.
+    """
 
 
 class ClosedError(GossipError, RuntimeError):

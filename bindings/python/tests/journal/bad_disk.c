@@ -1,7 +1,9 @@
 /* For LD_PRELOAD. The files $TROUBLE.hang and $TROUBLE.slow delay each pwrite, with which workers append to journals.
- * $TROUBLE.sync makes fsync hang, and $TROUBLE.clock sets the time of day back by an hour. */
+ * $TROUBLE.sync makes fsync hang, and $TROUBLE.clock sets the time of day back by an hour. $TROUBLE.full makes both calls
+ * fail, and $TROUBLE.asleep looks like a suspension of ten minutes. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,6 +24,8 @@ ssize_t pwrite64(int fd, const void *data, size_t len, off64_t offset)
         usleep(10000);
     if (has("slow"))
         usleep(30000);
+    if (has("full"))
+        return errno = ENOSPC, -1;
     return ((ssize_t(*)(int, const void *, size_t, off64_t))dlsym(RTLD_NEXT, "pwrite64"))(fd, data, len, offset);
 }
 
@@ -29,6 +33,8 @@ int fsync(int fd)
 {
     while (has("sync"))
         usleep(10000);
+    if (has("full"))
+        return errno = ENOSPC, -1;
     return ((int (*)(int))dlsym(RTLD_NEXT, "fsync"))(fd);
 }
 
@@ -38,5 +44,7 @@ int clock_gettime(clockid_t clock, struct timespec *time)
 
     if (clock == CLOCK_REALTIME && has("clock"))
         time->tv_sec -= 3600;
+    if (clock == CLOCK_BOOTTIME && has("asleep"))
+        time->tv_sec += 600;
     return result;
 }

@@ -23,6 +23,14 @@ def seconds_of(action: Callable[[], object]) -> float:
     return time.monotonic() - begun
 
 
+def error_of(action: Callable[[], object]) -> str | None:
+    try:
+        action()
+    except (gossip.GossipError, OSError) as error:
+        return f"{type(error).__name__}: {error}"
+    return None
+
+
 with gossip.connect("shop", leave_timeout=60, **json.loads(sys.argv[1])) as pool:
     print("null", flush=True)
     for line in sys.stdin:

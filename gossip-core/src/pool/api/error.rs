@@ -48,6 +48,17 @@ pub enum CommandError {
         /// The limit, in bytes.
         limit: usize,
     },
+    /// The `map_file` can't be written, and no member on another host has the map.
+    #[error(
+        "the write is refused, because {path} cannot be saved and no other host has the map: {cause}; \
+         free space on the volume, or make it writable"
+    )]
+    CannotSave {
+        /// The setting `map_file`.
+        path: String,
+        /// Why the latest save has failed.
+        cause: String,
+    },
     /// `require_node_names` is set, and the address has no node name.
     #[error("node names are required by configuration; write name/host:port")]
     NameRequired,

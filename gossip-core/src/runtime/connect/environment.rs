@@ -69,6 +69,9 @@ impl Environment {
         for &(variable, key, ref value) in &self.0 {
             let refused = |rule| ConfigError::new(key, format!("invalid (from {variable})"), rule);
             let value = trim(value.to_str().ok_or_else(|| refused("must be valid UTF-8"))?);
+            if matches!(key, "map_file" | "key_file") && !is_overridden(key) {
+                check_path(value).map_err(refused)?;
+            }
             if key == "bind_addr" {
                 let (hosts, port) = split_port(value).map_err(refused)?;
                 settings.extend([(variable, key, hosts), (variable, "bind_port", port.to_owned())]);
@@ -88,6 +91,20 @@ impl Environment {
         }
         Ok(settings)
     }
+}
+
+/// A shell removes comments and quotes from an environment file, but other readers don't. So the workers and an operator's
+/// commands would use different files.
+fn check_path(path: &str) -> Result<(), &'static str> {
+    if path.split_whitespace().any(|word| word.starts_with('#')) {
+        return Err(
+            "has a comment, which systemd and docker --env-file keep as a part of the path; move the comment to a line of its own",
+        );
+    }
+    if path.starts_with(['"', '\'']) || path.ends_with(['"', '\'']) {
+        return Err("has quotes, which docker --env-file keeps as a part of the path; remove the quotes");
+    }
+    Ok(())
 }
 
 /// Splits `ADDRESS`, `:PORT` or `ADDRESS:PORT`, or a list of them, into the addresses and their port. Both may be empty.

@@ -71,6 +71,7 @@ impl Driver {
     }
 
     pub(super) fn relabel(&mut self, labels: Labels) -> Result<(), Error> {
+        let former = self.core.labels().own.clone();
         self.core.set_labels(labels, |pool| {
             let framing = pool.config().framing.clone();
             self.shared
@@ -79,6 +80,11 @@ impl Driver {
                 .set_framing(self.shared.id(), framing, pool.other_framing())
                 .map_err(from_net)
         })?;
+        if let Some(saver) = &self.map_saver
+            && self.core.labels().own != former
+        {
+            saver.relabel(self.core.labels().own.clone());
+        }
         // Labels reduce the size of broadcasts.
         self.shared.update_limit(&self.core.machine);
         Ok(())

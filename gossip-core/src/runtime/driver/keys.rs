@@ -3,13 +3,24 @@
 
 use std::sync::Arc;
 
+use tracing::warn;
+
 use crate::base::config_error::ConfigError;
 use crate::base::limit::warn_limited;
 use crate::base::time::Time;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::{Input, Requester};
 use crate::runtime::error::Error;
-use crate::wire::keyring::KeyChange;
+use crate::wire::keyring::{KeyChange, Keyring};
+
+/// The steps from one ring to another. There are none to an empty ring, because a pool keeps its primary key.
+fn changes_between(former: &Keyring, keys: &Keyring) -> Vec<KeyChange> {
+    let Some(primary) = keys.primary() else { return Vec::new() };
+    let added = keys.keys().iter().filter(|key| !former.contains(key)).cloned().map(KeyChange::Add);
+    let used = (former.primary() != Some(primary)).then(|| KeyChange::Use(primary.clone()));
+    let removed = former.keys().iter().filter(|key| !keys.contains(key)).cloned().map(KeyChange::Remove);
+    added.chain(used).chain(removed).collect()
+}
 
 impl Driver {
     pub(super) fn change_keys(&mut self, now: Time, change: KeyChange, requester: Requester) {
@@ -23,16 +34,48 @@ impl Driver {
         let keys = self.core.machine.keyring();
         self.key_followers.retain(|follower| !follower.inputs.is_closed());
         for follower in self.key_followers.iter_mut().filter(|follower| follower.keys != *keys) {
-            let Some(primary) = keys.primary() else { return };
             let former = std::mem::replace(&mut follower.keys, keys.clone());
-            let added = keys.keys().iter().filter(|key| !former.contains(key)).cloned().map(KeyChange::Add);
-            let used = (former.primary() != Some(primary)).then(|| KeyChange::Use(primary.clone()));
-            let removed =
-                former.keys().iter().filter(|key| !keys.contains(key)).cloned().map(KeyChange::Remove);
-            for change in added.chain(used).chain(removed) {
+            for change in changes_between(&former, keys) {
                 let _ = follower.inputs.send(Input::FollowKeys(Box::new(change)));
             }
         }
+    }
+
+    /// Reads the key file on a separate thread, because a rotation may have locked this worker out.
+    pub(super) fn look_for_newer_keys(&mut self) {
+        let resources = &self.shared.resources;
+        let Some(file) = resources.key_file.load_full() else { return };
+        // A disk that hangs must not collect threads.
+        if self.is_reading_keys {
+            return;
+        }
+        let inputs = resources.inputs.clone();
+        let read = move || _ = inputs.send(Input::KeysRead(file.newer_keys()));
+        self.is_reading_keys = gossip_os::thread("gossip-keys").spawn(read).is_ok();
+    }
+
+    pub(super) fn on_keys_read(&mut self, now: Time, newer: Result<Option<Keyring>, ConfigError>) {
+        self.is_reading_keys = false;
+        match newer {
+            Ok(Some(keys)) if self.core.machine.is_lone_worker() && self.key_changes.is_empty() => {
+                warn!(
+                    hint = "do nothing if the key was rotated while this worker was paused or cut off; otherwise check who has changed the file",
+                    "this worker is isolated and its key is refused, so it takes the newer key from its key file"
+                );
+                for change in changes_between(self.core.machine.keyring(), &keys) {
+                    self.change_keys(now, change, Requester::KeyFile);
+                }
+            }
+            Ok(_) => {}
+            Err(error) => self.warn_of_lockout(now, &error.into()),
+        }
+    }
+
+    fn warn_of_lockout(&mut self, now: Time, error: &Error) {
+        warn_limited!(
+            self.limiter, now, "this worker is isolated and its key is refused, but it cannot take the keys from its key file",
+            hint: "put the pool's key into the file, or restart the worker with that key", %error
+        );
     }
 
     pub(super) fn on_keys_saved(&mut self, now: Time, saved: Result<(), ConfigError>) {
@@ -89,6 +132,13 @@ impl Driver {
                         self.limiter, now, "this pool cannot follow a change of the first pool's keys",
                         hint: "rotate it to the first pool's key before a worker restarts", %error
                     );
+                }
+            }
+            Requester::KeyFile => {
+                match saved.map_err(Error::from).and_then(|()| Ok(machine.change_keys(&change)?)) {
+                    Ok(()) if self.key_changes.is_empty() => machine.end_lockout(now),
+                    Ok(()) => {}
+                    Err(error) => self.warn_of_lockout(now, &error),
                 }
             }
             Requester::Migration => {

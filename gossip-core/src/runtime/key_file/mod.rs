@@ -47,6 +47,8 @@ pub(crate) struct KeyFile {
     in_use: Mutex<Keyring>,
     /// The digests of all keys that the pool has had. A restored backup may bring one back into the file.
     known: Mutex<BTreeSet<[u8; 32]>>,
+    /// The digests of the keys with which the pool has encrypted before a change.
+    used: Mutex<BTreeSet<[u8; 32]>>,
     /// See [`allow_unsaved`](Self::allow_unsaved).
     unsaved: Mutex<Vec<Key>>,
     of_node: Arc<KeyFiles>,
@@ -79,6 +81,7 @@ impl KeyFile {
             access,
             in_use: Mutex::new(keyring),
             known: Mutex::default(),
+            used: Mutex::default(),
             unsaved: Mutex::default(),
             of_node: Arc::clone(of_node),
         });
@@ -116,8 +119,18 @@ impl KeyFile {
         lock(&self.in_use).clone()
     }
 
+    /// Reads the file, and returns its keys if the pool has never encrypted with the first of them. A restored backup must not
+    /// bring back a retired key, which may have leaked.
+    pub(crate) fn newer_keys(&self) -> Result<Option<Keyring>, ConfigError> {
+        let stored = read(&self.path)?.unwrap_or_default().keyring();
+        let Some(primary) = stored.primary() else { return Ok(None) };
+        let is_old = self.keyring().primary() == Some(primary) || lock(&self.used).contains(&digest(primary));
+        Ok((!is_old).then_some(stored))
+    }
+
     /// Saves the change of the pool's keys from `before` to `after`.
     pub(crate) fn save(&self, before: &Keyring, after: &Keyring) -> Result<(), ConfigError> {
+        lock(&self.used).extend(before.primary().map(digest));
         let saved = self.write(before, after);
         let mut unsaved = lock(&self.unsaved);
         let added = after.keys().iter().find(|key| !before.contains(key));

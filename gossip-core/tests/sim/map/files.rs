@@ -1,7 +1,7 @@
 //! When a map with a file is saved, and what a restored node does. [`histories`](super::histories) has whole clusters.
 
 use gossip_core::sim::Disk;
-use gossip_core::{Readiness, State};
+use gossip_core::{CommandError, Readiness, State};
 
 use super::*;
 use crate::for_each_seed;
@@ -363,5 +363,31 @@ fn expired_entries_do_not_count_against_a_lowered_map_size() {
         world.restart_with(node, &PoolConfig { map_size: 1000, ..with_file() });
 
         assert_eq!(map(world, node).entries("").map(MapEntry::key).collect::<Vec<_>>(), ["flag"]);
+    });
+}
+
+#[test]
+fn shared_writes_are_refused_while_neither_the_disk_nor_another_host_can_keep_them() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 2, &with_file());
+        world.set_disk(nodes[0], Disk::Full);
+        world.put(nodes[0], "token", b"valid", SHARED).unwrap();
+        world.run_for(SECOND * 3);
+        world.put(nodes[0], "flag", b"on", SHARED).unwrap();
+
+        world.leave(nodes[1]);
+        world.run_for(SECOND * 3);
+
+        let refusals =
+            [world.put(nodes[0], "flag", b"off", SHARED).err(), world.remove(nodes[0], "token", false).err()];
+        assert!(
+            refusals.iter().all(|error| matches!(error, Some(CommandError::CannotSave { .. }))),
+            "{refusals:?}"
+        );
+        assert!(value(world, nodes[0], "flag") == Some(b"on") && value(world, nodes[0], "token").is_some());
+        world.put(nodes[0], "web", b"up", OWN).unwrap();
+        world.set_disk(nodes[0], Disk::Working);
+        world.run_for(SECOND * 3);
+        world.put(nodes[0], "flag", b"off", SHARED).unwrap();
     });
 }

@@ -3,7 +3,7 @@
 use gossip_core::pool::api::request::{Rejection, RequestError};
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, World};
-use gossip_core::{PoolConfig, Refusal};
+use gossip_core::{PoolConfig, Refusal, Time};
 
 use super::calls::{begin, finish, finish_with, is_from, order};
 use super::{SECOND, TOPIC, service, service_with};
@@ -34,7 +34,7 @@ fn only_a_sticky_key_stays_with_an_overloaded_owner() {
 }
 
 #[test]
-fn a_sticky_key_moves_on_from_an_owner_that_is_gone() {
+fn a_key_moves_when_its_owner_is_no_longer_listed() {
     let faults: [fn(&mut World, HostId); 5] = [
         World::power_off,
         World::pause,
@@ -44,15 +44,49 @@ fn a_sticky_key_moves_on_from_an_owner_that_is_gone() {
     ];
     for fault in faults {
         for_each_seed(2, |world| {
-            let nodes = service_with(world, 3, 2, &PoolConfig { sticky_keys: true, ..PoolConfig::lan(1) });
+            let nodes = service(world, 3, 2);
             let order = order(world, &nodes, "key");
 
             fault(world, order[0]);
-            let call = begin(world, nodes[2], Some("key"));
-            let end = finish(world, call, &order[1..]);
+            let end = loop {
+                let call = begin(world, nodes[2], Some("key"));
+                let end = finish(world, call, &order[1..]);
+                if !matches!(end.result, Err(RequestError::NotTaken(_))) {
+                    break end;
+                }
+                assert!(world.now().since(Time::ZERO) < SECOND * 120, "{end:?}");
+            };
 
             assert!(is_from(world, &end, order[1]), "{end:?}");
+            assert_eq!(world.machine(nodes[2]).servers(TOPIC).len(), 1);
         });
+    }
+}
+
+#[test]
+fn by_default_a_call_waits_for_an_owner_that_pauses() {
+    for (config, place) in
+        [(PoolConfig::lan(1), 0), (PoolConfig { sticky_keys: false, ..PoolConfig::lan(1) }, 1)]
+    {
+        for has_connection in [false, true] {
+            for_each_seed(2, |world| {
+                let nodes = service_with(world, 3, 2, &config);
+                let owners = order(world, &nodes, "key");
+                if has_connection {
+                    let call = begin(world, nodes[2], Some("key"));
+                    finish(world, call, &owners);
+                    world.run_for(SECOND);
+                }
+                let owner = owners[0];
+                world.pause(owner);
+                world.after(SECOND * 3, move |world| world.resume(owner));
+
+                let call = begin(world, nodes[2], Some("key"));
+                let end = finish(world, call, &owners);
+
+                assert!(is_from(world, &end, owners[place]), "{end:?}");
+            });
+        }
     }
 }
 

@@ -47,19 +47,17 @@ fn a_node_that_its_seed_refuses_gets_the_reason_and_no_empty_list() {
 }
 
 #[test]
-fn a_sticky_key_stays_after_one_lost_syn_and_moves_from_a_silent_owner() {
-    for (outage, place, limit) in [(SECOND / 100, 0, SECOND * 12 / 10), (SECOND * 60, 1, SECOND * 16 / 10)] {
-        for_each_seed(3, |world| {
-            let nodes = service_with(world, 3, 2, &PoolConfig { sticky_keys: true, ..PoolConfig::lan(1) });
-            let owners = order(world, &nodes[..2], "key");
-            let cut = world.cut(nodes[2], owners[0]);
-            world.after(outage, move |_| drop(cut));
-            let begun = world.now();
+fn a_key_stays_with_its_owner_after_a_lost_syn() {
+    for_each_seed(3, |world| {
+        let nodes = service_with(world, 3, 2, &PoolConfig::lan(1));
+        let owners = order(world, &nodes[..2], "key");
+        let cut = world.cut(nodes[2], owners[0]);
+        world.after(SECOND / 100, move |_| drop(cut));
+        let begun = world.now();
 
-            let call = begin(world, nodes[2], Some("key"));
-            let end = finish(world, call, &owners);
+        let call = begin(world, nodes[2], Some("key"));
+        let end = finish(world, call, &owners);
 
-            assert!(is_from(world, &end, owners[place]) && world.now().since(begun) < limit, "{end:?}");
-        });
-    }
+        assert!(is_from(world, &end, owners[0]) && world.now().since(begun) < SECOND * 12 / 10, "{end:?}");
+    });
 }

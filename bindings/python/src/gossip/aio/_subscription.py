@@ -99,7 +99,7 @@ class Subscription(Generic[T_co]):
                 break
             if not (_termination.has_begun and must_withhold(event)):
                 yield event
-        await _termination.suspend_async(lambda: self._sync.closed)
+        await _termination.end_async_loop(lambda: self._sync.closed)
 
     def __enter__(self) -> Self:
         return self

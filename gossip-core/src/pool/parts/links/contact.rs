@@ -15,7 +15,7 @@ const FRESH_FOR: Duration = Duration::from_millis(250);
 const RESPONDS_WITHIN: [Duration; 2] = [Duration::from_millis(500), SYN_REPEATED];
 
 /// TCP repeats a lost SYN after this time (RFC 6298).
-pub(super) const SYN_REPEATED: Duration = Duration::from_secs(1);
+const SYN_REPEATED: Duration = Duration::from_secs(1);
 
 /// The link keeps trying to reach the member for this long after the last request that wanted it.
 const WANTED_FOR: Duration = Duration::from_secs(3);

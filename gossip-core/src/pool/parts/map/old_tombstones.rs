@@ -98,8 +98,8 @@ impl OldTombstones {
         }
     }
 
-    /// All may use `limit` bytes, and each class that no member has missed a quarter of it. The lasting ones of a map
-    /// with a file only ever grow, so they leave a quarter to the others.
+    /// All may use `limit` bytes, and each class that no member has missed a quarter of it. The lasting ones only
+    /// ever grow, so they leave a quarter to the others.
     fn class_without_room(&self, limit: usize) -> Option<usize> {
         let over_quarter = [0, LASTING].into_iter().find(|class| self.bytes[*class] > limit / 4);
         if over_quarter.is_some() || self.bytes() <= limit {

@@ -136,9 +136,20 @@ impl MapTable {
         EntryFate::New
     }
 
-    /// How long a replaced entry is kept out at most. A member's file can bring back a shared one after any time.
+    /// How long a replaced entry is kept out at most. A file, or a member that was away, can bring back a shared one after
+    /// any time.
     fn kept_at_most(&self, now: Time, entry: &EntryFields<'_>) -> Time {
-        if self.file.is_some() && !entry.is_own { Time::FAR } else { now + self.memory }
+        if entry.is_own { now + self.memory } else { Time::FAR }
+    }
+
+    /// A retired tombstone as this node keeps it. Without a file, only one that a member may have missed has to last.
+    pub(super) fn retained(&self, tombstone: &MapEntry) -> MapEntry {
+        let fields = tombstone.fields();
+        let longest = fields.expires + self.memory;
+        if self.file.is_some() || fields.is_missed || fields.kept <= longest {
+            return tombstone.clone();
+        }
+        EntryFields { kept: longest, ..fields }.at(fields.expires)
     }
 
     /// The `winner` with times that cover those of the `loser`, of which other members may have copies.

@@ -29,6 +29,20 @@ const SHARES: u64 = 128;
 /// Each attempt fails only if a save ends during it.
 const ATTEMPTS: usize = 8;
 
+/// The journal takes nothing until the next snapshot, although the disk works.
+#[derive(Debug, thiserror::Error)]
+enum JournalFull {
+    #[error("the journal has reached its limit of {0} bytes, because a save is late")]
+    AtLimit(u64),
+    #[error("the disk is almost full, and the next save needs the remaining space")]
+    SpaceReserved,
+}
+
+/// Whether an append has failed only because it must leave its entries to the next snapshot.
+pub(super) fn awaits_snapshot(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|cause| cause.is::<JournalFull>())
+}
+
 pub(crate) struct Appender {
     folder: Own<File>,
     /// The path and the name of the map's file.
@@ -158,18 +172,17 @@ impl Appender {
 
     /// Only a snapshot removes journals, so they must leave room for one that has the entries of all of them.
     fn allow(&self, journal: &mut Journal, end: u64) -> io::Result<()> {
-        if end > self.limit {
-            let text =
-                format!("the journal has reached its limit of {} bytes, because a save is late", self.limit);
-            return Err(io::Error::other(text));
-        }
-        let map = length_of(&self.folder, &self.map)?.unwrap_or(0);
-        let reserved = 2 * (map + end - journal.len) + total_len(&self.folder, &self.map)?;
+        let file_and_record = length_of(&self.folder, &self.map)?.unwrap_or(0) + end - journal.len;
+        let snapshot = file_and_record + total_len(&self.folder, &self.map)?;
         let free = rustix::fs::fstatvfs(&self.folder).ok().and_then(|volume| disk::free_space(&volume));
-        let Some(spare) = free.unwrap_or(u64::MAX).checked_sub(reserved) else {
-            return Err(io::Error::other(
-                "the disk is almost full, and the next save needs the remaining space",
-            ));
+        let Some(after_snapshot) = free.unwrap_or(u64::MAX).checked_sub(snapshot) else {
+            return Err(io::Error::new(ErrorKind::StorageFull, "the disk is too full for the next save"));
+        };
+        if end > self.limit {
+            return Err(io::Error::other(JournalFull::AtLimit(self.limit)));
+        }
+        let Some(spare) = after_snapshot.checked_sub(file_and_record) else {
+            return Err(io::Error::other(JournalFull::SpaceReserved));
         };
         journal.allowed = (end + spare / SHARES).min(2 * end).min(self.limit);
         Ok(())
