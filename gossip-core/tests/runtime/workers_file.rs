@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::time::Duration;
 
-use gossip_core::{ConnectedPool, Error, Pool, Put, Readiness};
+use gossip_core::{ConnectedPool, Error, Pool, PoolConfig, Put, Readiness};
 
 use super::map_file::{Folder, keys, start, with_file};
 use super::support::*;
@@ -139,7 +139,7 @@ fn a_failed_save_is_counted_and_fails_the_leave_until_the_folder_is_back() {
     let worker = Host::new().worker(&settings(&path));
     fs::remove_dir_all(&folder.0).unwrap();
 
-    put(&worker, "flag", "on");
+    assert!(matches!(worker.put("flag", b"on", Put::default()), Err(Error::WritesLost(_))));
 
     eventually("a save has failed", || worker.stats().unwrap().machine.map_saves_failed > 0);
     assert!(matches!(worker.leave(Duration::from_millis(100)), Err(Error::Timeout(_))));

@@ -74,7 +74,7 @@ fn a_lone_worker_that_refuses_packets_takes_the_newer_key_and_stays_ready() {
 
     eventually("the peer joins", || scene.admits(&peer));
 
-    eventually("it has only the new key", || worker.keyring().unwrap().keys() == [key(NEW)]);
+    eventually("it has only the new key", || worker.keys().unwrap() == [key(NEW)]);
     assert_eq!(worker.why_not_ready().unwrap(), None);
 }
 

@@ -4,7 +4,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use gossip_core::{ConnectedPool, Error, LogLevel, LogRecord, Put};
+use gossip_core::{ConnectedPool, Error, LogLevel, LogSink, Put};
 
 use super::support::*;
 use super::workers::{Host, value};
@@ -14,8 +14,8 @@ const LAST_COPY: &str = "had the last copy of the map";
 fn warnings_of(worker: &ConnectedPool) -> Arc<Mutex<String>> {
     let log = Arc::new(Mutex::new(String::new()));
     let text = Arc::clone(&log);
-    let sink = move |record: &LogRecord| text.lock().unwrap().push_str(&record.to_string());
-    worker.node().set_log(LogLevel::Warn, Some(Arc::new(sink))).unwrap();
+    let sink: LogSink = Arc::new(move |record| text.lock().unwrap().push_str(&record.to_string()));
+    worker.node().set_log(LogLevel::Warn, Some(sink)).unwrap();
     log
 }
 

@@ -14,7 +14,6 @@ from .host import Host, bad_disk, host, own_address
 __all__ = ["bad_disk", "code_path", "host"]
 
 WARNING = "writes return before the journal of the map has them"
-KEY = "AgICAgICAgICAgICAgICAg=="
 
 
 def test_a_hanging_disk_delays_one_write_and_the_journal_then_catches_up(host: Host, bad_disk: tuple[str, ...]) -> None:
@@ -78,8 +77,10 @@ def test_a_lone_host_with_a_full_disk_confirms_no_write(host: Host, bad_disk: tu
 
 
 def test_a_full_disk_fails_no_write_while_another_host_has_the_map(host: Host, bad_disk: tuple[str, ...]) -> None:
-    worker = host.start(bad_disk, keys=KEY)
-    other = host.start(bind_addr=own_address(), seeds=[f"{host.address}:17946"], map_file="", keys=KEY)
+    (key := host.folder / "key").touch(0o600)
+    key.write_text("AgICAgICAgICAgICAgICAg==")
+    worker = host.start(bad_disk, key_file=str(key))
+    other = host.start(bind_addr=own_address(), seeds=[f"{host.address}:17946"], map_file="", key_file=str(key))
     worker("pool.wait_for(2)")
     host.trouble("full").touch()
 

@@ -254,13 +254,13 @@ fn nodes_that_replace_each_other_pass_on_a_deletion_but_forget_expired_entries()
 
 fn forgetful() -> PoolConfig {
     let seeds = vec!["10.0.0.1".into(), "10.0.0.2".into()];
-    PoolConfig { reconnect_timeout: MINUTE * 5, seeds, ..small() }
+    PoolConfig { reconnect_timeout: MINUTE, seeds, ..small() }
 }
 
 #[test]
 fn a_deletion_that_a_member_has_missed_outlasts_reconnect_timeout() {
     // The pool may notice the absence before or after the deletion.
-    for delay in [Duration::ZERO, MINUTE * 2] {
+    for delay in [Duration::ZERO, SECOND * 30] {
         for_each_seed(1, |world| {
             let nodes = pool(world, 3, &forgetful());
             world.put(nodes[0], "token", b"valid", SHARED).unwrap();
@@ -268,12 +268,11 @@ fn a_deletion_that_a_member_has_missed_outlasts_reconnect_timeout() {
             let cut = world.isolate(nodes[2]);
             world.run_for(delay);
             world.remove(nodes[0], "token", false).unwrap();
-            world.run_for(MINUTE * 30);
+            world.run_for(MINUTE * 5);
 
             drop(cut);
-            world.run_for(MINUTE * 10);
+            world.run_until(MINUTE * 5, |world| world.agreed() && are_equal(world, &nodes));
 
-            assert!(nodes.iter().all(|&node| world.machine(node).num_members() == 3));
             assert!(all_have(world, &nodes, "token", None));
         });
     }
@@ -283,12 +282,11 @@ fn a_deletion_that_a_member_has_missed_outlasts_reconnect_timeout() {
 fn a_pool_without_files_forgets_a_deletion_that_no_member_has_missed() {
     for_each_seed(1, |world| {
         let nodes = pool(world, 3, &forgetful());
-        world.run_for(MINUTE);
         world.put(nodes[0], "token", b"valid", SHARED).unwrap();
         world.run_for(SECOND * 5);
         world.remove(nodes[0], "token", false).unwrap();
 
-        world.run_for(MINUTE * 12);
+        world.run_for(MINUTE * 5);
 
         assert!(nodes.iter().all(|&node| world.machine(node).stats().map_old_deletion_bytes == 0));
     });

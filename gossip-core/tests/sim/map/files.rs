@@ -336,8 +336,9 @@ fn a_longer_interval_delays_saves_but_neither_a_retry_nor_a_leave() {
         let node = world.spawn(1, &PoolConfig { map_save_interval: MINUTE * 5, ..with_file() })[0];
         world.set_disk(node, Disk::Full);
         world.after(SECOND / 2, move |world| world.set_disk(node, Disk::Working));
-        for _ in 0..400 {
-            world.put(node, "visits", b"1", SHARED).unwrap();
+        for second in 0..400 {
+            // The retry comes just after the second write.
+            assert!(world.put(node, "visits", b"1", SHARED).is_ok() || second == 1);
             world.run_for(SECOND);
         }
         assert_eq!(saves(world, node), (2, 1, 98));

@@ -8,7 +8,7 @@ use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Refusal, RequestEnd, TaskId, owners};
 
-use super::{SECOND, TOPIC, seeded, service};
+use super::{SECOND, TOPIC, seeded, service, service_with};
 use crate::for_each_seed;
 
 /// Runs until the call has ended. Meanwhile each of `servers` responds with the result of `handler`.
@@ -84,12 +84,12 @@ fn calls_without_a_key_are_spread_over_the_servers() {
 }
 
 #[test]
-fn a_call_moves_on_from_an_owner_that_is_silent_killed_or_leaving() {
+fn without_sticky_keys_a_call_moves_on_from_an_owner_that_is_silent_killed_or_leaving() {
     let faults: [fn(&mut World, HostId); 3] =
         [World::power_off, World::kill, |world, host| _ = world.leave(host)];
     for fault in faults {
         for_each_seed(3, |world| {
-            let nodes = service(world, 4, 3);
+            let nodes = service_with(world, 4, 3, &PoolConfig { sticky_keys: false, ..PoolConfig::lan(1) });
             let order = order(world, &nodes, "key");
 
             fault(world, order[0]);
