@@ -87,7 +87,9 @@ THREAD = """if True:
 
 
 @pytest.mark.parametrize(("end", "output"), [("pass", ""), ("node.close()", "after the loop\n")])
-def test_a_watch_of_an_ordinary_node_ends_normally_only_if_the_program_ends_it(host: Host, end: str, output: str) -> None:
+def test_a_watch_of_an_ordinary_node_ends_normally_only_if_the_program_ends_it(
+    host: Host, end: str, output: str
+) -> None:
     assert output_of(host, THREAD.format(source="pool.map.watch('flag')", end=end)) == output
 
 

@@ -97,7 +97,9 @@ def test_a_journal_with_a_gap_brings_no_deleted_entry_back(host: Host, bad_disk:
     host.trouble("full").touch()
     worker("error_of(lambda: pool.map.pop('token'))")
     # These tombstones need more than their quarter of the map.
-    worker("[error_of(f) for n in range(500) for f in (lambda: pool.map.put(str(n), b''), lambda: pool.map.pop(str(n)))]")
+    worker(
+        "[error_of(f) for n in range(500) for f in (lambda: pool.map.put(str(n), b''), lambda: pool.map.pop(str(n)))]"
+    )
     host.trouble("asleep").touch()
     eventually(lambda: worker.counter("map_recent_deletion_bytes") == 0)
 

@@ -42,7 +42,16 @@ def folder() -> Iterator[Path]:
 
 def write_as(user: int, folder: Path, key: str, *groups: int) -> str:
     """Returns the keys of the map, or the error."""
-    command = [sys.executable, "-c", PROGRAM, str(folder / "shop.map"), own_address(), str(user), str(list(groups)), key]
+    command = [
+        sys.executable,
+        "-c",
+        PROGRAM,
+        str(folder / "shop.map"),
+        own_address(),
+        str(user),
+        str(list(groups)),
+        key,
+    ]
     done = subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True, timeout=DEADLINE, check=False)
     return done.stdout.strip() or done.stderr
 
