@@ -42,6 +42,7 @@ typedef enum {
     GOSSIP_ERR_NOT_MIGRATED = -36,
     GOSSIP_ERR_MAP_FULL = -37,
     GOSSIP_ERR_REQUEST_FAILED = -38,
+    GOSSIP_ERR_WRITES_LOST = -39,
 } gossip_status_code_t;
 typedef enum {
     GOSSIP_ABI_VERSION = 1,

@@ -414,6 +414,8 @@ typedef enum {
     GOSSIP_ERR_MAP_FULL = -37,
     /// The handler rejected the request, failed, or dropped it without an answer.
     GOSSIP_ERR_REQUEST_FAILED = -38,
+    /// Neither the `map_file` nor a member that stays is known to have this node's shared writes.
+    GOSSIP_ERR_WRITES_LOST = -39,
 } gossip_status_code_t;
 
 /// The version of the binary interface. It increases when programs must be recompiled, but not when
@@ -1488,14 +1490,19 @@ gossip_status_t gossip_connect_config(const char *name,
 /// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both. Call it
 /// before the process exits, or the other members see a crash.
 ///
-/// `writes_may_be_lost` may be NULL. It becomes 0 if the shared entries of the map outlive this
-/// process: they are saved in the `map_file`, or a member that stays has confirmed that it has
-/// them, or there are none. Otherwise it becomes 1. A deletion counts as an entry here.
-/// It is also written after a failure.
+/// If `writes_may_be_lost` is NULL, the call fails when this process has made shared writes that
+/// are neither saved in the `map_file` nor confirmed by a member that stays. A worker that has
+/// neither seeds nor a `map_file` only logs a warning.
+///
+/// Otherwise you get that news there, and not in the status. It becomes 0 if all shared entries of
+/// the map outlive this process, whoever wrote them: they are saved, or confirmed, or there are
+/// none. Otherwise it becomes 1. A deletion counts as an entry here. It is also written after a
+/// failure.
 ///
 /// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
 /// to `timeout_ms` for the leave, and then until running handlers and callbacks return.
-/// Status: NULL_ARG; INVALID_ARG for a pool that isn't from gossip_connect; those of gossip_leave.
+/// Status: NULL_ARG; INVALID_ARG for a pool that isn't from gossip_connect; those of gossip_leave;
+/// WRITES_LOST.
 GOSSIP_API
 gossip_status_t gossip_disconnect(gossip_pool_t *pool,
                                   int32_t timeout_ms,
@@ -1890,10 +1897,12 @@ gossip_status_t gossip_pool_shutdown(const gossip_pool_t *pool,
                                      int32_t timeout_ms,
                                      gossip_error_t **err);
 
-/// Frees a handle. The pool keeps running, unless the handle came from `gossip_connect`: its node
-/// then ends without a leave, as with `gossip_free`.
+/// Frees a handle. The pool keeps running, unless the handle came from `gossip_connect`. Its node
+/// then leaves and ends, and a failure is only logged; `gossip_disconnect` returns it instead. A
+/// forked child doesn't leave.
 ///
-/// Memory: frees `pool`. Threads: any. Blocks: only for such a handle, as gossip_free.
+/// Memory: frees `pool`. Threads: any. Blocks: only for such a handle: up to 3.5 s for the leave,
+/// and then as gossip_free.
 GOSSIP_API void gossip_pool_free(gossip_pool_t *pool);
 
 // =================================================================================================
@@ -2502,7 +2511,8 @@ gossip_status_t gossip_pool_servers(const gossip_pool_t *pool,
 /// the reply. These members are the topic's *servers*, and may include this node.
 ///
 /// `key` is a routing key, such as the id of a user. The request goes to the server that owns this
-/// key. If `key` is NULL, the calls are spread over all servers. If a server doesn't accept the
+/// key, or fails. An owner isn't a lock: two servers can own a key while the list of servers changes.
+/// If `key` is NULL, the calls are spread over all servers. If a server doesn't accept such a
 /// request, the call tries the next one, as `gossip_pool_request_first` does. At most one handler
 /// acts on the request. The settings `sticky_keys` and `prefer_idle_servers` change which server is
 /// chosen.
@@ -2751,6 +2761,8 @@ gossip_status_t gossip_event_header_at(const gossip_event_t *event,
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
 /// a leave; AGAIN for a shared entry in a worker that isn't ready; CLOSED, FORKED.
+/// While neither the `map_file` nor another host can keep a shared write: IO if nothing has changed,
+/// or WRITES_LOST if the map has the write but a restart may undo it.
 GOSSIP_API
 gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
                                 const char *key,

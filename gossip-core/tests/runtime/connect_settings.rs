@@ -195,3 +195,16 @@ fn a_key_in_the_value_of_another_variable_is_not_printed() {
         }
     }
 }
+
+#[test]
+fn a_path_in_a_variable_has_neither_a_comment_nor_quotes() {
+    for (variable, key) in [("GOSSIP_MAP_FILE", "map_file"), ("GOSSIP_KEY_FILE", "key_file")] {
+        let flaws = [("/a  # why", "comment"), ("/a\t#why", "comment"), (" # unset", "comment")];
+        for (path, flaw) in flaws.into_iter().chain([("\"/a b\"", "quotes"), ("'/a'\r", "quotes")]) {
+            let error = read(&[], &[(variable, path)]).unwrap_err();
+            assert!(error.contains(variable) && error.contains(flaw), "{error}");
+            assert_gives(&[(key, "/b #1")], &[(variable, path)], &[(key, "/b #1")]);
+        }
+        assert_gives(&[], &[(variable, "/Ada's files/C#/a")], &[(key, "/Ada's files/C#/a")]);
+    }
+}

@@ -72,6 +72,8 @@ pub unsafe extern "C-unwind" fn gossip_connect(
             _ => name_bind_setting(failure, &given),
         };
 
+        let stop_rule = settings.stop_rule();
+
         remember_mask();
         let blocked = SignalsBlocked::new();
         let node = settings.new_node().map_err(|error| name_setting(error.into()))?;
@@ -85,7 +87,7 @@ pub unsafe extern "C-unwind" fn gossip_connect(
 
         let gossip = Shared::new(node);
         let mut handle = gossip_pool_t::new(gossip.sibling(pool));
-        handle.node = Some(Box::new(gossip_t { gossip }));
+        handle.node = Some((Box::new(gossip_t { gossip }), stop_rule));
         pool_out.write(Box::into_raw(Box::new(handle)));
         Ok(())
     })
@@ -130,14 +132,19 @@ pub unsafe extern "C-unwind" fn gossip_connect_config(
 /// Leaves the pool that `gossip_connect` has opened, shuts its node down, and frees both. Call it
 /// before the process exits, or the other members see a crash.
 ///
-/// `writes_may_be_lost` may be NULL. It becomes 0 if the shared entries of the map outlive this
-/// process: they are saved in the `map_file`, or a member that stays has confirmed that it has
-/// them, or there are none. Otherwise it becomes 1. A deletion counts as an entry here.
-/// It is also written after a failure.
+/// If `writes_may_be_lost` is NULL, the call fails when this process has made shared writes that
+/// are neither saved in the `map_file` nor confirmed by a member that stays. A worker that has
+/// neither seeds nor a `map_file` only logs a warning.
+///
+/// Otherwise you get that news there, and not in the status. It becomes 0 if all shared entries of
+/// the map outlive this process, whoever wrote them: they are saved, or confirmed, or there are
+/// none. Otherwise it becomes 1. A deletion counts as an entry here. It is also written after a
+/// failure.
 ///
 /// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
 /// to `timeout_ms` for the leave, and then until running handlers and callbacks return.
-/// Status: NULL_ARG; INVALID_ARG for a pool that isn't from gossip_connect; those of gossip_leave.
+/// Status: NULL_ARG; INVALID_ARG for a pool that isn't from gossip_connect; those of gossip_leave;
+/// WRITES_LOST.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_disconnect(
     pool: Option<Box<gossip_pool_t>>,
@@ -148,15 +155,17 @@ pub extern "C" fn gossip_disconnect(
     let may_be_lost = writes_may_be_lost.map(|out| out.write(1));
     uncancellable(err, move || {
         let handle = required(pool.as_deref(), "pool")?;
-        let Some(node) = handle.node.as_deref() else {
+        let Some((node, stop_rule)) = &handle.node else {
             return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "pool", "must come from gossip_connect"));
         };
         let timeout = Timeout(timeout_ms);
         let left = node_of(Some(node)).and_then(|node| timeout.classify(node.leave(timeout.duration())));
         stop_for_good(node.gossip.get_ignoring_poison()?);
-        if let Some(may_be_lost) = may_be_lost {
-            *may_be_lost = (!pool_of(Some(handle))?.leave_kept_map()).into();
-        }
+        let Some(may_be_lost) = may_be_lost else {
+            left?;
+            return Ok(stop_rule.check(&pool_of(Some(handle))?)?);
+        };
+        *may_be_lost = (!pool_of(Some(handle))?.leave_kept_map()).into();
         left
     })
 }
@@ -168,5 +177,5 @@ pub extern "C" fn gossip_disconnect(
 /// Memory: the node belongs to `pool`; don't free it. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_pool_node(pool: Option<&gossip_pool_t>) -> Option<&gossip_t> {
-    or_on_panic(None, || pool?.node.as_deref())
+    or_on_panic(None, || pool?.node.as_ref().map(|(node, _)| &**node))
 }

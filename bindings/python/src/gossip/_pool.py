@@ -238,9 +238,10 @@ class Pool(BasePool, EventSource, Publisher):
     ) -> Reply:
         """Sends a request to the owner of `key` among the `servers` of `topic`, and returns that member and its reply.
 
-        Without a key, the calls are spread over the servers at random. The call moves on to the next owner like
-        `request_first`, and has the same exceptions. So two members can act for one key: owners are not locks. The
-        settings `sticky_keys` and `prefer_idle_servers` change which server gets a call.
+        A call with a key reaches the listed owner, or fails. Owners are not locks: two servers can own a key while the
+        list changes. Without a key, the calls are spread over the servers at random, and move on like `request_first`.
+        Both have its exceptions.
+        The settings `sticky_keys` and `prefer_idle_servers` change which server gets a call.
 
         On a node that is still joining, a call with a key waits up to half of its timeout for the owner to be listed.
 

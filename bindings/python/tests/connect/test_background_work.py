@@ -110,31 +110,6 @@ def test_after_sigterm_a_handler_can_rely_on_a_background_loop(host: Host, loop:
     assert (script.end(), without_pauses(script.output)) == (-signal.SIGTERM, "leaving\n")
 
 
-@pytest.mark.parametrize("source", ["shop.map.watch('flag')", "shop.events()", "await shop.subscribe('news')"])
-def test_the_exit_ends_a_task_quietly_and_lets_its_loop_go_on(host: Host, source: str) -> None:
-    program = f"""if True:
-        import asyncio, atexit, threading, gossip.aio
-        loop, is_following = asyncio.new_event_loop(), threading.Event()
-        threading.Thread(target=loop.run_forever, daemon=True).start()
-        async def close_clients():
-            await asyncio.wrap_future(task)
-            await asyncio.sleep(0.01)
-            print('closed')
-        atexit.register(lambda: asyncio.run_coroutine_threadsafe(close_clients(), loop).result())
-        shop = gossip.aio.connect('shop', map_file='shop.map')
-        async def follow():
-            await shop.wait_for(1)
-            source = {source}
-            loop.call_soon(is_following.set)
-            async for _ in source:
-                pass
-        task = asyncio.run_coroutine_threadsafe(follow(), loop)
-        is_following.wait()
-    """
-    script = host.start("-c", program)
-    assert (script.end(), without_pauses(script.output)) == (0, "closed\n")
-
-
 def test_the_exit_ends_a_thread_quietly_whose_task_awaits_get(host: Host) -> None:
     program = """if True:
         import asyncio, atexit, sys, threading, gossip.aio

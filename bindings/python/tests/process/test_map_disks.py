@@ -181,7 +181,8 @@ def test_a_file_system_in_trouble_loses_no_saved_entry(members: Members, trouble
     before = (seen / "a").read_bytes()
     # The open lock file keeps a file system from being remounted read-only, but not from being covered.
     cover = f"mount --bind -o ro '{members.volume}' '{members.volume}'"
-    cause, cure = (cover, f"umount '{members.volume}'") if trouble == "read-only" else ("true", "true")
+    enlarge = f"mount -o remount,size=4m '{members.volume}'"
+    cause, cure = (cover, f"umount '{members.volume}' && {enlarge}") if trouble == "read-only" else ("true", enlarge)
 
     assert member(f"__import__('os').system({cause!r})") == 0
     member("pool.map.update({'large': bytes(1 << 20)})")
@@ -191,6 +192,7 @@ def test_a_file_system_in_trouble_loses_no_saved_entry(members: Members, trouble
     assert member.counter("map_saves_failed") > 0 and (seen / "a").read_bytes() == before
     assert sorted(path.name for path in seen.iterdir()) == ["a", "a.lock"]
     assert member(f"__import__('os').system({cure!r})") == 0
+    eventually(lambda: member.counter("map_saves") == 2)
     member("pool.map.pop('large'), pool.map.put('later', b'1')")
     assert member("pool.leave(60)") is None
     shutil.copy(seen / "a", members.volume / "b")

@@ -4,15 +4,19 @@ mod environment;
 mod misspelt;
 mod secrets;
 mod settings;
+mod stop;
 
 use std::ops::Deref;
 use std::time::Duration;
+
+use gossip_os::Origin;
 
 use crate::pool::api::readiness::Readiness;
 use crate::runtime::error::Error;
 use crate::runtime::handles::gossip::Gossip;
 use crate::runtime::handles::pool::Pool;
 pub use settings::{ConnectSettings, OWN_KEYS, clean};
+pub use stop::{StopRule, why_writes_may_be_lost};
 
 /// Makes this process a worker of the application `name`, and waits until it is ready. Any number of processes can do
 /// that with the same arguments. `docs/lifecycle.md` lists the defaults and the environment variables.
@@ -32,13 +36,13 @@ pub use settings::{ConnectSettings, OWN_KEYS, clean};
 /// # fn main() -> Result<(), gossip_core::Error> {
 /// let pool = connect("shop", &[("map_file", "shop.map")], Duration::from_secs(30))?;
 /// pool.put("tea", b"3.50", Put::default())?;
-/// assert!(!pool.disconnect(Duration::from_secs(5))?.writes_may_be_lost);
+/// pool.disconnect(Duration::from_secs(5))?;
 /// # Ok(())
 /// # }
 /// ```
 pub fn connect(name: &str, settings: &[(&str, &str)], timeout: Duration) -> Result<ConnectedPool, Error> {
     let settings = ConnectSettings::read(name, settings, std::env::vars_os())?;
-    let node = settings.new_node()?;
+    let (node, stop_rule) = (settings.new_node()?, settings.stop_rule());
     let start = || {
         let pool = node.register_pool(settings.pool, None)?;
         node.start()?;
@@ -46,7 +50,7 @@ pub fn connect(name: &str, settings: &[(&str, &str)], timeout: Duration) -> Resu
         Ok(pool)
     };
     match start() {
-        Ok(pool) => Ok(ConnectedPool { pool, node }),
+        Ok(pool) => Ok(ConnectedPool { pool, node, stop_rule, origin: Origin::here() }),
         Err(error) => {
             // It can't fail: the node has no callbacks, and no time limit.
             let _ = node.shutdown(Duration::MAX);
@@ -75,11 +79,16 @@ pub fn await_worker(pool: &Pool, timeout: Duration) -> Result<(), Error> {
     Err(error)
 }
 
-/// The [`Pool`] that [`connect`] returns, which owns its node. Dropping it ends the node without a leave.
+/// The [`Pool`] that [`connect`] returns, which owns its node.
+///
+/// Dropping it leaves, which blocks for up to 3.5 s, and logs a failure. [`disconnect`](Self::disconnect) returns the
+/// failure instead. A forked child that drops it doesn't leave.
 #[derive(Debug)]
 pub struct ConnectedPool {
     pool: Pool,
     node: Gossip,
+    stop_rule: StopRule,
+    origin: Origin,
 }
 
 /// The result of [`ConnectedPool::disconnect`].
@@ -98,11 +107,23 @@ impl ConnectedPool {
 
     /// Leaves within `timeout`, and then shuts the node down, which waits for running handlers and callbacks. If the
     /// leave fails, the node is shut down anyway, and writes may be lost.
+    ///
+    /// A worker with seeds or a `map_file` fails with [`Error::WritesLost`] if its own shared writes are neither saved nor
+    /// confirmed by a member that stays. A worker with neither setting only logs a warning.
     pub fn disconnect(self, timeout: Duration) -> Result<Disconnected, Error> {
         let left = self.node.leave(timeout);
         self.node.shutdown(Duration::MAX)?;
         left?;
+        self.stop_rule.check(&self.pool)?;
         Ok(Disconnected { writes_may_be_lost: !self.pool.leave_kept_map() })
+    }
+}
+
+impl Drop for ConnectedPool {
+    fn drop(&mut self) {
+        if self.origin.is_here() {
+            self.stop_rule.leave_implicitly(&self.node, &self.pool);
+        }
     }
 }
 

@@ -123,12 +123,6 @@ immediate!(
         self.0.leave_kept_map.load(Relaxed)
     }
 
-    /// For bindings: whether this node had written or deleted a shared entry when its latest leave ended.
-    #[doc(hidden)]
-    pub fn has_written_map(&self) -> bool {
-        self.0.has_written_map.load(Relaxed)
-    }
-
     /// Adds up to 64 seeds, in the format of [`join`](Self::join), and returns at once. Like the configured seeds, they
     /// are retried whenever they aren't members. The pool keeps the last 64 that were added. A pool that has left joins
     /// again.

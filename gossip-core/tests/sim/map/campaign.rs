@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
+use gossip_core::CommandError;
 use gossip_core::sim::Disk;
 use gossip_core::sim::link::Quality;
 use gossip_core::{Key, Keyring, State};
@@ -47,22 +48,30 @@ fn write(world: &mut World, node: HostId) -> Option<Write> {
     let above_seen = seen.map(|entry| entry.written_at() + Duration::from_micros(1));
     let (lasting, beats) = match kind {
         2 => {
-            world.remove(node, key, own).unwrap();
+            accepted(world.remove(node, key, own))?;
             // A restart with a clock that has jumped ahead drops the deletion of a key that wasn't there.
             let has_file = !world.machine(node).config().map_file.is_empty();
             (None, above_seen.max(Some(world.clock(node)).filter(|_| !has_file)))
         }
         3 => {
             let ttl = Some(world.rng().up_to(TROUBLE / 2));
-            world.put(node, key, &written, Put { own, ttl }).unwrap();
+            accepted(world.put(node, key, &written, Put { own, ttl }))?;
             (None, above_seen)
         }
         _ => {
-            world.put(node, key, &written, Put { own, ttl: None }).unwrap();
+            accepted(world.put(node, key, &written, Put { own, ttl: None }))?;
             (Some(written), map(world, node).get(key).map(MapEntry::written_at))
         }
     };
     Some(Write { node, life: world.life(node), key, own, lasting, beats, is_saved: false })
+}
+
+/// An isolated node with a full disk refuses shared writes.
+fn accepted<T>(result: Result<T, CommandError>) -> Option<T> {
+    match result {
+        Err(CommandError::CannotSave { .. }) => None,
+        result => Some(result.unwrap()),
+    }
 }
 
 fn check(world: &World, result: &MapView, writes: &[Write]) {

@@ -1,7 +1,8 @@
 //! Ordinary histories of a cluster whose nodes have files, and what they lose or bring back. The seed chooses the order
 //! of the starts, the length of a stop, and how a node ends.
 //!
-//! Nodes are named by letters. Capitals have no file, and so forget deletions. `reconnect_timeout` is a
+//! Nodes are named by letters. Capitals have no file, and so forget the deletions that no member has missed.
+//! `reconnect_timeout` is a
 //! minute instead of a day, so that minutes can stand for a week while nodes run.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -370,7 +371,7 @@ histories! {
         cluster.start("ab");
         cluster
     };
-    limit_a_deletion_from_the_future_beats_a_node_without_a_file: (1, 0) = |world| {
+    a_node_without_a_file_writes_over_a_deletion_from_the_future: NO_HARM = |world| {
         let mut cluster = Cluster::new(world, "abX", "");
         cluster.set_clock_error('a', 1);
         cluster.delete('a', "flag0");
@@ -379,7 +380,7 @@ histories! {
         cluster.put('X', "flag0", None);
         cluster
     };
-    limit_only_a_node_without_a_file_runs_for_a_week: (0, 1) = |world| {
+    only_a_node_without_a_file_runs_for_a_week: NO_HARM = |world| {
         let mut cluster = Cluster::scaled_down(world, "Xab", "ab");
         cluster.start("ab");
         cluster

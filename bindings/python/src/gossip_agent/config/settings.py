@@ -139,7 +139,19 @@ def given(option: str | None, variable: str, environ: Mapping[str, str], flag: s
     value, name = (environ.get(variable), variable) if option is None else (option, flag or _flag(variable))
     if value is not None and not (value := value.strip()):
         raise Failure(f"{name} is blank; give it a value, or leave it out", USAGE)
+    if value and option is None and variable.endswith(("_FILE", "_CONFIG")):
+        _check_path(value, variable)
     return value
+
+
+def _check_path(path: str, variable: str) -> None:
+    """A shell removes comments and quotes from an environment file, but other readers don't."""
+    if any(word.startswith("#") for word in path.split()):
+        text = "has a comment, which systemd and docker --env-file keep as a part of the path"
+        raise Failure(f"{variable} {text}; move the comment to a line of its own", USAGE)
+    if {path[0], path[-1]} & {'"', "'"}:
+        text = "has quotes, which docker --env-file keeps as a part of the path"
+        raise Failure(f"{variable} {text}; remove the quotes", USAGE)
 
 
 def _flag(variable: str) -> str:
