@@ -41,6 +41,14 @@ def test_a_backend_follows_a_rotation_of_the_sites_other_pool(
     assert deployment.key_file.read_bytes().split() == [b64encode(NEW_KEY)]
 
 
+def test_a_backend_without_a_key_leaves_the_ports_of_another_site_alone(make_layer: MakeLayer) -> None:
+    run(make_layer().start())
+    other = make_layer(key_file=None)
+
+    with pytest.raises(OSError, match="its own bind_port"):
+        run(other.start())
+
+
 def test_a_backend_keeps_its_keys_while_the_file_is_unusable(
     make_layer: MakeLayer, deployment: Deployment, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -61,6 +61,15 @@ impl Rejoin {
         self.workers.neighbours.lasting_refusal().filter(|_| self.neighbourhood() == Neighbourhood::Refusing)
     }
 
+    /// This host's seed port, if its holder has other encryption keys.
+    pub(crate) fn refusing_seed_port(&self, context: &Context) -> Option<SocketAddr> {
+        let mut refusals =
+            self.seeds.refusals().filter(|(_, error)| matches!(error, ExchangeError::Refused(_)));
+        let (addr, _) =
+            refusals.find(|(addr, _)| context.is_seed_port(addr.port()) && context.is_own_host(addr.ip()))?;
+        Some(addr)
+    }
+
     pub(crate) fn on_vouched_for(&mut self) {
         self.must_advance |= !std::mem::replace(&mut self.workers.neighbours.is_vouched_for, true);
     }
