@@ -37,7 +37,8 @@ def test_a_coroutine_waits_and_can_be_cancelled() -> None:
             first = old.register_pool(WITH_MAP.replace(seeds=[f"127.0.0.1:{old.address[1]}"]))
             with pytest.raises(asyncio.TimeoutError):
                 await asyncio.wait_for(first.wait_ready(None), 0.05)
-            assert await first.wait_ready(0) is Readiness.ALONE
+            assert await first.wait_ready(0) is Readiness.INCOMPLETE
+            assert await first.wait_ready(0.01) is Readiness.ALONE
             first.map["flag"] = b"on"
 
             second = new.register_pool(first.config)

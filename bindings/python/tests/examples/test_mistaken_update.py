@@ -22,7 +22,8 @@ class Deployment:
         )
         self.sim, self.ready = sim, set[str]()
         self.names = [f"pod-{number}" for number in range(2 * self.replicas + 2 * self.surge)]
-        self.config = gossip.PoolConfig.lan(1, map_size=1 << 20, min_members=min_members, seeds=self.names)
+        # Unlike the Service's name, this list also has the pods that don't exist yet.
+        self.config = gossip.PoolConfig.lan(1, map_size=1 << 20, min_members=min_members, seeds=self.names, min_hosts=1)
         self.old = self.start(self.replicas, self.config)
         self.wait_until_ready(self.old)
         self.old[0].map["flag"] = b"on"

@@ -26,7 +26,9 @@ WRITERS, EVENTS_IN_A_ROUND = 3, 8
 def start(file: Path, host: int, interval: float) -> tuple[gossip.Gossip, gossip.Pool]:
     node = gossip.Gossip(gossip.Config(bind_addr=f"{NETWORK}.{host}", bind_port=17946, worker_ports="17947-17999"))
     pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=64 << 20, map_file=file, map_save_interval=interval))
-    return node.start(), pool
+    node.start()
+    pool.wait_ready(None)
+    return node, pool
 
 
 class Writer:

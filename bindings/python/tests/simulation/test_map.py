@@ -94,3 +94,20 @@ def test_the_map_is_not_complete_after_a_load_that_failed() -> None:
         cut.heal()
         simulation.run_until(lambda: node.map.is_complete, 300)
         assert len(node.map) == 5000
+
+
+def test_a_part_of_the_map_is_not_complete_after_its_source_has_failed() -> None:
+    """The source is still waiting for its second host, and so begins a load of its own."""
+    with Simulation(1) as sim:
+        config = gossip.PoolConfig.lan(1, seeds=["a", "b", "c"], map_size=16 << 20, enable_compression=False)
+        source = sim.spawn_one("a", config)
+        source.map.update({str(number): bytes(2000) for number in range(3000)})
+        sim.advance(30)
+        sim.set_quality(Quality(latency=0.05))
+        new = [sim.spawn_one(name, config) for name in "bc"]
+        sim.run_until(lambda: len(new[0].map) > 200)
+
+        source.power_off()
+        sim.advance(90)
+
+        assert all(len(node.map) < 3000 and not node.map.is_complete for node in new)

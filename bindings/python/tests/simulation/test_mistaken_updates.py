@@ -26,10 +26,10 @@ def become_ready(sim: Simulation, nodes: list[Node]) -> bool:
     return False
 
 
-def update(seed: int, mistake: str, surge: int, min_members: int) -> str:
+def update(seed: int, mistake: str, surge: int, min_members: int, min_hosts: int = 0) -> str:
     """Starts `surge` new copies at a time, and stops as many old ones when those are ready."""
     right = gossip.PoolConfig.lan(1, label="prod", keys=[bytes(32)], map_size=1 << 20, min_members=min_members)
-    changed = right.replace(seeds=OLD + NEW).replace(**MISTAKES.get(mistake, {}))
+    changed = right.replace(seeds=OLD + NEW, min_hosts=min_hosts).replace(**MISTAKES.get(mistake, {}))
     with Simulation(seed) as sim:
         old = [sim.spawn_one(name, right.replace(seeds=OLD)) for name in OLD]
         assert become_ready(sim, old)
@@ -52,7 +52,7 @@ def update(seed: int, mistake: str, surge: int, min_members: int) -> str:
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_a_mistaken_update_halts(mistake: str, surge: int) -> None:
     for seed in SEEDS:
-        assert update(seed, mistake, surge, min_members=3) == "halts after 0 copies"
+        assert update(seed, mistake, surge, min_members=3, min_hosts=1) == "halts after 0 copies"
 
 
 @pytest.mark.parametrize("surge", [1, 2])
@@ -63,4 +63,8 @@ def test_a_healthy_update_completes(surge: int) -> None:
 
 @pytest.mark.parametrize("min_members", [0, 2])
 def test_the_number_must_exceed_the_surge(min_members: int) -> None:
-    assert update(0, "label", 2, min_members) == "loses the map"
+    assert update(0, "label", 2, min_members, min_hosts=1) == "loses the map"
+
+
+def test_by_default_the_new_copies_are_too_few_among_the_seeds() -> None:
+    assert update(0, "label", 2, min_members=0) == "halts after 0 copies"

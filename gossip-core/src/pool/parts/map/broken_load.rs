@@ -27,11 +27,6 @@ impl BrokenLoad {
     }
 }
 
-/// Whether a peer that had finished loading has sent new entries, and so may have more.
-fn is_transfer(comparison: &Comparison) -> bool {
-    comparison.standing.is_some() && comparison.has_news
-}
-
 impl SharedMap {
     /// A worker with a file goes on without a silent source, because it waits for the files of most hosts.
     fn depends_on_sources(&self, context: &Context) -> bool {
@@ -41,15 +36,19 @@ impl SharedMap {
 
     /// Whether this node has only a part of some source's map, because the transfer is running or has broken off.
     pub(super) fn lacks_source(&self, context: &Context) -> bool {
-        self.depends_on_sources(context)
-            && (!self.joining.broken_load.sources.is_empty() || self.comparisons.values().any(is_transfer))
+        let is_receiving = || self.comparisons.values().any(|running| running.has_news);
+        self.depends_on_sources(context) && (!self.joining.broken_load.sources.is_empty() || is_receiving())
     }
 
     pub(super) fn note_source(&mut self, context: &Context, ended: &Comparison) {
-        if ended.result == Compared::Whole {
-            self.joining.broken_load.sources.remove(&ended.peer);
-        } else if ended.result == Compared::Failed && is_transfer(ended) && self.depends_on_sources(context) {
-            self.joining.broken_load.sources.insert(ended.peer.clone());
+        match ended.result {
+            Compared::Whole | Compared::Early | Compared::Loading(_) => {
+                self.joining.broken_load.sources.remove(&ended.peer);
+            }
+            Compared::Failed | Compared::Busy if ended.has_news && self.depends_on_sources(context) => {
+                self.joining.broken_load.sources.insert(ended.peer.clone());
+            }
+            _ => {}
         }
     }
 
