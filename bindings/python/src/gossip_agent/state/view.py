@@ -78,13 +78,11 @@ class View(EventBus):
             for id, view in sorted(self._pools.items())
             if (missing := view.members_missing)
         ]
-        pools = (
-            pool
-            for pool in self.node.pools.values()
-            if self.node.config.worker_ports or pool.config.min_hosts > 1 or pool.config.map_size and pool.config.seeds
-        )
         with suppress(GossipError):
-            needs += [f"pool {pool.id}: {why}" for pool in pools if (why := why_not_ready(pool))]
+            for pool in self.node.pools.values():
+                why = why_not_ready(pool)
+                if why and (self.node.config.worker_ports or pool.config.min_hosts > 1 or "min_hosts" in why):
+                    needs.append(f"pool {pool.id}: {why}")
         return "; ".join([JOINING, *needs])
 
     def snapshot(self) -> Event:
