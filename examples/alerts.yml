@@ -1,5 +1,6 @@
-# Alerts for Prometheus. They work with the metrics of a host's workers (gossip_pool_all_metrics), of a single node, or
-# of an agent. Scrape at least once a minute. operations.md in the manual has the procedures that the alerts mention.
+# Alerts for Prometheus 2.26 or later. They work with the metrics of a host's workers (gossip_pool_all_metrics), of a
+# single node, or of an agent. Scrape at least once a minute. operations.md in the manual has the procedures that the
+# alerts mention.
 #
 # All workers of a host see the same trouble, so each rule drops the label worker, and fires once for the host.
 groups:

@@ -13,7 +13,7 @@
  *
  * One thread serves all clients, and waits only in poll(). So neither a slow client nor a call to a frozen member
  * delays the other clients. The daemon knows just enough HTTP for probes and scrapes: it serves one request on each
- * connection, ignores headers and bodies, and doesn't decode %XX. If you need more, start from http_server.c. */
+ * connection, uses no header or body, and doesn't decode %XX. If you need more, start from http_server.c. */
 #define _POSIX_C_SOURCE 200809L
 
 #include <err.h>
@@ -25,6 +25,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -54,9 +55,12 @@ struct client {
     char line[LINE_SIZE];
     size_t line_len;
     bool is_line_too_long;
-    bool is_header_empty; /* so far; an empty line ends the headers */
+    char header[sizeof "Host:"]; /* the beginning of the header that is being read */
+    size_t header_len;
+    size_t host_headers;
     bool is_http;
     bool is_head; /* the method HEAD gets no body */
+    const char *allowed; /* the methods of the requested path */
     bool is_scrape;
     char *response;
     size_t response_len;
@@ -158,11 +162,17 @@ static const char *reason_phrase(int status)
 
 static void write_http_response(FILE *out, const struct client *client, int status, const void *body, size_t len)
 {
+    const time_t now = time(NULL);
+    struct tm utc;
+    char date[64];
+
     fprintf(out, "HTTP/1.1 %d %s\r\n", status, reason_phrase(status));
+    if (gmtime_r(&now, &utc) != NULL && strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &utc) > 0)
+        fprintf(out, "Date: %s\r\n", date);
     fputs("Content-Type: text/plain; version=0.0.4; charset=utf-8\r\n", out); /* the version is for Prometheus */
     fprintf(out, "Content-Length: %zu\r\n", len);
     if (status == 405)
-        fputs("Allow: GET\r\n", out);
+        fprintf(out, "Allow: %s\r\n", client->allowed);
     fputs("Cache-Control: no-store\r\n", out);
     fputs("Connection: close\r\n\r\n", out);
     if (!client->is_head)
@@ -218,6 +228,8 @@ static int find_price(const char *item, char text[TEXT_SIZE])
     text[status == GOSSIP_OK ? len : 0] = '\0';
     if (status == GOSSIP_ERR_NOT_FOUND)
         return 404;
+    if (status == GOSSIP_ERR_INVALID_UTF8)
+        return 400;
     return status == GOSSIP_OK ? 200 : 500;
 }
 
@@ -331,12 +343,19 @@ static const char *item_of(char *request, const char *command)
     return item[0] == '\0' ? NULL : item;
 }
 
+/* A NUL would end the text early, so that the request would name another item. */
+static bool has_nul(const char *text, size_t len)
+{
+    return memchr(text, '\0', len) != NULL;
+}
+
 static void serve_line(struct client *client)
 {
+    const bool is_invalid = client->is_line_too_long || has_nul(client->line, client->line_len);
     const char *priced = item_of(client->line, "price");
     const char *viewed = item_of(client->line, "view");
 
-    if (client->is_line_too_long)
+    if (is_invalid)
         respond_text(client, 400, "");
     else if (priced != NULL)
         serve_price(client, priced);
@@ -350,8 +369,9 @@ static void serve_line(struct client *client)
 static char *path_of(char *target)
 {
     target[strcspn(target, "?")] = '\0';
-    if (starts_with(target, "http://")) {
-        target += strlen("http://");
+    char *after_scheme = strstr(target, "://");
+    if (target[0] != '/' && after_scheme != NULL) {
+        target = after_scheme + strlen("://");
         target += strcspn(target, "/");
     }
     return target[0] == '/' ? target + 1 : target;
@@ -359,9 +379,11 @@ static char *path_of(char *target)
 
 static void serve_http(struct client *client)
 {
+    const bool is_cut = has_nul(client->line, client->line_len);
     char *rest = client->line;
     const char *method = next_word(&rest);
     char *target = next_word(&rest);
+    const bool needs_host = strcmp(next_word(&rest), "HTTP/1.1") == 0; /* RFC 9112, section 3.2 */
     char *path = path_of(target);
     const char *priced = item_of(path, "price");
     const char *viewed = item_of(path, "view");
@@ -370,8 +392,13 @@ static void serve_http(struct client *client)
     const bool is_options = strcmp(method, "OPTIONS") == 0; /* HAProxy's default for a probe */
 
     client->is_head = strcmp(method, "HEAD") == 0;
+    client->allowed = is_probe ? "GET, HEAD, OPTIONS" : viewed != NULL ? "GET" : "GET, HEAD";
     if (client->is_line_too_long)
         respond_text(client, 414, "");
+    else if (is_cut || client->host_headers > 1 || (needs_host && client->host_headers == 0))
+        respond_text(client, 400, "");
+    else if (is_options && strcmp(path, "*") == 0) /* it asks about the whole server */
+        serve_probe(client);
     else if (is_probe && (is_get || client->is_head || is_options))
         serve_probe(client);
     else if (viewed != NULL && is_get) /* HEAD must not change anything */
@@ -386,19 +413,22 @@ static void serve_http(struct client *client)
         respond_text(client, 404, "");
 }
 
-/* A request of HTTP begins with a method in capitals, and a path or a URL. */
+/* A request of HTTP begins with a method in capitals. If the line is too long, its version has been cut off. */
 static bool is_http(const char *line)
 {
     const char *rest = line + strspn(line, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
 
-    return rest != line && (starts_with(rest, " /") || starts_with(rest, " http://"));
+    if (rest == line || rest[0] != ' ')
+        return false;
+    return rest[1] == '/' || strstr(rest, "://") != NULL || strstr(rest, " HTTP/") != NULL;
 }
 
 static void add_to_line(struct client *client, char byte)
 {
+    if (client->line_len == 0 && (byte == '\r' || byte == '\n'))
+        return; /* an empty line may precede a request (RFC 9112, section 2.2) */
     if (byte == '\n' && is_http(client->line)) {
         client->is_http = true;
-        client->is_header_empty = true;
         client->state = SKIPPING_HEADERS;
     } else if (byte == '\n') {
         serve_line(client);
@@ -409,23 +439,29 @@ static void add_to_line(struct client *client, char byte)
     }
 }
 
-/* Headers aren't stored, so they may have any length. */
+/* Only the beginning of a header is stored, so it may have any length. An empty line ends the headers. */
 static void skip_header(struct client *client, char byte)
 {
-    if (byte == '\n' && client->is_header_empty)
+    if (byte == '\n' && client->header_len == 0) {
         serve_http(client);
-    else if (byte != '\r')
-        client->is_header_empty = byte == '\n';
+    } else if (byte == '\n') {
+        client->header[client->header_len] = '\0';
+        if (strcasecmp(client->header, "Host:") == 0)
+            client->host_headers++;
+        client->header_len = 0;
+    } else if (byte != '\r' && client->header_len < sizeof client->header - 1) {
+        client->header[client->header_len++] = byte;
+    }
 }
 
-static void serve_datagram(char *request, const gossip_addr_t *sender)
+static void serve_datagram(char *request, size_t len, const gossip_addr_t *sender)
 {
     char text[TEXT_SIZE] = "";
     char reply[TEXT_SIZE + 8];
 
     if (!starts_with(request, "price ")) /* a client may repeat a datagram, which would count a view twice */
         return;
-    const char *item = item_of(request, "price");
+    const char *item = has_nul(request, len) ? NULL : item_of(request, "price");
     const int status = item == NULL ? 400 : find_price(item, text);
     snprintf(reply, sizeof reply, "%d %s\n", status, text);
     gossip_packets_send(packets, sender, reply, strlen(reply), NULL); /* a failure is like a loss in the network */
@@ -535,15 +571,17 @@ static void add_client(int fd)
 enum { LISTENER, PACKETS, RESULTS, FIRST_CLIENT };
 static struct pollfd watched[FIRST_CLIENT + MAX_CLIENTS];
 
-static void accept_clients(void)
+/* Returns whether more clients may be queued. */
+static bool accept_clients(void)
 {
     gossip_fd_t fd;
 
     for (int i = 0; i < BATCH; i++) {
         if (gossip_listener_accept(listener, 0, GOSSIP_FD_NONBLOCK, &fd, NULL) != GOSSIP_OK)
-            return;
+            return false;
         add_client(fd);
     }
+    return true;
 }
 
 static void receive_datagrams(void)
@@ -556,7 +594,7 @@ static void receive_datagrams(void)
         if (gossip_packets_recv(packets, request, sizeof request - 1, &len, &sender, 0) != GOSSIP_OK)
             return;
         request[len] = '\0';
-        serve_datagram(request, &sender);
+        serve_datagram(request, len, &sender);
     }
 }
 
@@ -707,7 +745,9 @@ static void drain(int seconds)
 /* Step 2: the running requests end. They can still use the pools, and each of their states has a time limit. */
 static void finish_clients(void)
 {
-    accept_clients(); /* closing the listener would drop those that it has queued */
+    /* Closing the listener would drop the clients that it has queued, which are at most MAX_CLIENTS. */
+    for (int taken = 0; taken < MAX_CLIENTS && accept_clients(); taken += BATCH)
+        run_one_turn();
     watched[LISTENER].fd = -1;
     watched[PACKETS].fd = -1;
     check(gossip_listener_close(listener));

@@ -1,9 +1,9 @@
 /* An HTTP server on the gossip port. The node accepts the connections, and libmicrohttpd speaks HTTP on them.
  *
- *     cc http_server.c -lgossip -lmicrohttpd -o http_server    # Debian: apt install libmicrohttpd-dev
+ *     cc http_server.c -lgossip -lmicrohttpd -pthread -o http_server    # Debian: apt install libmicrohttpd-dev
  *     ./http_server &
  *     gossip map --app shop --set 'green tea' 3.50
- *     curl 127.0.0.1:7946/price/green%20tea                    # also /readyz and /metrics
+ *     curl 127.0.0.1:7946/price/green%20tea                             # also /readyz and /metrics
  *
  * After SIGTERM it fails /readyz, and serves for 5 more seconds, or as many as its argument says. Connections that are
  * still open then are closed. Any HTTP library will do if it takes sockets that have already been accepted.
@@ -21,6 +21,10 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#if MHD_VERSION < 0x00097200
+#error "this example needs libmicrohttpd 0.9.72 or later, where any thread may call MHD_add_connection"
+#endif
 
 enum { IDLE_SECONDS = 30, SCRAPE_MS = 1000, LEAVE_MS = 5000 };
 enum { MAX_CONNECTIONS = 1000, TEXT_SIZE = 4096, METRICS_SIZE = 8 << 20 };
@@ -78,6 +82,8 @@ static enum MHD_Result serve_price(struct MHD_Connection *connection, const char
     if (!is_ready(text))
         return respond(connection, 503, text);
     const gossip_status_t status = gossip_pool_get(pool, item, text, sizeof text - 1, &len, NULL);
+    if (status == GOSSIP_ERR_INVALID_UTF8)
+        return respond(connection, 400, "");
     if (status != GOSSIP_OK)
         return respond(connection, status == GOSSIP_ERR_NOT_FOUND ? 404 : 500, "");
     text[len] = '\0';
@@ -97,23 +103,57 @@ static enum MHD_Result serve_metrics(struct MHD_Connection *connection)
     return result;
 }
 
-/* libmicrohttpd calls this after the headers, for each part of the body, and once more at the end of the request. */
-static enum MHD_Result on_request(void *context, struct MHD_Connection *connection, const char *path, const char *method,
-                                  const char *version, const char *body, size_t *body_len, void **state)
+static enum MHD_Result serve_path(struct MHD_Connection *connection, const char *path)
 {
-    (void)context, (void)method, (void)version, (void)body; /* no route changes anything, so any method will do */
-    if (*state == NULL || *body_len > 0) {
-        *state = connection; /* anything but NULL */
-        *body_len = 0;       /* discards this part */
-        return MHD_YES;
-    }
-    if (strcmp(path, "/readyz") == 0 || strcmp(path, "/") == 0)
+    if (strcmp(path, "/readyz") == 0 || strcmp(path, "/") == 0 || strcmp(path, "*") == 0)
         return serve_probe(connection);
     if (strcmp(path, "/metrics") == 0)
         return serve_metrics(connection);
     if (strncmp(path, "/price/", strlen("/price/")) == 0)
         return serve_price(connection, path + strlen("/price/"));
     return respond(connection, 404, "");
+}
+
+/* The target of a request can also be a whole URL (RFC 9112, section 3.2.2). */
+static const char *path_of(const char *target)
+{
+    const char *after_scheme = strstr(target, "://");
+
+    if (target[0] == '/' || after_scheme == NULL)
+        return target;
+    const char *path = strchr(after_scheme + strlen("://"), '/');
+    return path == NULL ? "/" : path;
+}
+
+/* libmicrohttpd would turn %00 into a NUL, which silently ends the path. So on_request decodes the path instead. */
+static size_t keep_escapes(void *context, struct MHD_Connection *connection, char *text)
+{
+    (void)context, (void)connection;
+    return strlen(text);
+}
+
+/* libmicrohttpd calls this after the headers, for each part of the body, and once more at the end of the request. */
+static enum MHD_Result on_request(void *context, struct MHD_Connection *connection, const char *target,
+                                  const char *method, const char *version, const char *body, size_t *body_len,
+                                  void **state)
+{
+    (void)context, (void)method, (void)body; /* no route changes anything, so any method will do */
+    if (*state == NULL || *body_len > 0) {
+        *state = connection; /* anything but NULL */
+        *body_len = 0;       /* discards this part */
+        return MHD_YES;
+    }
+    const char *host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host");
+    if (host == NULL && strcmp(version, MHD_HTTP_VERSION_1_1) == 0) /* RFC 9112, section 3.2 */
+        return respond(connection, 400, "");
+
+    char *path = strdup(path_of(target));
+    if (path == NULL)
+        return MHD_NO;
+    const size_t len = MHD_http_unescape(path);
+    const enum MHD_Result result = len == strlen(path) ? serve_path(connection, path) : respond(connection, 400, "");
+    free(path);
+    return result;
 }
 
 /* This is all that joins the two libraries. It ends when the listener is closed. */
@@ -160,6 +200,7 @@ int main(int argc, char **argv)
     struct MHD_Daemon *server = MHD_start_daemon(flags, 0, NULL, NULL, on_request, NULL,
                                                  MHD_OPTION_CONNECTION_LIMIT, connection_limit(),
                                                  MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS,
+                                                 MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
                                                  MHD_OPTION_END);
     if (server == NULL)
         errx(1, "cannot start the HTTP server");

@@ -10,7 +10,9 @@ import signal
 import socket
 import struct
 import threading
+import time
 from contextlib import ExitStack, closing, suppress
+from email.utils import parsedate_to_datetime
 from http.client import HTTPConnection
 
 import gossip
@@ -41,6 +43,10 @@ PROBES = {
     "HEAD": request("/readyz", "HEAD"),
     "a query": request("/readyz?verbose"),
     "a long header": request("/readyz", headers=f"Cookie: {'a' * 10_000}\r\n"),
+    "the whole server": request("*", "OPTIONS"),
+    "after an empty line": b"\r\n" + request("/readyz"),
+    "a URL": request("HTTPS://shop:443/readyz"),
+    "a URL without a path": request("http://shop"),
     "lines without CR": b"GET /readyz HTTP/1.0\n\n",
 }
 
@@ -100,12 +106,27 @@ def test_routes(sandbox: Sandbox, example: str) -> None:
         assert ask(path).status == 404, path
 
 
+@with_both_examples
+def test_invalid_requests_get_no_price(sandbox: Sandbox, example: str) -> None:
+    start_with_prices(sandbox, example)
+    in_latin_1 = request("/price/caf?").replace(b"?", b"\xe9")
+
+    assert ask("http://shop/price/tea").body == b"3.50"
+    assert ask("/price/tea%00x").status in (400, 404)
+    assert read_response(send(in_latin_1)).status == 400
+    assert read_response(send(b"GET /price/tea HTTP/1.1\r\n\r\n")).status == 400
+    assert read_response(send(b"GET /price/tea HTTP/1.1\r\nhOST: shop\r\n\r\n")).status == 200
+    assert parsedate_to_datetime(ask("/price/tea").headers["Date"]).timestamp() == pytest.approx(time.time(), abs=600)
+
+
 def test_only_get_counts_a_view(sandbox: Sandbox) -> None:
     start_with_prices(sandbox, "daemon", CALL_MS=DEADLINE * 1000)
 
     for method in ("HEAD", "OPTIONS", "POST"):
         assert ask("/view/tea", method).status == 405
     assert ask("/readyz", "DELETE").status == 405
+    allowed = [ask(path, "POST").headers["Allow"] for path in ("/view/tea", "/price/tea", "/readyz")]
+    assert allowed == ["GET", "GET, HEAD", "GET, HEAD, OPTIONS"]
     assert ask("http://shop/view/tea").body == b"1"
 
 
@@ -128,6 +149,7 @@ def test_the_line_protocol_and_udp_are_unchanged(sandbox: Sandbox) -> None:
         b"view coffee\n": b"404 \n",
         b"price \n": b"400 \n",
         b"prices tea\n": b"400 \n",
+        b"price tea\0x\n": b"400 \n",
         b"PRICE tea\n": b"400 \n",
     }
     for line, reply in replies.items():

@@ -96,7 +96,7 @@ impl Program<'_> {
         }
         // They still wait, so the requests above weren't served after their deadline.
         for mut client in slow {
-            client.write_all(b"tea0 HTTP/1.1\r\n\r\n").expect("it reads");
+            client.write_all(b"tea0 HTTP/1.1\r\nHost: shop\r\n\r\n").expect("it reads");
             assert!(response(client).ends_with("3.50"));
         }
         drop(silent);
