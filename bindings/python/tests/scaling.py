@@ -78,6 +78,16 @@ def connections(nodes: list[gossip.Gossip], count: int) -> Work:
     return accept
 
 
+def listeners(nodes: list[gossip.Gossip], count: int) -> Work:
+    """A server opens a listener for each of its tenants, and closes them again."""
+
+    def open_and_close() -> None:
+        for listener in [nodes[0].listen_prefix(b"tenant %06d" % number) for number in range(count)]:
+            listener.close()
+
+    return open_and_close
+
+
 def resident(kind: str) -> int:
     """KiB of memory: `VmRSS` now, or `VmHWM`, the most there was."""
     return int(Path("/proc/self/status").read_text().partition(f"{kind}:")[2].split()[0])
@@ -89,7 +99,7 @@ def main() -> None:
     with gossip.Gossip(config("a")) as a, gossip.Gossip(config("b", sniff_timeout=DEADLINE)) as b:
         a.start()
         b.start()
-        work = {"states": states, "messages": messages, "seeds": seeds, "pools": pools, "connections": connections}
+        work = {it.__name__: it for it in (states, messages, seeds, pools, connections, listeners)}
         todo = work[kind]([a, b], int(size))
         before, begun = resident("VmRSS"), time.process_time()
         todo()

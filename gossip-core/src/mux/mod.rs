@@ -33,3 +33,4 @@ pub mod prefix;
 pub mod proxy_protocol;
 #[cfg_attr(doc, doc(hidden))]
 pub mod routes;
+pub(crate) mod trie;

@@ -1,14 +1,13 @@
 //! The owners on a port: pools, listeners and the packet receiver.
 
-use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::Bound;
 
 use bytes::Bytes;
 use thiserror::Error;
 
 use super::listener::{ListenerName, MAX_PREFIX};
 use super::prefix::{Framing, LABEL, MAX_LABEL};
+use super::trie::Trie;
 use super::{foreign, opening};
 use crate::base::ids::{ListenerId, PoolId};
 use crate::base::small_map::SmallMap;
@@ -19,7 +18,7 @@ use crate::base::small_map::SmallMap;
 pub struct Routes {
     pools: SmallMap<PoolId, Framing>,
     /// By the first bytes of connections.
-    openings: BTreeMap<Bytes, Owner>,
+    openings: Trie<Owner>,
     /// The bare pool: its connections have no fixed first bytes.
     bare: Option<PoolId>,
     native_listener: bool,
@@ -179,7 +178,13 @@ impl Routes {
     /// Removes a pool, if it is registered.
     pub fn remove_pool(&mut self, id: PoolId) {
         self.pools.remove(&id);
-        self.openings.retain(|_, owner| *owner != Owner::Pool(id));
+        for first in [PoolId::MAGIC, LABEL] {
+            let entries = self.openings.beginning_with(&[first]).into_iter();
+            let own = entries.filter(|(_, owner)| **owner == Owner::Pool(id));
+            for opening in own.map(|(opening, _)| opening).collect::<Vec<_>>() {
+                self.openings.remove(&opening);
+            }
+        }
         self.bare = self.bare.filter(|holder| *holder != id);
     }
 
@@ -206,7 +211,10 @@ impl Routes {
         if *name == ListenerName::Native {
             self.native_listener = false;
         }
-        self.openings.retain(|_, owner| !matches!(owner, Owner::Listener(other) if other == name));
+        let opening = name.opening();
+        if matches!(self.openings.get(&opening), Some(Owner::Listener(other)) if other == name) {
+            self.openings.remove(&opening);
+        }
     }
 
     /// Registers the packet receiver.
@@ -232,10 +240,9 @@ impl Routes {
         if rest == MoreBytes::Possible && self.needs_more(seen) {
             return Routing::Undecided;
         }
-        let fitting = self.openings_like(seen).filter(|(opening, _)| seen.starts_with(opening));
-        if let Some((opening, owner)) = fitting.max_by_key(|(opening, _)| opening.len()) {
+        if let Some((_, owner)) = self.openings.along(seen).last() {
             let skip = match owner {
-                Owner::Pool(_) if opening.first() == Some(&PoolId::MAGIC) => 2,
+                Owner::Pool(_) if seen.first() == Some(&PoolId::MAGIC) => 2,
                 Owner::Listener(ListenerName::Id(_)) => 2,
                 _ => 0,
             };
@@ -299,11 +306,12 @@ impl Routes {
 
     /// Registers `owner` for connections that begin with `opening`.
     fn open(&mut self, opening: Bytes, owner: Owner) -> Result<(), RouteError> {
-        let rival = self.openings_like(&opening).find(|(other, rival)| {
-            let nested = other.starts_with(&opening) || opening.starts_with(other);
-            let ordered = **other != opening && rival.has_prefix() && owner.has_prefix();
-            nested && !ordered
-        });
+        let shorter = self.openings.along(&opening);
+        let longer =
+            self.openings.beginning_with(&opening).into_iter().map(|(other, rival)| (other.len(), rival));
+        let is_ordered =
+            |len: usize, rival: &Owner| len != opening.len() && rival.has_prefix() && owner.has_prefix();
+        let rival = shorter.chain(longer).find(|(len, rival)| !is_ordered(*len, rival));
         if let Some((_, rival)) = rival {
             return Err(conflict(owner, rival.clone()));
         }
@@ -312,7 +320,7 @@ impl Routes {
         {
             return Err(conflict(owner, Owner::Pool(pool)));
         }
-        self.openings.insert(opening, owner);
+        self.openings.insert(&opening, owner);
         Ok(())
     }
 
@@ -322,7 +330,8 @@ impl Routes {
         }
         let rival = self
             .openings
-            .iter()
+            .beginning_with(&[])
+            .into_iter()
             .find(|(opening, owner)| matches!(owner, Owner::Listener(_)) && opening::is_stream(opening));
         if let Some((_, rival)) = rival {
             return Err(conflict(Owner::Pool(id), rival.clone()));
@@ -338,15 +347,7 @@ impl Routes {
             [_] if self.bare.is_some() && opening::is_stream(seen) => return true,
             _ => {}
         }
-        self.openings_like(seen).any(|(opening, _)| opening.len() > seen.len() && opening.starts_with(seen))
-    }
-
-    /// The openings that share their first byte with `seen`.
-    fn openings_like(&self, seen: &[u8]) -> impl Iterator<Item = (&Bytes, &Owner)> {
-        let first = seen.get(..1).unwrap_or_default();
-        self.openings
-            .range::<[u8], _>((Bound::Included(first), Bound::Unbounded))
-            .take_while(move |(opening, _)| opening.starts_with(first))
+        self.openings.continues(seen)
     }
 
     fn native_datagram(&self) -> Routing {

@@ -386,7 +386,7 @@ impl Port {
     /// The counters of each listener, sorted by name.
     pub fn listener_stats(&self) -> Vec<(ListenerName, QueueStats)> {
         let table = self.port_routes.table();
-        table.listeners.iter().map(|(name, queue)| (name.clone(), queue.stats())).collect()
+        table.listeners.all().into_iter().map(|(name, queue)| (name.clone(), queue.stats())).collect()
     }
 
     /// The counters of the packet receiver, if there is one.

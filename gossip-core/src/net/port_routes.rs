@@ -3,7 +3,6 @@
 //! The table is immutable, so each packet and connection can read it without a lock. It is replaced when a pool or
 //! listener is added or removed.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -11,11 +10,13 @@ use arc_swap::{ArcSwap, Guard};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
+use crate::base::compact;
 use crate::base::ids::PoolId;
 use crate::base::limit::Limiter;
 use crate::base::small_map::SmallMap;
 use crate::mux::listener::ListenerName;
 use crate::mux::routes::Routes;
+use crate::mux::trie::Trie;
 use crate::net::error::NetError;
 pub use crate::net::inbound::Datagram;
 use crate::net::inbound::{Accepted, InboundStream};
@@ -43,7 +44,7 @@ pub(super) struct PortRoutes {
 pub(super) struct Table {
     pub(super) routes: Routes,
     pub(super) pools: SmallMap<PoolId, Arc<PoolInbox>>,
-    pub(super) listeners: BTreeMap<ListenerName, Arc<Queue<Accepted>>>,
+    pub(super) listeners: Listeners,
     pub(super) packets: Option<Arc<PacketInbox>>,
     /// Registrations are refused.
     closed: bool,
@@ -54,7 +55,37 @@ pub(super) struct Table {
 impl Table {
     /// Whether the program has a listener or the packet receiver.
     pub(super) fn serves_program(&self) -> bool {
-        !self.listeners.is_empty() || self.packets.is_some()
+        !self.listeners.0.is_empty() || self.packets.is_some()
+    }
+}
+
+/// The queue of each listener. No two listeners have the same first bytes.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Listeners(Trie<(ListenerName, Arc<Queue<Accepted>>)>);
+
+impl Listeners {
+    pub(super) fn get(&self, name: &ListenerName) -> Option<&Arc<Queue<Accepted>>> {
+        let (found, queue) = match name {
+            ListenerName::Native => self.0.get(&[]),
+            ListenerName::Id(id) => self.0.get(&id.prefix()),
+            ListenerName::Prefix(prefix) => self.0.get(prefix),
+        }?;
+        (found == name).then_some(queue)
+    }
+
+    pub(super) fn insert(&mut self, name: ListenerName, queue: Arc<Queue<Accepted>>) {
+        self.0.insert(&name.opening(), (name, queue));
+    }
+
+    pub(super) fn remove(&mut self, name: &ListenerName) {
+        self.0.remove(&name.opening());
+    }
+
+    /// Sorted by name.
+    pub(super) fn all(&self) -> Vec<&(ListenerName, Arc<Queue<Accepted>>)> {
+        let mut all: Vec<_> = self.0.beginning_with(&[]).into_iter().map(|(_, listener)| listener).collect();
+        compact::sort_by_key(&mut all, |(name, _)| name.clone());
+        all
     }
 }
 
@@ -102,7 +133,7 @@ impl PortRoutes {
     pub(super) fn close(&self) {
         let _writing = self.writing.lock();
         let table = self.table.swap(Arc::new(Table { closed: true, ..Table::default() }));
-        for (name, queue) in &table.listeners {
+        for (name, queue) in table.listeners.all() {
             queue.close_with(|connection| self.parked.keep(connection, Some(name)));
         }
         if let Some(inbox) = &table.packets {

@@ -23,7 +23,8 @@ def cost(folder: Path, kind: str, size: int) -> tuple[float, float]:
 
 
 @pytest.mark.parametrize(
-    ("kind", "usual"), [("states", 2), ("messages", 2), ("seeds", 100), ("pools", 25), ("connections", 500)]
+    ("kind", "usual"),
+    [("states", 2), ("messages", 2), ("seeds", 100), ("pools", 25), ("connections", 500), ("listeners", 500)],
 )
 def test_ten_times_more_takes_ten_times_as_long(tmp_path: Path, kind: str, usual: int) -> None:
     # A state has a frame around it, and both together are at most 20 MiB.

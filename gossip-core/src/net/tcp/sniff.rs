@@ -73,7 +73,7 @@ impl Drop for Sniffer {
     fn drop(&mut self) {
         self.port_routes.unregister(|table| {
             table.has_stopped_accepting = true;
-            table.listeners.values().for_each(|queue| queue.end());
+            table.listeners.all().into_iter().for_each(|(_, queue)| queue.end());
         });
     }
 }
