@@ -119,3 +119,32 @@ def test_a_listener_that_has_never_accepted_leaves_a_quarter() -> None:
             connect(5)
             assert listener.pending <= 128 + 5
     """)
+
+
+def test_the_accept_loop_gets_its_spare_descriptor_back() -> None:
+    run("""
+        def is_refused(client):
+            client.settimeout(60)
+            with client, suppress(ConnectionError):
+                client.connect(node.address)
+                return client.recv(1) == b""
+            return True
+
+        def spares():
+            paths = [f"/proc/self/fd/{fd}" for fd in range(3, 100)]
+            return sum(os.path.realpath(path) == "/dev/null" for path in paths)
+
+        first, second = socket.socket(), socket.socket()
+        before = spares()
+        # Under this limit, the loop can't open the spare one again once it has closed it.
+        resource.setrlimit(resource.RLIMIT_NOFILE, (3, 1024))
+        first.connect(node.address)
+        eventually(lambda: spares() == before - 1)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (1024, 1024))
+        first.sendall(b"GET")
+        eventually(lambda: listener.pending == 1)
+
+        eventually(lambda: spares() == before)
+        leave_free(0)
+        assert is_refused(second)
+    """)

@@ -39,6 +39,9 @@ const FINAL_ACCEPTS: usize = 4096;
 /// The most connections refused in a row while no file descriptor is free.
 const REFUSED_MAX: u64 = 64;
 
+/// How often a loop that has lost its spare file descriptor tries to open another.
+const SPARE_RETRY: Duration = Duration::from_millis(100);
+
 /// Not tokio's listener, which registers every connection with the runtime: most go straight to the application.
 #[derive(Debug)]
 pub(in crate::net) struct AcceptSocket {
@@ -99,10 +102,12 @@ impl AcceptLoop {
         }
         while self.accepts.has_changed().is_ok() {
             while sniffing.try_join_next().is_some() {}
+            let has_spare = self.spare.restore();
             let accepted = tokio::select! {
                 biased;
                 accepted = socket.accept() => accepted,
                 _ = self.accepts.changed() => break,
+                () = async { sleep(SPARE_RETRY).await }, if !has_spare => continue,
             };
             let accepted = match accepted {
                 Err(error) if backlog::is_at_limit(&error) => {
@@ -217,6 +222,14 @@ impl Spare {
         // After `chroot`, the file may not exist.
         let socket = |_| UnixDatagram::unbound().map(OwnedFd::from);
         Self(Own::open(|| File::open("/dev/null").map(OwnedFd::from).or_else(socket)).ok())
+    }
+
+    /// Another thread can take the file descriptor while it is in use. Returns whether there is one now.
+    fn restore(&mut self) -> bool {
+        if self.0.is_none() {
+            *self = Self::new();
+        }
+        self.0.is_some()
     }
 
     /// Returns how many pending connections it has closed.
