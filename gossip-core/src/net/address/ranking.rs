@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::base::compact;
 use crate::net::address::advertise::{HostAddr, is_usable};
-use crate::net::address::source::{is_here, try_source_towards, try_stable};
+use crate::net::address::source::{is_here, is_on_idle_interface, try_source_towards, try_stable};
 
 /// The most members or seeds whose routes are looked up.
 pub(crate) const ROUTES_MAX: usize = 64;
@@ -73,7 +73,7 @@ pub(crate) fn sources_for_seeds(seeds: &[SocketAddr], bound: &[SocketAddr]) -> i
     let mut found = sources(seeds, bound)?.unwrap_or_default();
     if found.is_empty() {
         for ip in seeds.iter().take(ROUTES_MAX).map(SocketAddr::ip) {
-            if is_usable(ip, bound) && is_here(ip)? {
+            if is_usable(ip, bound) && is_here(ip)? && !is_on_idle_interface(ip)? {
                 found.push(ip);
             }
         }

@@ -56,7 +56,7 @@ pub(crate) fn is_here(ip: IpAddr) -> io::Result<bool> {
         |error| matches!(Errno::from_io_error(error), Some(Errno::ADDRNOTAVAIL | Errno::AFNOSUPPORT));
     match &bind_any_port(ip)?.map(drop) {
         Err(error) if is_elsewhere(error) => Ok(false),
-        Ok(()) if !binds_any(ip)? => Ok(true),
+        Ok(()) if binds_only_own(ip)? => Ok(true),
         // With `ip_nonlocal_bind`, as hosts with floating addresses set it, binding to any address succeeds. A sandbox may
         // forbid binding, or listing the interfaces.
         _ => match answer(if_addrs::get_if_addrs())? {
@@ -66,11 +66,19 @@ pub(crate) fn is_here(ip: IpAddr) -> io::Result<bool> {
     }
 }
 
-/// Whether Linux allows binding to addresses that this host doesn't have.
-fn binds_any(ip: IpAddr) -> io::Result<bool> {
+/// Whether this host has `ip` only on interfaces that are down. In its mode IPVS, kube-proxy puts the address of each service
+/// on such an interface of every host.
+pub(super) fn is_on_idle_interface(ip: IpAddr) -> io::Result<bool> {
+    let interfaces = answer(if_addrs::get_if_addrs())?.unwrap_or_default();
+    let mut holders = interfaces.iter().filter(|interface| interface.ip() == ip).peekable();
+    Ok(holders.peek().is_some() && holders.all(|interface| !interface.is_oper_up()))
+}
+
+/// Whether the system is known to refuse addresses that this host doesn't have. systemd's `ProcSubset=pid` hides the setting.
+fn binds_only_own(ip: IpAddr) -> io::Result<bool> {
     let version = if ip.is_ipv4() { "ipv4" } else { "ipv6" };
     let setting = answer(fs::read_to_string(format!("/proc/sys/net/{version}/ip_nonlocal_bind")))?;
-    Ok(setting.is_some_and(|text| text.trim() != "0"))
+    Ok(setting.is_some_and(|text| text.trim() == "0"))
 }
 
 /// Replaces a temporary IPv6 address (RFC 8981), which expires within days, by a stable one in the same network, if one
@@ -87,7 +95,8 @@ pub(super) fn try_stable(ip: IpAddr) -> io::Result<IpAddr> {
         let source = route_source((Ipv6Addr::from_bits(v6.to_bits() ^ 1), 0).into(), true)?;
         return Ok(source.filter(|source| IpNet::new_assert(ip, 64).contains(source)).unwrap_or(ip));
     }
-    let table = answer(fs::read_to_string("/proc/net/if_inet6"))?.unwrap_or_default();
+    // `ProcSubset=pid` hides /proc/net, which is only a link to the process's own folder (proc_pid_net(5)).
+    let table = answer(fs::read_to_string("/proc/self/net/if_inet6"))?.unwrap_or_default();
     Ok(replace_temporary(v6, &table).map_or(ip, IpAddr::V6))
 }
 

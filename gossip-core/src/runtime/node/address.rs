@@ -67,6 +67,22 @@ pub(crate) fn first_addr(config: &Config, bound: &[SocketAddr]) -> Result<NodeAd
     }
 }
 
+/// The best address that the pool's `cidrs_allowed` admits: one that leads to its seeds, else the node's `first` address,
+/// else another one of this host.
+pub(crate) fn first_allowed(
+    config: &Config,
+    pool: &PoolConfig,
+    bound: &[SocketAddr],
+    to_seeds: &[IpAddr],
+    first: IpAddr,
+) -> Option<IpAddr> {
+    if let Some(ip) = to_seeds.iter().copied().chain([first]).find(|ip| pool.allows(*ip)) {
+        return Some(ip);
+    }
+    let others = own_addrs(bound, preference(config)).ok()?;
+    others.into_iter().map(|addr| addr.ip).find(|ip| pool.allows(*ip))
+}
+
 /// Warns if `addr` is unreachable or unsafe to advertise.
 pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAddr]) {
     let ip = addr.ip.ip();
