@@ -104,6 +104,9 @@ class ConnectedPool(Pool):
         self._map = SharedMap(self._core, lambda _: connection.worker().follow_map())
         self._held: list[Worker] = []
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return ConnectedPool, (self._connection,)
+
     @property
     def config(self) -> PoolConfig:
         """The pool's settings, with the defaults and the environment variables."""

@@ -84,6 +84,9 @@ class ConnectedPool(Pool):
         self._map = sync.map
         self._held: list[Worker] = []
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return ConnectedPool, (self.sync,)
+
     @property
     def sync(self) -> SyncPool:
         """The same pool in the synchronous API."""
