@@ -121,6 +121,9 @@ pub unsafe extern "C-unwind" fn gossip_pool_host_metrics(
 /// 64 KiB for each pool of each worker, and 8 KiB for each topic. In an event loop, use
 /// `gossip_pool_all_metrics_async`, which needs no buffer and doesn't block.
 ///
+/// This worker is left out too if it is late, for example because it can't start a thread. With the
+/// timeout 0, the call asks no other worker, and waits up to 5 s for this one.
+///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
 #[unsafe(no_mangle)]

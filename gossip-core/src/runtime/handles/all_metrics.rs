@@ -14,7 +14,11 @@ use crate::pool::api::request::{Callee, RequestToAll};
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool};
 use crate::runtime::metrics::host;
+use crate::runtime::node::pool::PoolInner;
 use crate::wire::headers::Headers;
+
+/// A timeout of zero asks no other worker. This is how long the call then waits for this worker's own text.
+const OWN_WAIT: Duration = Duration::from_secs(5);
 
 /// The pools in which another node of this host is a member, each with its address there.
 type Memberships = Vec<(AsyncPool, SocketAddr)>;
@@ -28,8 +32,8 @@ interruptible!(
     /// pools that this node has too. The call fails only after an interrupt, or if the pool isn't running.
     pub async fn all_metrics(&self, timeout: Duration) -> Result<String, Error> {
         let deadline = self.0.resources.clock.now() + timeout;
-        let pool = Arc::clone(&self.0);
-        let mut texts = vec![compact::task(async move { host::node_text(&pool).await })];
+        let own_wait = if timeout.is_zero() { OWN_WAIT } else { timeout };
+        let mut texts = vec![compact::task(own_text(Arc::clone(&self.0), own_wait))];
         for (_, memberships) in self.nodes_of_host().await? {
             texts.push(compact::task(text_of(memberships, deadline)));
         }
@@ -60,6 +64,15 @@ impl AsyncPool {
         let request = RequestToAll::for_reports(vec![Callee::At(addr)], kind);
         decode_metrics(&self.run_to_all(request, timeout).await.ok()?.pop()?.result.ok()?)
     }
+}
+
+/// The text needs a callback thread, and the system may refuse to start one. This worker is then left out, like any other
+/// that is late.
+async fn own_text(pool: Arc<PoolInner>, wait: Duration) -> String {
+    let shared = Arc::clone(&pool);
+    let text =
+        async move { Ok(tokio::time::timeout(wait, host::node_text(&shared)).await.unwrap_or_default()) };
+    pool.on_node(text).await.unwrap_or_default()
 }
 
 /// Asks a node for all its metrics. If it refuses, doesn't know that report, or has too many for one reply, asks each pool.
