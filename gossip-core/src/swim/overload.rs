@@ -14,7 +14,7 @@ use crate::swim::swim::Swim;
 /// One or two pauses aren't overload.
 const DELAYS_MIN: u32 = 3;
 
-/// The delays are forgotten after so many probe intervals without another, and the extra wait.
+/// The delays are forgotten after so many probe intervals without another.
 const KEPT_PROBES: u32 = 10;
 
 /// The extra wait is this multiple of the node's own delay. A response is delayed at both ends, and seeds are
@@ -28,8 +28,9 @@ const WAIT_PROBES_MAX: u32 = 60;
 pub(super) struct Overload {
     delays: u32,
     last_delay: Time,
-    /// It follows from the longest recent delay, and shrinks by a quarter with each shorter one.
-    extra_wait: Duration,
+    /// The two longest recent delays. Both shrink by a quarter with each further one.
+    longest: Duration,
+    second_longest: Duration,
 }
 
 impl Swim {
@@ -46,11 +47,12 @@ impl Swim {
         if !self.remembers_delays(due) {
             self.overload = Overload::default();
         }
-        let wait = delay.saturating_mul(WAIT_FACTOR).min(self.tuning.probe_interval * WAIT_PROBES_MAX);
+        let (longest, second_longest) = (self.overload.longest * 3 / 4, self.overload.second_longest * 3 / 4);
         self.overload = Overload {
             delays: self.overload.delays.saturating_add(1),
             last_delay: now,
-            extra_wait: wait.max(self.overload.extra_wait * 3 / 4),
+            longest: longest.max(delay),
+            second_longest: second_longest.max(longest.min(delay)),
         };
     }
 
@@ -60,7 +62,18 @@ impl Swim {
 
     /// How much longer than usual this node waits for a response. It is zero unless the node is overloaded.
     pub(crate) fn extra_wait(&self, now: Time) -> Duration {
-        if self.is_overloaded(now) { self.overload.extra_wait } else { Duration::ZERO }
+        if !self.is_overloaded(now) {
+            return Duration::ZERO;
+        }
+        // One long pause says nothing about the next response.
+        let wait = self.overload.second_longest.saturating_mul(WAIT_FACTOR);
+        wait.min(self.tuning.probe_interval * WAIT_PROBES_MAX)
+    }
+
+    /// When the overload ends, unless a timer is late again. The checks of a failure look again then, so that a node that
+    /// has recovered doesn't finish a long wait.
+    pub(super) fn overload_end(&self) -> Time {
+        self.overload.last_delay + self.tuning.probe_interval * KEPT_PROBES
     }
 
     /// How long this node waits for the ack of a ping.
@@ -69,7 +82,6 @@ impl Swim {
     }
 
     fn remembers_delays(&self, time: Time) -> bool {
-        let Overload { last_delay, extra_wait, .. } = self.overload;
-        time < last_delay + self.tuning.probe_interval * KEPT_PROBES + extra_wait
+        time < self.overload_end()
     }
 }

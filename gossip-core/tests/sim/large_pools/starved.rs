@@ -81,3 +81,26 @@ fn overloaded_workers_still_notice_a_failure_and_are_quick_again_afterwards() {
         assert!(afterwards < 20 * SECOND, "{afterwards:?}");
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn workers_that_have_recovered_notice_a_failure_in_the_usual_time() {
+    for_each_seed(3, |world| {
+        let mut fleet = Fleet::new(world, 5, 4);
+        fleet.cold_start();
+        // The first case is a real overload that has ended. In the second, one old pause precedes two short ones.
+        for (pauses, calm) in [([3, 3, 3, 3].as_slice(), [1, 1, 1, 10].as_slice()), (&[8, 1, 1], &[40, 1, 0])]
+        {
+            for (pause, calm) in pauses.iter().zip(calm) {
+                fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
+                fleet.run_for(*pause * SECOND);
+                fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
+                fleet.run_for(*calm * SECOND);
+            }
+
+            let took = time_to_notice_a_frozen_worker(&mut fleet, |fleet| fleet.run_for(SECOND / 10));
+
+            assert!(took < 20 * SECOND, "{took:?} after the pauses {pauses:?}");
+        }
+    });
+}
