@@ -272,6 +272,13 @@ impl ExchangeError {
         }
     }
 
+    /// Whether this process or its host has run out of file descriptors or memory, which says nothing about the peer.
+    pub(in crate::pool) fn is_local(&self) -> bool {
+        // ENOMEM, ENFILE, EMFILE and ENOBUFS; see socket(2).
+        const SHORTAGES: [i32; 4] = [12, 23, 24, if cfg!(target_os = "linux") { 105 } else { 55 }];
+        self.os_error().is_some_and(|errno| SHORTAGES.contains(&errno))
+    }
+
     /// Whether connecting or the response has timed out.
     pub fn is_timeout(&self) -> bool {
         matches!(self, Self::Timeout | Self::ConnectTimeout)

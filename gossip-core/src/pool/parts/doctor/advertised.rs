@@ -28,6 +28,9 @@ const PINGS_MAX: usize = 6;
 /// A ping over TCP takes two round trips. Silence counts only after twice as long, and `probe_timeout`.
 const ROUND_TRIPS: u32 = 4;
 
+/// TCP repeats a lost SYN after this time (RFC 6298, section 2.1).
+const SYN_REPEAT: Duration = Duration::from_secs(1);
+
 #[derive(Debug)]
 pub(super) struct AdvertisedCheck {
     node: Arc<Node>,
@@ -121,6 +124,9 @@ impl Attempt {
             }
             None => (late, "no answer in time".into()),
             Some(Err(error)) if error.is_timeout() => (late, error.to_string()),
+            Some(Err(error)) if error.is_local() => {
+                return (Unknown, format!("could not be checked from this process: {error}"));
+            }
             Some(Err(error)) if error.is_hangup() => (Failed, "another node or program is there".into()),
             Some(Err(error)) => (Failed, error.to_string()),
         };
@@ -211,10 +217,11 @@ impl AdvertisedCheck {
     /// Each check, with the finding that follows if it has failed.
     pub(super) fn checks(&self, context: &Context, path: TargetPath) -> Vec<(Check, Finding)> {
         let Some((advertised, others)) = self.attempts.split_first() else { return Vec::new() };
-        let needed = context.config.probe_timeout + path.round_trip.saturating_mul(ROUND_TRIPS);
-        let has_waited = self.ends.since(self.begun) >= needed;
+        let waited = self.ends.since(self.begun).saturating_sub(path.round_trip.saturating_mul(ROUND_TRIPS));
         let judge = |kind, attempt: &Attempt, subject: String| {
-            let (result, what) = attempt.result(has_waited, path);
+            // If UDP has responded, the silence of one connection is the only evidence.
+            let least = if attempt.rtt().is_some() { SYN_REPEAT } else { Duration::ZERO };
+            let (result, what) = attempt.result(waited >= context.config.probe_timeout.max(least), path);
             let check = excused(check(kind, result, format!("{subject} {what}")), self.excuse);
             Check { took: attempt.rtt(), ..check }
         };
