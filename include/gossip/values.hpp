@@ -801,8 +801,8 @@ inline kept_member member::keep(on_error fail) const
     return kept_member(members(detail::output<gossip_members_t *>(fail, gossip_member_clone, member_)));
 }
 
-/// Orders members for a key, and returns the first `count`. The first owns the key, and the next ones are its
-/// replicas or successors. `candidates` is a snapshot or a container of members; empty members are left out.
+/// Orders members for a key, and returns the first `count`. The first owns the key, and the next ones succeed it,
+/// even if they run on its host. `candidates` is a snapshot or a container of members; empty members are left out.
 ///
 /// Memory: the results are valid as long as the members that they were copied from. Threads: any.
 /// Errors: null_arg for a null string; without exceptions, the result is empty.

@@ -10,8 +10,8 @@ use crate::boundary::pointers::{bytes, list};
 use crate::values::members::{gossip_member_t, gossip_members_t};
 
 /// Orders `count` members for a key, by rendezvous hashing. The first owns the key, and the next ones
-/// are its replicas or successors. The order depends only on the key and the names, and is the same in
-/// every language and version.
+/// succeed it, even if they run on its host. The order depends only on the key and the names, and is the
+/// same in every language and version.
 ///
 /// Writes the indices in `members` of the first `cap` owners to `order`, and returns their number: the
 /// smaller of `count` and `cap`. Returns 0 if a pointer or one of the members is NULL, if the key is

@@ -21,8 +21,8 @@ def key_bytes(key: str | Buffer) -> bytes:
 def owners(key: str | Buffer, members: Iterable[Member], count: int | None = None) -> list[Member]:
     """Orders `members` for `key`, by rendezvous hashing. With `count`, it finds only that many.
 
-    The first owns the key, and the next ones are its replicas or successors. The order depends only on the key and the
-    names, and is the same in every language and version. A `str` is encoded as UTF-8.
+    The first owns the key, and the next ones succeed it, even if they run on its host. The order depends only on
+    the key and the names, and is the same in every language and version. A `str` is encoded as UTF-8.
 
     >>> members = [Member(name=name, host="192.0.2.1", port=7946) for name in ("ada", "bob", "cy")]
     >>> [member.name for member in owners("user:42", members, 2)]

@@ -6,7 +6,7 @@ use std::iter;
 
 use crate::swim::node::Member;
 
-/// Orders `members` for `key`. The first owns the key, and the next ones are its replicas or successors.
+/// Orders `members` for `key`. The first owns the key, and the next ones succeed it, even if they run on its host.
 ///
 /// The order depends only on the key and the names, and is the same in every language and version. When a member is
 /// removed, only its keys move. The iterator sorts only as far as you read it.
