@@ -6,13 +6,13 @@
 groups:
   - name: gossip-hosts
     rules:
-      # It waits two minutes, so that a restart or a reboot doesn't raise it.
+      # It waits two minutes for each seed host, so that a reboot or a rolling update doesn't raise it.
       - alert: GossipHostMissing
-        expr: max without (worker) (gossip_pool_hosts_missing + gossip_pool_seeds_unresolved) > 0
+        expr: max without (worker) (gossip_pool_seed_host_missing) > 0 or max without (worker) (gossip_pool_seeds_unresolved) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} finds no worker on a seed host, or cannot resolve its name'
+          summary: '{{ $labels.instance }} finds no worker on the seed host {{ $labels.seed_host }}, or cannot resolve a name'
           description: gossip members names the host. Start its workers, or retire it.
       # If you build your own node with seeds, and it may run alone, it needs ready_timeout or a call of wait_ready.
       #

@@ -70,6 +70,8 @@ def test_the_procedures_for_hosts(lab: Lab) -> None:
     lab.expect(members_lost=lab.size)
     output = shell(first, look.splitlines()[0])
     assert f"seed host {dead.address};" in output and all(name in output for name in names), output
+    series = f'gossip_pool_seed_host_missing{{pool="1",worker="7947",seed_host="{dead.address}"}} 1'
+    assert series in shell(first, "gossip metrics --app shop")
     shell(first, forget.replace("10.0.0.3", dead.address))
     lab.expect_one_pool()
 

@@ -20,7 +20,7 @@ HEALTHY = {"gossip_pool_ready": f"1x{MINUTES}", "replied": RISING, '"saved"': RI
 """The values of the series that contain these texts. All others are 0."""
 SECOND_READY, SECOND_ISOLATED = 'gossip_pool_ready.*worker="2"', 'isolated.*worker="2"'
 FAULTS = {
-    "GossipHostMissing": [{"hosts_missing": f"1x{MINUTES}"}, {"seeds_unresolved": f"1x{MINUTES}"}],
+    "GossipHostMissing": [{'seed_host="10.0.0.1"': f"1x{MINUTES}"}, {"seeds_unresolved": f"1x{MINUTES}"}],
     "GossipNotReady": [{SECOND_READY: f"0x{MINUTES}"}, {SECOND_READY: "0 stale _ " * 7}],
     "GossipScrapeFails": [{"up{": f"1 0x{MINUTES}", "gossip_pool_ready": "1 stale"}],
     # A worker that isn't a member appears only in the scrapes that it answers itself.
@@ -42,8 +42,10 @@ HARMLESS = [
     # An idle service, whose calls have failed long ago.
     {"replied": f"9x{MINUTES}", "in_doubt": f"50x{MINUTES}"},
     # Another host reloads, and then this one, with a few failed calls.
-    {"hosts_missing": "0x5 1 0x14", "gossip_pool_ready": "1x8 _ 0 1x10", "up{": "1x8 0 1x11"},
+    {"seed_host_missing": "_x5 1 stale", "gossip_pool_ready": "1x8 _ 0 1x10", "up{": "1x8 0 1x11"},
     {"replied": "0+60x8 0+60x11", "in_doubt": "0x7 30 0x11", "stalls|refutations|end_of_stream": "0x8 5x11"},
+    # In a rolling update behind a DNS cache, some host is missing at every moment.
+    {'seed_host="10.0.0.1"': "1 stale " * 10, 'seed_host="10.0.0.2"': "stale 1 " * 10},
     # A worker ends before it is ready, or just after the others.
     {SECOND_READY: "_x5 0 0 stale"},
     {SECOND_READY: "1x5 stale 0 stale _ _ 0 1x8"},
@@ -65,6 +67,7 @@ def series_of_two_workers() -> list[str]:
         text = pool.host_metrics()
     used = "|".join(set(re.findall(r"\b(?:gossip_pool|memberlist)_\w+", RULES.read_text())))
     names = re.findall(rf"(?m)^((?:{used}){{.*)}} ", text)
+    names += [f'gossip_pool_seed_host_missing{{pool="1",worker="0",seed_host="10.0.0.{it}"' for it in (1, 2)]
     lines = [re.sub(r'worker="\d+"', f'worker="{worker}"', name) + "," for name in names for worker in (1, 2)]
     return [f'{line}job="shop",instance="web1"}}' for line in (*lines, "up{")]
 

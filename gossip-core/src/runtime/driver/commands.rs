@@ -130,9 +130,8 @@ impl Driver {
         }
         if machine.hosts_missing > 0 && self.shared.first_pool.get().is_some() {
             // A host that runs may lack a further pool on purpose.
-            let hosts = self.core.machine.missing_hosts().into_iter();
-            machine.hosts_missing =
-                hosts.filter(|host| self.shared.members_of_first_pool(*host).is_empty()).count() as u64;
+            machine.missing_hosts.retain(|host| self.shared.members_of_first_pool(*host).is_empty());
+            machine.hosts_missing = machine.missing_hosts.len() as u64;
         }
         DriverStats {
             machine,

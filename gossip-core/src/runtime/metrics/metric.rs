@@ -105,6 +105,11 @@ macro_rules! metric {
             lines.by_topic(&pool.machine.$topics, |lines, topic| lines.value(topic.$field));
         }))
     };
+    (hosts Gauge $name:ident $field:ident, $help:literal) => {
+        metric!(@ Gauge $name ["pool", "seed_host"] $help, Pool(|pool, lines| {
+            pool.machine.$field.iter().for_each(|host| lines.labelled("seed_host", &host.to_string(), 1));
+        }))
+    };
     (receiver $kind:ident $name:ident $field:ident, $help:literal) => {
         metric!(@ $kind $name [] $help, Port(|port, lines| {
             port.queues.packets.iter().for_each(|queue| lines.value(queue.$field));
