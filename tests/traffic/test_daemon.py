@@ -114,8 +114,8 @@ def test_invalid_requests_get_no_price(sandbox: Sandbox, example: str) -> None:
     assert ask("http://shop/price/tea").body == b"3.50"
     assert ask("/price/tea%00x").status in (400, 404)
     assert read_response(send(in_latin_1)).status == 400
-    assert read_response(send(b"GET /price/tea HTTP/1.1\r\n\r\n")).status == 400
-    assert read_response(send(b"GET /price/tea HTTP/1.1\r\nhOST: shop\r\n\r\n")).status == 200
+    assert read_response(send(b"GET /price/tea HTTP/1.1\r\nConnection: close\r\n\r\n")).status == 400
+    assert read_response(send(b"GET /price/tea HTTP/1.1\r\nhOST: shop\r\nConnection: close\r\n\r\n")).status == 200
     assert parsedate_to_datetime(ask("/price/tea").headers["Date"]).timestamp() == pytest.approx(time.time(), abs=600)
 
 
