@@ -148,7 +148,7 @@ def test_members(agent: StartAgent, make_node: MakeNode) -> None:
     a.event("leave")
     assert json.loads(a.tell("members", "--json", "--state", "left").stdout)["name"] == "b\x1b[31m"
     # Over its port, and found by itself.
-    assert run(a.folder, "members", "--agent", a.url).stdout.split()[:1] == ["pool"]
+    assert run(a.folder, "members", GOSSIP_AGENT=a.url).stdout.split()[:1] == ["pool"]
     assert run_here(a.folder, "members").returncode == 0
 
 
@@ -381,10 +381,10 @@ def test_a_terminal_is_used_with_rich_and_without(agent: StartAgent, tmp_path: P
     path = str(PACKAGE / "src") if with_rich else f"{tmp_path / 'norich'}:{PACKAGE / 'src'}"
     a = agent("a")
     for command in ("members", "watch"):
-        out = on_a_terminal(tmp_path, command, "--agent", a.url, until=a.address, PYTHONPATH=path)
+        out = on_a_terminal(tmp_path, command, until=a.address, GOSSIP_AGENT=a.url, PYTHONPATH=path)
         assert "\x1b[" in out and a.address in out
     assert "\x1b[" not in on_a_terminal(
-        tmp_path, "members", "--agent", a.url, until=a.address, PYTHONPATH=path, NO_COLOR="1"
+        tmp_path, "members", until=a.address, GOSSIP_AGENT=a.url, PYTHONPATH=path, NO_COLOR="1"
     )
 
 

@@ -39,6 +39,7 @@ def test_commands_read_through_the_socket_or_with_the_token(agent: StartAgent, t
 
     assert run_here(tmp_path, "members").returncode == DONE
     assert run_here(tmp_path, "members", GOSSIP_AGENT=a.url).returncode == DONE
+    assert "all users can see a command line" in run_here(tmp_path, "members", "--agent", a.url).stderr
     without = run_here(tmp_path, "members", "--agent", a.address)
     assert without.returncode == REFUSED and "--token-file" in without.stderr
     for command in ("dashboard", "leave"):
@@ -89,5 +90,5 @@ def test_a_token_goes_only_to_a_named_agent(
         unnamed = run_here(tmp_path, "members", GOSSIP_TOKEN=TOKEN)
 
         assert unnamed.returncode == REFUSED and "a token is needed" in unnamed.stderr
-        assert "--token-file" in unnamed.stderr and f"--agent {address}" in unnamed.stderr
+        assert "GOSSIP_TOKEN" not in unnamed.stderr and f"--agent {address}" in unnamed.stderr
         assert run_here(tmp_path, "members", "--agent", address, GOSSIP_TOKEN=TOKEN).returncode == DONE

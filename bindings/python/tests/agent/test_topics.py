@@ -80,7 +80,7 @@ def test_the_longest_data_passes_through_pipes_unchanged(a: AgentProcess, shop: 
 def test_a_reader_sees_topics_but_makes_no_request(a: AgentProcess, shop: gossip.Pool, tmp_path: Path) -> None:
     assert shop.stats().links_inbound == 0, "an agent that nobody asks sends nothing"
     assert run_here(tmp_path, "request", "shop", "echo", "--agent", a.address).returncode == 4
-    assert "echo" in run_here(tmp_path, "topics", "--agent", a.url).stdout
+    assert "echo" in run_here(tmp_path, "topics", GOSSIP_AGENT=a.url).stdout
     assert a.get("/topics.json?pool=2")[0] == 404
     assert shop.stats().served_replied == 0
 

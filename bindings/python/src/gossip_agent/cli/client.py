@@ -180,7 +180,8 @@ class Agent:
         self, method: str, path: str, body: bytes | None = None, timeout: float = TIMEOUT
     ) -> http.client.HTTPResponse:
         connection = self._connection(timeout)
-        headers = {"Authorization": f"Bearer {self._token}"} if self._token else {}
+        # Any user's program may listen on the default port.
+        headers = {"Authorization": f"Bearer {self._token}"} if self._token and self._is_known else {}
         try:
             connection.request(method, path, body, headers)
             response = connection.getresponse()
@@ -207,7 +208,9 @@ class Agent:
     def _how_to_give_token(self) -> str:
         how = "give it with --token-file or GOSSIP_TOKEN"
         if self._is_known:
-            return how
+            return "the token that you have given is not one of this agent's" if self._token else how
+        if self._token:
+            return f"your token was not sent; add --agent {self.where} to confirm that this is your agent"
         return (
             f"no control socket was found, so run the command as the agent's user or as root, or {how}, "
             f"and add --agent {self.where} to confirm that this is your agent"
@@ -267,11 +270,14 @@ def find(where: str | None, token_file: str | None) -> Agent:
         token = read_token(path, "--token-file" if token_file else "GOSSIP_TOKEN_FILE")
     elif text := given(None, "GOSSIP_TOKEN", os.environ):
         token = parse_token(text, "GOSSIP_TOKEN")
+    if where and "://" in where and "token" in parse_qs(where.partition("?")[2]):
+        advice = "put this URL into GOSSIP_AGENT, or use --token-file"
+        raise Failure(f"--agent must not contain a token, because all users can see a command line; {advice}", USAGE)
     if where := given(where, "GOSSIP_AGENT", os.environ):
         return Agent(where, token)
     sockets: list[Path] = found_sockets()
     if len(sockets) > 1:
         listed = ", ".join(map(str, sockets))
         raise Failure(f"several agents are running; choose one with --agent: {listed}", USAGE)
-    # A control socket needs no token, and any user's program may listen on the default port.
-    return Agent(str(sockets[0]), None) if sockets else Agent(DEFAULT, None, is_known=False)
+    # A control socket needs no token.
+    return Agent(str(sockets[0]), None) if sockets else Agent(DEFAULT, token, is_known=False)
