@@ -139,7 +139,7 @@ def test_the_longest_message_is_sent(agent: StartAgent) -> None:
 
 def test_watch_follows_one_pool_and_refuses_an_unknown_one(agent: StartAgent) -> None:
     a = agent("a", "--pool", "2")
-    watch = start_command(a.folder, "watch", "--json", "--pool", "2", GOSSIP_AGENT=a.url)
+    watch = start_command(a.folder, "watch", "--json", "--pool", "2", env=environment(a.folder, GOSSIP_AGENT=a.url))
     eventually(lambda: json.loads(a.get("/members.json")[2])["followers"] == 1)
     for id in (1, 2):
         a.tell("meta", "new", "--pool", str(id))
