@@ -2,6 +2,7 @@
 
 import base64
 import os
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -55,6 +56,16 @@ def test_a_secret_that_is_mounted_into_a_container_is_accepted_silently() -> Non
         result, said = accepts(file, KUBERNETES_SERVICE_HOST="kubernetes")
 
     assert result and "other users" not in said
+
+
+def test_the_read_only_view_of_a_service_protects_no_file() -> None:
+    """This is how `ProtectSystem` of systemd shows the host's files."""
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
+        Path(folder).chmod(0o755)
+        (file := Path(folder, "shop.key")).write_text(KEY + "\n")
+        with mounted(folder, "--bind", "-o", "ro", folder), mounted("/etc", "--bind", "-o", "ro", "/etc"):
+            # Inside Docker, any read-only mount may be a secret.
+            assert accepts(file)[0] == Path("/.dockerenv").exists()
 
 
 @pytest.mark.parametrize("owner", [ADA, BOB])

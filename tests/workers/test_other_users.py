@@ -102,7 +102,36 @@ def test_the_agent_of_root_keeps_the_key_while_the_workers_restart() -> None:
     assert command("map", "--get", "flag").finish().strip() == "on"
     first.finish()
 
+    assert command("map", "--get", "flag").finish().strip() == "on"
     assert flag_of(worker(*as_user(ADA))) == b"on"
+
+
+def test_the_agent_of_root_joins_workers_that_start_after_it() -> None:
+    agent = command("agent", "--control", "off", "--http", "off")
+    agent.line()
+
+    late = first_worker(*as_user(ADA))
+
+    eventually(lambda: late.ask("len(pool)") == 2, "the agent is a member")
+
+
+def test_the_command_of_root_gives_a_map_file_to_no_other_user() -> None:
+    first_worker(GOSSIP_MAP_FILE="shop.map").finish()
+    bob = worker(*as_user(BOB))
+    assert bob.ask("len(pool.map)") == 0
+
+    reader = Process(*COMMAND, "map", "--app", "shop", env=environment(GOSSIP_MAP_FILE="shop.map"))
+
+    assert reader.wait() == 3 and str(BOB) in reader.log()
+    assert bob.ask("len(pool.map)") == 0
+
+
+def test_a_worker_on_any_free_port_learns_whose_seed_port_it_is() -> None:
+    first_worker(*as_user(ADA), GOSSIP_WORKER_PORTS="0")
+
+    error = str(flag_of(worker(*as_user(BOB), GOSSIP_WORKER_PORTS="0")))
+
+    assert f"the user with the id {ADA}" in error and "GOSSIP_BIND=:8946" in error
 
 
 def test_the_socket_gives_the_key_to_no_other_user_and_takes_none_from_one() -> None:

@@ -46,6 +46,10 @@ impl SeedRole {
         self.set(&self.has_joined, true);
     }
 
+    pub(crate) fn has_joined(&self) -> bool {
+        self.has_joined.load(Relaxed)
+    }
+
     /// It changes when such a holder appears or disappears.
     pub(crate) fn unknown_holder(&self) -> watch::Receiver<Option<UnknownHolder>> {
         self.unknown_holder.subscribe()

@@ -28,13 +28,24 @@ fn map_id(range: &str, user: u32) -> Option<u32> {
     if offset < len { outside.checked_add(offset) } else { None }
 }
 
+/// The abstract names of the Unix sockets on this host, without their first byte.
+pub(crate) fn abstract_names() -> Vec<String> {
+    // Other names may have any bytes.
+    let table = fs::read("/proc/self/net/unix").unwrap_or_default();
+    String::from_utf8_lossy(&table)
+        .lines()
+        .filter_map(|line| Some(line.split_once(" @")?.1.to_owned()))
+        .collect()
+}
+
 /// The UDP sockets of this host, with the users who have opened them. It is empty if /proc doesn't show them.
 pub(crate) struct PortOwners(Vec<(SocketAddr, u32)>);
 
 impl PortOwners {
     pub(crate) fn read() -> Self {
-        let tables =
-            ["/proc/net/udp", "/proc/net/udp6"].map(|path| fs::read_to_string(path).unwrap_or_default());
+        // `ProcSubset=pid` of systemd hides /proc/net, but not this folder.
+        let tables = ["/proc/self/net/udp", "/proc/self/net/udp6"]
+            .map(|path| fs::read_to_string(path).unwrap_or_default());
         Self(tables.iter().flat_map(|table| table.lines()).filter_map(read_socket).collect())
     }
 

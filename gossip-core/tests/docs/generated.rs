@@ -36,7 +36,10 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Usual settings", &["seeds", "key_file", "meta", "framing", "label", "map_", "name"]),
     ("Readiness and calls by topic", &["ready_", "min_", "sticky_", "prefer_"]),
     ("Failure detection", &["crash_", "probe_", "indirect_", "disable_tcp", "awareness_", "suspicion_"]),
-    ("Security", &["gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"]),
+    (
+        "Security",
+        &["allow_", "gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"],
+    ),
     (
         "Gossip and reconnecting",
         &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "dead_", "dns_"],

@@ -16,8 +16,9 @@ use super::workers::Host;
 /// A worker that hasn't started.
 fn worker(host: &Host, settings: &[(&str, &str)]) -> (Gossip, Pool) {
     let ip = ip_of(host).to_string();
-    let settings =
-        ConnectSettings::read("shop", &[&[("bind_addr", ip.as_str())], settings].concat(), []).unwrap();
+    // The tests ping the seed port without a key.
+    let common = [("bind_addr", ip.as_str()), ("allow_unencrypted", "true")];
+    let settings = ConnectSettings::read("shop", &[&common, settings].concat(), []).unwrap();
     let node = settings.new_node().unwrap();
     let pool = node.register_pool(settings.pool, None).unwrap();
     (node, pool)

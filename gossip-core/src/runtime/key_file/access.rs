@@ -33,7 +33,7 @@ impl SecretAccess {
         if !is_open && mode & GROUP_WRITES == 0 {
             return Ok(Self::Private);
         }
-        if !is_on_read_only_mount(path)? {
+        if !is_on_read_only_mount(path)? || is_open && is_file_of_protected_system(path)? {
             return Ok(if is_open { Self::Open } else { Self::GroupWrites });
         }
         Ok(if is_secret_of_container(path) { Self::Private } else { Self::ReadOnlyMount })
@@ -55,11 +55,19 @@ fn is_on_read_only_mount(path: &Path) -> io::Result<bool> {
     Ok(file_answer(statvfs(path))?.is_some_and(|mount| mount.f_flag.contains(StatVfsMountFlags::RDONLY)))
 }
 
-/// Docker mounts secrets in `/run/secrets`, and Kubernetes uses a file system in memory at any path. Any other read-only
-/// file may be readable by all users of the host, because `ProtectSystem` of systemd mounts all files that way.
+/// `ProtectSystem` of systemd shows a service the host's own files read-only. The host's users can still read them.
+fn is_file_of_protected_system(path: &Path) -> io::Result<bool> {
+    Ok(is_on_read_only_mount(Path::new("/etc"))? && !is_in_container() && !is_placed_as_secret(path))
+}
+
+/// Any other file that is mounted into a container may be readable by all users of the host.
 fn is_secret_of_container(path: &Path) -> bool {
-    is_in_container()
-        && (path.canonicalize().is_ok_and(|real| real.starts_with("/run/secrets")) || is_in_memory(path))
+    is_in_container() && is_placed_as_secret(path)
+}
+
+/// Docker mounts secrets in `/run/secrets`, and Kubernetes uses a file system in memory at any path.
+fn is_placed_as_secret(path: &Path) -> bool {
+    path.canonicalize().is_ok_and(|real| real.starts_with("/run/secrets")) || is_in_memory(path)
 }
 
 /// Whether podman, systemd, Kubernetes or Docker has marked this as a container.

@@ -8,30 +8,27 @@
 //! with other new workers through a second socket, and changes to the real key when that arrives.
 
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use rustix::process::geteuid;
-use sha2::{Digest, Sha256};
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 use crate::base::config_error::ConfigError;
-use crate::base::seed::Seed;
-use crate::mux::prefix::Framing;
 use crate::net::error::NetError;
 use crate::net::failure::is_shortage;
 use crate::net::key_socket::{KeyAnswer, KeyPlace, KeySocket, Secret};
-use crate::net::users::{PortOwners, outer_id};
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 use crate::pool::machine::{Machine, Worker};
 use crate::runtime::entropy;
 use crate::runtime::error::Error;
 use crate::runtime::node::NodeInner;
+use crate::runtime::node::key_owner::{OwnerSearch, ROOT, foreign_seed, place_of};
 use crate::runtime::node::pool::PoolInner;
+use crate::runtime::node::worker::other_application;
 use crate::wire::keyring::Key;
 
 /// How long a start waits for an answer on each of the two sockets.
@@ -46,9 +43,14 @@ const ASK_AGAIN: Duration = Duration::from_secs(5);
 /// Its pause after any other failed attempt.
 const LONG_PAUSE: Duration = Duration::from_millis(50);
 
+/// How often root's command looks for workers that have started after it. They fail if it refuses them for a second.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(200);
+
 /// The key of a pool that is about to start.
 pub(super) enum UserKey {
     Real(KeySocket),
+    /// Root's command has found no worker. It has root's key until the workers of another user appear.
+    OfRoot(KeySocket, OwnerSearch),
     Provisional {
         secret: Secret,
         /// `None` if the workers that have the provisional key are frozen too.
@@ -69,6 +71,11 @@ impl NodeInner {
         if !machine.has_user_key() {
             return Ok(None);
         }
+        if let Some(seed) = foreign_seed(machine.config(), worker, geteuid().as_raw())
+            && !self.is_command_of_root()
+        {
+            return Err(other_application(seed, true).into());
+        }
         let key = self.obtain_key(machine.config(), worker).map_err(|error| {
             if is_shortage(&error) {
                 return Error::Net(NetError::Register(error));
@@ -79,7 +86,7 @@ impl NodeInner {
             ConfigError::new("keys", "not set", rule).into()
         })?;
         match &key {
-            UserKey::Real(socket) => install(machine, &socket.secret, false)?,
+            UserKey::Real(socket) | UserKey::OfRoot(socket, _) => install(machine, &socket.secret, false)?,
             UserKey::Provisional { secret, .. } => install(machine, secret, true)?,
         }
         Ok(Some(key))
@@ -88,14 +95,25 @@ impl NodeInner {
     fn obtain_key(&self, pool: &PoolConfig, worker: &Worker) -> io::Result<UserKey> {
         let mut secret = Secret::default();
         entropy::try_fill(&mut *secret)?;
-        let place = place_of(pool, self.whose_workers(pool, worker));
+        // A worker stays among those of its own user, even as root. But root's command joins whoever has the ports.
+        let search =
+            self.is_command_of_root().then(|| OwnerSearch::new(pool, worker, self.port.local_addr()));
+        let found = search.as_ref().and_then(|search| search.at_start(pool));
+        let place = place_of(pool, found.unwrap_or(geteuid().as_raw()));
         if let Some(socket) = self.claim_or_ask(&place, &secret)? {
-            return Ok(UserKey::Real(socket));
+            return Ok(match search {
+                Some(search) if place.user == ROOT => UserKey::OfRoot(socket, search),
+                _ => UserKey::Real(socket),
+            });
         }
         let second = KeyPlace { name: format!("{}-provisional", place.name), user: place.user };
         let socket = self.claim_or_ask(&second, &secret)?;
         let secret = socket.as_ref().map_or(secret, |socket| socket.secret.clone());
         Ok(UserKey::Provisional { secret, socket, place })
+    }
+
+    fn is_command_of_root(&self) -> bool {
+        (self.is_command.load(Relaxed) || self.port.seed_role().is_agent()) && geteuid().as_raw() == ROOT
     }
 
     /// `None` if no worker answers in time.
@@ -123,21 +141,6 @@ impl NodeInner {
             std::thread::sleep(SHORT_PAUSE);
         }
     }
-
-    /// A worker stays among those of its own user, even as root. But root's command joins whoever has the ports.
-    fn whose_workers(&self, pool: &PoolConfig, worker: &Worker) -> u32 {
-        let own = geteuid().as_raw();
-        if own != 0 || !self.is_command.load(Relaxed) && !self.port.seed_role().is_agent() {
-            return own;
-        }
-        let seed_port = SocketAddr::new(self.port.local_addr().ip(), worker.seed_port);
-        let seeds =
-            pool.seeds.iter().filter_map(|seed| Seed::read(seed, worker.seed_port).ok()?.endpoint.literal());
-        let ports = [seed_port].into_iter().chain(worker.neighbours.iter().copied()).chain(seeds);
-        let owners = PortOwners::read();
-        let has_workers = |user: &u32| matches!(place_of(pool, *user).ask(), Ok(Some(_)));
-        ports.filter_map(|addr| owners.of(addr)).find(has_workers).unwrap_or(own)
-    }
 }
 
 impl UserKey {
@@ -153,20 +156,38 @@ impl UserKey {
     }
 
     async fn serve(self, pool: &Arc<PoolInner>) {
-        let socket = match self {
-            Self::Real(socket) => socket,
-            Self::Provisional { secret, socket, place } => {
-                let real = tokio::select! {
-                    real = await_real_key(&place, &secret) => real,
-                    () = serve_if_any(socket) => return,
-                };
-                let secret = real.secret.clone();
-                // It fails only if the pool has ended.
-                let _ = pool.with_machine(move |machine, _| install(machine, &secret, false)).await;
-                real
-            }
+        let real = match self {
+            Self::Real(socket) => return socket.serve().await,
+            Self::OfRoot(socket, search) => tokio::select! {
+                real = await_other_user(pool, &search) => real,
+                () = serve_if_any(Some(socket)) => return,
+            },
+            Self::Provisional { secret, socket, place } => tokio::select! {
+                real = await_real_key(&place, &secret) => real,
+                () = serve_if_any(socket) => return,
+            },
         };
-        socket.serve().await;
+        let secret = real.secret.clone();
+        // It fails only if the pool has ended.
+        let _ = pool.with_machine(move |machine, _| install(machine, &secret, false)).await;
+        real.serve().await;
+    }
+}
+
+/// Never ends once the command has had a member, because it may then have the entries of root's own workers.
+async fn await_other_user(pool: &PoolInner, search: &OwnerSearch) -> KeySocket {
+    let config = pool.config.config();
+    loop {
+        sleep(SEARCH_INTERVAL).await;
+        if pool.resources.port.seed_role().has_joined() {
+            return std::future::pending().await;
+        }
+        if let Some(user) = search.later(config)
+            && let Ok(Some(request)) = place_of(config, user).ask()
+            && let Ok(KeyAnswer::Key(socket)) = request.answer(PATIENCE).await
+        {
+            return socket;
+        }
     }
 }
 
@@ -201,16 +222,4 @@ pub(super) fn reserve(machine: &mut Machine) -> Result<(), Error> {
 
 fn install(machine: &mut Machine, secret: &Secret, is_provisional: bool) -> Result<(), CommandError> {
     machine.use_user_key(Key::new(&**secret)?, is_provisional)
-}
-
-/// Workers are updated one at a time, so these names must never change.
-fn place_of(pool: &PoolConfig, user: u32) -> KeyPlace {
-    // Only the prefix has the pool's id. With another framing, members may have different ids.
-    let (mark, label) = match &pool.framing {
-        Framing::Prefix => (pool.id.to_string(), &pool.label),
-        Framing::Label(label) => ("label".to_owned(), label),
-        Framing::Bare => ("bare".to_owned(), &pool.label),
-    };
-    let digest: String = Sha256::digest(label)[..8].iter().map(|byte| format!("{byte:02x}")).collect();
-    KeyPlace { name: format!("gossip-key-{}-{mark}-{digest}", outer_id(user)), user }
 }
