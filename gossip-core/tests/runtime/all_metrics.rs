@@ -37,7 +37,10 @@ fn a_scrape_has_the_pools_and_listeners_that_only_another_worker_has() {
 fn a_member_of_a_further_pool_learns_nothing_of_the_first() {
     let host = Host::new();
     let worker = host.worker(&[]);
-    let views = worker.node().register_pool(quick(2), None).unwrap();
+    let views = worker
+        .node()
+        .register_pool(gossip_core::PoolConfig { allow_unencrypted: true, ..quick(2) }, None)
+        .unwrap();
     let bind_addr = vec![worker.node().local_addr().ip()];
     let (_node, guest, _) = started_on(gossip_core::Config { bind_addr, ..loopback("guest") }, quick(2));
     join(&guest, worker.node());
