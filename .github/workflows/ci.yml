@@ -14,7 +14,6 @@ jobs:
       fail-fast: false
       matrix:
         # The parts of tests/parts.py. Each job builds the library first, so the short parts share jobs.
-        # The released programs of compat use the packages that python and install have built.
         parts:
           - core
           - c
