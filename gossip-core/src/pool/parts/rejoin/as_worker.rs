@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use super::workers::{lost_hosts, residents};
 use super::{HostCount, Rejoin};
@@ -13,6 +14,9 @@ use crate::pool::exchange::ExchangeError;
 use crate::pool::exchange::own_state::Known;
 use crate::swim::node::Member;
 use crate::wire::push_pull::RemoteState;
+
+/// Long enough for a web server's restart in a deployment.
+const RESTART_GRACE: Duration = Duration::from_secs(60);
 
 impl Rejoin {
     /// The node has become a worker. Its attempts begin with the next [`advance`](Self::advance).
@@ -59,6 +63,17 @@ impl Rejoin {
     /// A neighbour that keeps refusing this node, and its error.
     pub(crate) fn neighbour_refusal(&self) -> Option<(SocketAddr, &ExchangeError)> {
         self.workers.neighbours.lasting_refusal().filter(|_| self.neighbourhood() == Neighbourhood::Refusing)
+    }
+
+    /// How long a seed's port may be closed, or its name unknown, without a warning. Once a worker is ready, its seeds are
+    /// probably right, and such a seed is only restarting. The name of a stopped container doesn't resolve.
+    pub(crate) fn restart_grace(&self, context: &Context) -> Duration {
+        let tries_again = !context.config.reconnect_interval.is_zero();
+        if context.is_worker() && self.is_ready_for_good() && tries_again {
+            RESTART_GRACE
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// This host's seed port, if its holder has other encryption keys.
