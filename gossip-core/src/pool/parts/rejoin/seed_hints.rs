@@ -1,28 +1,10 @@
-//! When a node warns of a seed that it can't join, and what an operator should check.
+//! What an operator should check when a seed can't be joined.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use crate::base::limit::warn_limited;
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
-use crate::pool::parts::rejoin::Rejoin;
-
-/// Long enough for a web server's restart in a deployment.
-const RESTART_GRACE: Duration = Duration::from_secs(60);
-
-impl Rejoin {
-    /// How long a seed's port may be closed, or its name unknown, without a warning. Once a worker is ready, its seeds are
-    /// probably right, and such a seed is only restarting. The name of a stopped container doesn't resolve.
-    pub(crate) fn restart_grace(&self, context: &Context) -> Duration {
-        let tries_again = !context.config.reconnect_interval.is_zero();
-        if context.is_worker() && self.is_ready_for_good() && tries_again {
-            RESTART_GRACE
-        } else {
-            Duration::ZERO
-        }
-    }
-}
 
 pub(super) fn seed_hint(error: &ExchangeError) -> &'static str {
     match error {
