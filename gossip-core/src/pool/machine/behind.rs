@@ -18,8 +18,10 @@ pub(super) struct Behind {
 }
 
 impl Machine {
-    /// Says whether the restored file is behind. Call it before any input.
+    /// Says whether the restored file is behind. Call it after the restore, and before any input.
     pub(crate) fn set_file_behind(&mut self, is_behind: bool) {
+        // A script without seeds may have created the file, and leaves no note.
+        let is_behind = is_behind || self.map.as_ref().is_some_and(|map| !map.has_shared_entries());
         let freshness = if is_behind { Freshness::Behind } else { Freshness::Current };
         self.with_map(|map, _| map.add_freshness(freshness));
     }
@@ -53,7 +55,7 @@ impl Machine {
         let context = &self.context;
         let heirs = self.map.as_ref()?.heirs().live(&context.swim);
         let staying: Vec<_> = heirs.filter(|it| it.state == State::Alive && !it.is_command()).collect();
-        if staying.iter().any(|record| context.is_local_worker_addr(record.node.addr.socket_addr())) {
+        if staying.iter().any(|record| self.is_running_neighbour(record, begun)) {
             return None;
         }
         if context.counts_hosts() && staying.iter().any(|record| self.keeps_serving(record, begun)) {
@@ -65,6 +67,13 @@ impl Machine {
     /// Whether the file has all that the map had at `time`.
     fn has_saved_since(&self, time: Time) -> bool {
         self.map.as_ref().is_some_and(|map| map.unsaved_since().is_none_or(|change| change > time))
+    }
+
+    /// Such a worker keeps the file current, and writes the note when it leaves. A frozen one does neither.
+    fn is_running_neighbour(&self, record: &Record, leave_begun: Time) -> bool {
+        let has_taken_map = self.map.as_ref().and_then(|map| map.is_ready_heir(&record.node.name)).is_some();
+        self.context.is_local_worker_addr(record.node.addr.socket_addr())
+            && (has_taken_map || record.last_heard() >= leave_begun)
     }
 
     /// Whether this member is on another host, and has been running and ready during the leave. A member that is still

@@ -80,7 +80,7 @@ impl Host {
             Err(error) => return self.fail_invariant(error.at(&config.map_file).to_string()),
         }
         if self.disk.behind.is_none() {
-            self.disk.behind = Some((now, self.disk.file.is_none() && config.counts_hosts()));
+            self.disk.behind = Some((now, self.disk.file.is_none() && !config.seeds.is_empty()));
         }
         machine.set_file_behind(self.disk.behind.is_some_and(|(_, is_behind)| is_behind));
         if let Some(marked) = fabric.last_host_marks.get(&self.disk_address()) {

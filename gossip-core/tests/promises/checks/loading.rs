@@ -93,7 +93,14 @@ pub fn expect_first_event(run: &mut Run, pid: Pid) {
             Promise::FirstEventComes,
             run.processes[pid].was_paused_since(started),
             move |run| {
-                run.processes[pid].has_stayed_since(started).then(|| run.writes.copies[&pid].has_first_event)
+                let process = &run.processes[pid];
+                if !process.has_stayed_since(started) {
+                    return None;
+                }
+                // map.md: no node gets it while it waits for other hosts
+                let why = run.world.machine(process.host).why_not_ready();
+                let lacks_hosts = why.is_some_and(|why| why.starts_with("min_hosts needs"));
+                (!lacks_hosts).then(|| run.writes.copies[&pid].has_first_event)
             },
             move |run| format!("{} has had no event", run.processes[pid]),
         );

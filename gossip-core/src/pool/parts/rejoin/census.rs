@@ -76,8 +76,9 @@ fn host_of(seed: &Seed, context: &Context) -> IpAddr {
 fn finding_of(seed: &Seed, context: &Context) -> Finding {
     match &seed.contact {
         SeedContact::Responded(_) if !seed.has_map => Finding::HasNoMap,
-        // The seed port of this node's own host is closed for a moment whenever its holder has ended.
-        _ if seed.is_closed && !context.is_own_host(seed.target.addr.ip()) => Finding::Closed,
+        // A seed port is closed for a moment whenever its holder has ended.
+        _ if context.is_own_host(seed.target.addr.ip()) => Finding::MayHaveMap,
+        _ if seed.was_refused && !seed.has_workers(context) => Finding::Closed,
         _ => Finding::MayHaveMap,
     }
 }
