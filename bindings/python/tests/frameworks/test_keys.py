@@ -5,7 +5,7 @@ from typing import Any
 
 import gossip
 import pytest
-from support import DEADLINE, eventually, reserved_port
+from support import DEADLINE, eventually, need, reserved_port
 
 from frameworks.deployment import Deployment
 from frameworks.deployment import deployment as deployment
@@ -47,6 +47,7 @@ def test_a_backend_without_a_key_leaves_the_ports_of_another_site_alone(make_lay
 
     with pytest.raises(OSError, match="its own bind_port"):
         run(other.start())
+    assert all(owner() is not other for owner in need("gossip.contrib.channels")._owners.values())
 
 
 def test_a_backend_keeps_its_keys_while_the_file_is_unusable(
@@ -65,3 +66,17 @@ def test_a_backend_keeps_its_keys_while_the_file_is_unusable(
 
     deployment.key_file.write_bytes(b64encode(old) + b"\r\n" + b64encode(NEW_KEY))
     eventually(lambda: keys_of(layer) == [old, NEW_KEY])
+
+
+def test_a_restored_key_file_brings_no_retired_key_back(
+    make_layer: MakeLayer, deployment: Deployment, caplog: pytest.LogCaptureFixture
+) -> None:
+    layer, backup = make_layer(), deployment.key_file.read_bytes()
+    run(layer.start())
+    deployment.key_file.write_bytes(b64encode(NEW_KEY))
+    eventually(lambda: keys_of(layer) == [NEW_KEY])
+
+    deployment.key_file.write_bytes(backup)
+
+    eventually(lambda: "has a retired key again" in caplog.text)
+    assert keys_of(layer) == [NEW_KEY]

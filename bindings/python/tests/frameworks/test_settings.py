@@ -21,6 +21,11 @@ def test_without_seeds_only_this_host_has_access() -> None:
     assert node.bind_addr == ("127.0.0.1",) and pool.seeds == ("127.0.0.1:7946",)
 
 
+def test_with_a_key_a_seed_on_loopback_may_lead_to_other_hosts() -> None:
+    assert WorkerSettings({"seeds": ["localhost"]}).configs()[0].bind_addr == ("127.0.0.1",)
+    assert WorkerSettings({"seeds": ["localhost"], "keys": [KEY]}).configs()[0].bind_addr == gossip.Config().bind_addr
+
+
 def test_a_backend_has_no_label_and_no_map_and_keeps_what_it_is_given() -> None:
     _, pool = WorkerSettings({"id": 2, "min_members": 3}).configs()
 
@@ -56,7 +61,7 @@ def test_a_key_in_the_settings_overrides_the_variables(monkeypatch: pytest.Monke
 
 @pytest.mark.parametrize("ports", ["70-79", " 70 - 79\r\n", "70:79", (70, 79), ["70", "79"], range(70, 80)])
 def test_the_spellings_of_a_range(ports: Any) -> None:
-    assert WorkerSettings({"worker_ports": ports}).configs()[0].worker_ports == "70-79"
+    assert WorkerSettings({"worker_ports": ports}).configs()[0].worker_ports == "70-79 random"
 
 
 @pytest.mark.parametrize("ports", [None, "", " "])

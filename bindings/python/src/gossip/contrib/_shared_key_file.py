@@ -28,6 +28,8 @@ SPEAK_AFTER = 1.0
 REQUIRE_AFTER = 10.0
 """Seconds after a change at which no process encrypts with a removed key any more."""
 
+_RETIRED = "the key file %s has a retired key again, which this process does not use; put the current file back"
+
 
 @contextmanager
 def following_key_file(pool: Pool, log: logging.Logger) -> Iterator[None]:
@@ -47,19 +49,24 @@ def following_key_file(pool: Pool, log: logging.Logger) -> Iterator[None]:
 
 def _follow(path: Path, keyring: Keyring, closing: Event, log: logging.Logger) -> None:
     stored: list[bytes] = []
+    retired: set[bytes] = set()
     changed_at, is_done = monotonic(), False
     while not closing.wait(INTERVAL):
         try:
             if (found := parse_keys(path.read_bytes())) != stored:
                 stored, changed_at, is_done = found, monotonic(), False
-            is_done = is_done or _take_steps(keyring, stored, monotonic() - changed_at)
+                if retired.intersection(stored):
+                    log.warning(_RETIRED, path)
+            wanted = [key for key in stored if key not in retired]
+            if wanted and not is_done:
+                is_done = _take_steps(keyring, wanted, monotonic() - changed_at, retired)
         except (OSError, ValueError, GossipError) as error:
             # An editor may be replacing the file. The pool keeps its keys meanwhile.
             log.debug("cannot follow the key file: %s", error)
 
 
-def _take_steps(keyring: Keyring, stored: list[bytes], age: float) -> bool:
-    """Returns whether the pool has exactly the stored keys."""
+def _take_steps(keyring: Keyring, stored: list[bytes], age: float, retired: set[bytes]) -> bool:
+    """Returns whether the pool has exactly the stored keys. It adds the keys that it removes to `retired`."""
     present = keyring.keys()
     for key in stored:
         if key not in present:
@@ -70,4 +77,5 @@ def _take_steps(keyring: Keyring, stored: list[bytes], age: float) -> bool:
         for key in present:
             if key not in stored:
                 keyring.remove(key)
+                retired.add(key)
     return present[0] == stored[0] and set(present) == set(stored)

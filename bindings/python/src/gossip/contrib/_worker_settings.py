@@ -52,6 +52,12 @@ class WorkerSettings:
 
     def _resolve(self, settings: dict[str, Any], variables: list[tuple[bytes, bytes]]) -> tuple[Config, PoolConfig]:
         node, pool = resolve_with(NAME, settings, variables)
+        if (pool.keys or pool.key_file) and settings.get("seeds") and "bind_addr" not in settings:
+            # A seed on loopback may be an agent that connects several hosts.
+            node = node.replace(bind_addr=Config().bind_addr)
+        if "-" in node.worker_ports:
+            # The lowest port is often the seed port of a second site.
+            node = node.replace(worker_ports=f"{node.worker_ports.removesuffix(' random')} random")
         return node, pool.replace(id=self._id)
 
 
