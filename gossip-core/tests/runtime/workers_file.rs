@@ -209,3 +209,28 @@ fn the_file_follows_a_change_of_the_label_in_a_running_pool() {
     leave(worker);
     host.connect("store", &settings(&path), PATIENCE).unwrap();
 }
+
+#[test]
+fn a_rename_in_a_reload_lasts_although_an_old_worker_was_the_saver() {
+    let (folder, host) = (Folder::new("reloaded"), Host::new());
+    let path = folder.0.join("map");
+    let old = host.worker(&settings(&path));
+    let renamed = [&settings(&path)[..], &[("former_label", "label:shop")]].concat();
+
+    let new = host.connect("store", &renamed, Duration::ZERO).unwrap();
+
+    assert!(file_has(&folder.0.join("map.saver"), "store"));
+    drop((old, new));
+}
+
+#[test]
+fn a_note_without_a_label_keeps_no_application_out() {
+    let (folder, host) = (Folder::new("unnamed"), Host::new());
+    let path = folder.0.join("map");
+    let worker = host.worker(&settings(&path));
+    put(&worker, "tea", "3.50");
+    leave(worker);
+    fs::write(folder.0.join("map.saver"), 7946_u16.to_be_bytes()).unwrap();
+
+    assert_eq!(keys(&host.worker(&settings(&path))), ["tea"]);
+}

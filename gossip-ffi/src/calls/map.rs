@@ -81,7 +81,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_put(
 ///
 /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
-/// after a failure; they stay in the map.
+/// after a failure; they stay in the map. After WRITES_LOST, up to 256 further entries are in the map,
+/// but not on the disk.
 ///
 /// Memory: copies keys and values. Threads: any. Blocks: as gossip_pool_put.
 /// Status: as gossip_pool_put.

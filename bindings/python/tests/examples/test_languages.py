@@ -87,7 +87,7 @@ const code = `
 # The second node opens after the program has reused the descriptor for its own file.
 WARNINGS_JS = """
 const { Node } = require(process.argv[1]);
-const warn = async () => (await Node.open({ probe_interval: "1000" })).close();
+const warn = async () => (await Node.open({ map_file: "" })).close();
 warn().then(() => {
   fs.closeSync(2);
   assert.equal(fs.openSync(process.argv[2], "w"), 2);

@@ -35,7 +35,8 @@ pub(super) fn check(
     let Some(owner) = read_label(folder, name_of(path)).map_err(|error| unreadable(path, &error))? else {
         return Ok(());
     };
-    if [Some(own), next, former].into_iter().flatten().any(|label| label == owner) {
+    // A pool without a label names no application. Some stored notes also lack a label that was a part of the framing.
+    if owner.is_empty() || [Some(own), next, former].into_iter().flatten().any(|label| label == owner) {
         return Ok(());
     }
     let (owner, note) = (String::from_utf8_lossy(&owner), disk::with_suffix(path, SAVER));
@@ -45,6 +46,12 @@ pub(super) fn check(
         format!("label:{owner}")
     );
     Err(problem(path, &flaw))
+}
+
+/// Whether the note still has the name that the application had before it was renamed.
+pub(super) fn has_former_name(config: &PoolConfig, folder: &File, path: &Path) -> bool {
+    let noted = read_label(folder, name_of(path)).ok().flatten();
+    config.labels().former.is_some_and(|former| noted.is_some_and(|noted| former == noted))
 }
 
 fn read_label(folder: &File, map: &Path) -> io::Result<Option<Vec<u8>>> {
