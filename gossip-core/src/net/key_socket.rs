@@ -9,6 +9,7 @@
 use std::io::{self, ErrorKind, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::AsFd;
+use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 use gossip_os::{Own, Pause, use_linux};
@@ -160,20 +161,32 @@ pub(crate) struct KeySocket {
 impl KeySocket {
     /// Answers new workers until the future is dropped.
     pub(crate) async fn serve(&self) {
+        // Clients may use up all file descriptors, and a new worker must still get the key.
+        PeerUser::prepare();
+        let mut spare = Own::open(UnixDatagram::unbound);
         loop {
             // A connection may still be in the kernel's backlog, which a new registration reports again.
             let _ = self.serve_until_error().await;
+            drop(spare);
+            let _ = (0..BACKLOG).try_for_each(|_| self.answer_next());
+            spare = Own::open(UnixDatagram::unbound);
             sleep(ERROR_PAUSE).await;
         }
+    }
+
+    fn answer_next(&self) -> io::Result<()> {
+        let socket = Own::open(|| Ok(self.listener.accept()?.0))?;
+        // A worker that gets no answer asks again.
+        let _ = self.admit(&socket);
+        Ok(())
     }
 
     async fn serve_until_error(&self) -> io::Result<()> {
         let watched = readable(self.listener.as_fd())?;
         loop {
             let mut ready = watched.readable().await?;
-            if let Ok(accepted) = ready.try_io(|_| Own::open(|| Ok(self.listener.accept()?.0))) {
-                // A worker that gets no answer asks again.
-                let _ = self.admit(&*accepted?);
+            if let Ok(answered) = ready.try_io(|_| self.answer_next()) {
+                answered?;
             }
             tokio::task::coop::consume_budget().await;
         }

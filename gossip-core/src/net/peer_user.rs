@@ -3,6 +3,7 @@
 //! The kernel reports each user that this user namespace doesn't map as the *overflow user* (user_namespaces(7)). A process
 //! may really run as that user too, so equal numbers don't always mean equal users.
 
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::{fs, io};
 
 use rustix::process::{Pid, geteuid, test_kill_process};
@@ -23,6 +24,11 @@ pub(super) struct PeerUser {
 }
 
 impl PeerUser {
+    /// Reads what `of` needs from /proc, while a file descriptor is free.
+    pub(super) fn prepare() {
+        let _ = overflow_user();
+    }
+
     pub(super) fn of(socket: &Socket) -> io::Result<Self> {
         let (id, process) = credentials(socket)?;
         let is_own = id == geteuid().as_raw();
@@ -32,8 +38,13 @@ impl PeerUser {
 }
 
 fn overflow_user() -> io::Result<u32> {
-    let text = answer(fs::read_to_string("/proc/sys/kernel/overflowuid"))?;
-    Ok(text.and_then(|text| text.trim().parse().ok()).unwrap_or(NOBODY))
+    // No user has the id `u32::MAX`. A lock could stay held in a forked child.
+    static KNOWN: AtomicU32 = AtomicU32::new(u32::MAX);
+    if KNOWN.load(Relaxed) == u32::MAX {
+        let text = answer(fs::read_to_string("/proc/sys/kernel/overflowuid"))?;
+        KNOWN.store(text.and_then(|text| text.trim().parse().ok()).unwrap_or(NOBODY), Relaxed);
+    }
+    Ok(KNOWN.load(Relaxed))
 }
 
 /// For this, the kernel compares the users themselves (kill(2)). No signal is sent. A process that this PID namespace
