@@ -84,7 +84,9 @@ def can_join(host: Host, address: str, pools: dict[int, str]) -> set[bool]:
 
 
 def listening(host: Host) -> list[str]:
-    return [line.split()[4] for line in host.run("ss", "-Hltux", "--numeric").splitlines()]
+    addresses = [line.split()[4] for line in host.run("ss", "-Hltux", "--numeric").splitlines()]
+    # A spare file descriptor is a Unix socket without a name, which nobody can reach.
+    return [address for address in addresses if address != "*"]
 
 
 @pytest.mark.parametrize("name", ENTRY_POINTS)

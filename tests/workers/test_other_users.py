@@ -1,6 +1,7 @@
 """Workers without an encryption key admit only their own user, and root's commands."""
 
 import re
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -29,6 +30,10 @@ def first_worker(*prefix: str | Path, settings: str = "", **variables: str) -> P
 
 def flag_of(process: Python) -> object:
     return process.ask(f"pool.wait_ready(timeout=60) and {FLAG}")
+
+
+def has_flag(process: Python) -> bool:
+    return flag_of(process) == b"on"
 
 
 def command(*words: str, prefix: tuple[str, ...] = ()) -> Process:
@@ -71,7 +76,7 @@ def test_new_workers_wait_for_a_frozen_one_and_meet_meanwhile(continues: bool) -
         waiting[0].do("pool.wait_ready(timeout=60) and None", f"{FLAG} = b'on'")
 
     for each in (*waiting, worker(*as_user(ADA))):
-        eventually(lambda each=each: flag_of(each) == b"on", "the worker has the map")
+        eventually(partial(has_flag, each), "the worker has the map")
     eventually(lambda: len(key_sockets()) == 1, "the provisional key is gone")
 
 

@@ -7,7 +7,8 @@ const KEY_LENGTH_MIN: usize = 20;
 
 /// The path in quotes. If the part of it that doesn't exist may be a key, that part is hidden.
 pub(super) fn shown_path(path: &Path) -> String {
-    let existing = path.ancestors().find(|folder| folder.symlink_metadata().is_ok()).unwrap_or(Path::new(""));
+    let existing =
+        path.ancestors().find(|folder| folder.symlink_metadata().is_ok()).unwrap_or_else(|| Path::new(""));
     match path.strip_prefix(existing) {
         Ok(rest) if may_be_keys(&rest.to_string_lossy()) => {
             format!("{:?}", existing.join("<an encryption key>"))

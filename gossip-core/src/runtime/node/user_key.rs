@@ -99,7 +99,7 @@ impl NodeInner {
         let search =
             self.is_command_of_root().then(|| OwnerSearch::new(pool, worker, self.port.local_addr()));
         let found = search.as_ref().and_then(|search| search.at_start(pool));
-        let place = place_of(pool, found.unwrap_or(geteuid().as_raw()));
+        let place = place_of(pool, found.unwrap_or_else(|| geteuid().as_raw()));
         if let Some(socket) = self.claim_or_ask(&place, &secret)? {
             return Ok(match search {
                 Some(search) if place.user == ROOT => UserKey::OfRoot(socket, search),
