@@ -136,7 +136,7 @@ mod tests {
             assert_eq!(row.code as i32, -(i32::try_from(index).unwrap()));
             assert_eq!(row.name.to_str().unwrap(), format!("{:?}", row.code));
         }
-        assert_eq!(TABLE.len(), 39);
+        assert_eq!(TABLE.len(), 40);
     }
 
     #[test]

@@ -160,11 +160,13 @@ fn the_epoll_example_greets_members_and_leaves_under_load() {
     let program = compile_c("examples/c/epoll.c");
 
     let host = WorkerHost::new();
-    let mut ada = Chatter::of(&mut host.command(&program, "ada"));
+    // The node that sends the load isn't a worker, and so wouldn't get the workers' generated key.
+    let start = |name| Chatter::of(host.command(&program, name).env("GOSSIP_ALLOW_UNENCRYPTED", "true"));
+    let mut ada = start("ada");
     let joined = ada.hears("ada-");
     let (name, addr) = joined.split_once(" joined at ").expect("its first event is its own join");
     ada.hears("ready");
-    let mut bob = Chatter::of(&mut host.command(&program, "bob"));
+    let mut bob = start("bob");
     // One greeting is bob's own.
     bob.hears("message: hello");
     bob.hears("message: hello");

@@ -324,7 +324,7 @@ impl Pool {
     }
 
     fn why_writes_may_be_lost(&self) -> PyResult<Option<String>> {
-        Ok(why_writes_may_be_lost(&*self.pool.get()?))
+        Ok(why_writes_may_be_lost(self.pool.get()?))
     }
 
     fn why_not_ready(&self, py: Python<'_>) -> PyResult<Option<String>> {

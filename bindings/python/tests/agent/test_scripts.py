@@ -26,7 +26,7 @@ MIB = 1 << 20
 
 
 class Recording:
-    """Stands in for an agent of version 0.1.4, which publishes one line for each request. It first raises the `errors`."""
+    """Stands in for an agent that publishes only the first line of each batch. It first raises the `errors`."""
 
     def __init__(self, folder: Path, address: str) -> None:
         self.folder, self.address = folder, address
@@ -39,7 +39,7 @@ class Recording:
         if self.errors:
             raise self.errors.pop()
         self.published.append(base64.b64decode(body["data"]).decode())
-        return {"pool": 1}
+        return {"pool": 1, "count": 1}
 
     def publish(self, text: str, *options: str) -> "subprocess.CompletedProcess[str]":
         return run_here(self.folder, "publish", "log", *options, "--lines", "--agent", self.address, input=text)

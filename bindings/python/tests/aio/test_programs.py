@@ -90,7 +90,8 @@ def test_everything_of_the_synchronous_api_is_here() -> None:
     """No method is forgotten, and each that waits is a coroutine."""
     waits = {"join", "leave", "shutdown", "close", "broadcast", "send", "send_reliable", "ping", "doctor",
              "rotate_key", "migrate", "update_node", "wait_for", "wait_ready", "request", "request_first",
-             "call", "request_all", "start", "accept", "recv", "recvfrom", "get", "dial"}  # fmt: skip
+             "call", "request_all", "start", "accept", "recv", "recvfrom", "get", "dial",
+             "host_metrics", "all_metrics"}  # fmt: skip
     renamed = {"recv_many"}
     pairs = [
         (gossip.Gossip, aio.Gossip), (gossip.Pool, aio.Pool), (gossip.Subscription, aio.Subscription),
