@@ -155,7 +155,7 @@ class Lab:
             if PAUSED in worker.log():
                 # It has answered probes late. If it was leaving, it has also refused the calls that had arrived meanwhile.
                 name = f"{socket.gethostname()}-{worker.pid}-"
-                allowed += ("swim::alarm", f"calls to a member keep failing pool=1 member={name}")
+                allowed += ("swim::diagnosis", f"calls to a member keep failing pool=1 member={name}")
         for worker in self.processes:
             worker.assert_quiet(*allowed)
 

@@ -64,8 +64,6 @@ def pools(nodes: list[gossip.Gossip], count: int) -> Work:
 def connections(nodes: list[gossip.Gossip], count: int) -> Work:
     """A listener has many connections at a time."""
     listener = nodes[0].listen_tcp(backlog=count)
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
 
     def accept() -> None:
         with ExitStack() as kept:
@@ -96,6 +94,8 @@ def resident(kind: str) -> int:
 def main() -> None:
     """Measures the work alone, and not what it needs before."""
     kind, size = sys.argv[1:]
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with gossip.Gossip(config("a")) as a, gossip.Gossip(config("b", sniff_timeout=DEADLINE)) as b:
         a.start()
         b.start()

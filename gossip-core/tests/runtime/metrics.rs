@@ -320,8 +320,10 @@ fn the_text_has_exactly_the_metrics_of_the_table() {
     let text = read(&gossip);
 
     let told: Vec<_> = text.metrics.iter().map(|metric| metric.name.as_str()).collect();
-    assert_eq!(told, table::all().map(|metric| metric.name).collect::<Vec<_>>(), "in the order of the table");
-    for (metric, row) in text.metrics.iter().zip(table::all()) {
+    // Only a worker that misses a host has this series. tests/workers checks it.
+    let rows = || table::all().filter(|metric| metric.name != "gossip_pool_seed_host_missing");
+    assert_eq!(told, rows().map(|metric| metric.name).collect::<Vec<_>>(), "in the order of the table");
+    for (metric, row) in text.metrics.iter().zip(rows()) {
         assert_eq!(metric.kind, row.kind.word());
         let labels: BTreeSet<_> = row.labels.iter().copied().collect();
         for sample in &metric.samples {

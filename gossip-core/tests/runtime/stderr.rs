@@ -71,13 +71,13 @@ fn only_without_other_logging() {
         let text = String::from_utf8_lossy(&output.stderr);
 
         assert!(output.status.success(), "{output:?}");
-        let warning = "gossip: warn  gossip_core::runtime::callbacks: callback panicked pool=1";
+        let warning = "gossip: warn  gossip_core::runtime::events::callbacks: callback panicked pool=1";
         assert_eq!(text.contains(warning), choice == "nothing", "{choice}: {text}");
         let shows_errors = ["nothing", "errors"].contains(&choice);
         assert_eq!(text.contains("callback failed"), shows_errors, "{choice}: {text}");
         assert!(!text.contains("node started") && !text.contains("udp receive buffer"), "{text}");
         let logged = String::from_utf8_lossy(&output.stdout);
-        for line in ["WARN gossip_core::runtime::callbacks: callback panicked", "node shut down"] {
+        for line in ["WARN gossip_core::runtime::events::callbacks: callback panicked", "node shut down"] {
             let count = usize::from(choice.ends_with("logger"));
             assert_eq!(logged.matches(line).count(), count, "{choice}: {logged}");
         }

@@ -201,7 +201,8 @@ fn a_file_belongs_to_one_application_until_that_is_renamed_on_purpose() {
 fn the_file_follows_a_change_of_the_label_in_a_running_pool() {
     let (folder, host) = (Folder::new("relabelled"), Host::new());
     let path = folder.0.join("map");
-    let worker = host.worker(&settings(&path));
+    // The label of a pool with a generated key can't change.
+    let worker = host.worker(&[&settings(&path)[..], &[("allow_unencrypted", "true")]].concat());
 
     worker.require_label(b"store").unwrap();
 

@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 use std::sync::Arc;
 
-use gossip_core::{MAX_PUBLICATION_LEN, Subjects, Subscription};
+use gossip_core::{CommandError, Error, MAX_PUBLICATION_LEN, Subjects, Subscription};
 
 use crate::boundary::entry::{cancellable, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -91,7 +91,11 @@ pub unsafe extern "C-unwind" fn gossip_pool_publish(
         })?;
         let Some((subject, data)) = must_wait else { return Ok(()) };
         let timeout = Timeout(timeout_ms);
-        timeout.classify(pool_of(pool)?.publish(subject, data, timeout.duration()))
+        match pool_of(pool)?.publish(subject, data, timeout.duration()) {
+            // It hasn't waited, so the status is AGAIN with any timeout.
+            Err(error @ Error::Command(CommandError::NotReady)) => Err(error.into()),
+            result => timeout.classify(result),
+        }
     })
 }
 

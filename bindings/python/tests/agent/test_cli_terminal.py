@@ -209,7 +209,7 @@ def test_a_shell_completes_commands_members_and_files(shell: str, agent: StartAg
 
 
 def test_bash_completes_words_that_it_splits(agent: StartAgent, tmp_path: Path) -> None:
-    a = agent("db@web:1")
+    a = agent("db@web:1", "--http", "local")
     (tmp_path / "script").write_text(SCRIPTS["bash"])
     (tmp_path / "old:some keys").write_text("")
     (tmp_path / "some keys").write_text("")

@@ -211,9 +211,15 @@ def test_a_leave_before_readiness_does_not_make_the_pool_ready(second_host: obje
 @pytest.mark.slow
 def test_a_ready_pool_does_not_warn_of_a_host_that_restarts(host: Host, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("DEBUG", "gossip.pool.1")
+
+    def failing_for() -> float:
+        times = [each.created for each in caplog.records if "seed not joined" in each.message]
+        return max(times, default=0) - min(times, default=0)
+
     with gossip.connect("shop", seeds=[new_address()], ready_timeout=0.1, reconnect_interval=0.5):
-        eventually(lambda: "check that the seed is running" in caplog.text)
-    assert {each.levelname for each in caplog.records if "check that the seed is running" in each.message} == {"DEBUG"}
+        # Other nodes warn after 5 s.
+        eventually(lambda: failing_for() > 6)
+    assert "check that the seed is running" not in caplog.text
 
 
 def test_tracing_works() -> None:

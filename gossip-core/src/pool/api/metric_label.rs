@@ -3,8 +3,8 @@
 use crate::base::config_error::Problems;
 
 /// The names of built-in labels.
-pub const RESERVED: [&str; 9] =
-    ["pool", "listener", "reason", "queue", "copy", "outcome", "node_state", "le", "quantile"];
+pub const RESERVED: [&str; 10] =
+    ["pool", "listener", "reason", "queue", "copy", "outcome", "node_state", "seed_host", "le", "quantile"];
 
 /// The most labels of one pool. Each is repeated on every line of its metrics.
 const LABELS_MAX: usize = 16;

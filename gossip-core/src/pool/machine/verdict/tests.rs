@@ -210,5 +210,5 @@ fn each_obstacle_is_the_reason_for_some_facts() {
         }
     });
 
-    assert_eq!(reasons.len(), 9, "{reasons:?}");
+    assert_eq!(reasons.len(), 10, "{reasons:?}");
 }
