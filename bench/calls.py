@@ -105,7 +105,7 @@ async def measure(trouble: str | int) -> list[str]:
                 tally = await offer(round(trouble / WORK), lambda: pool.request("healthy", "work", b"", timeout=1))
                 return tally.row(f"{trouble} times the topic's capacity")
             if number := {"frozen": signal.SIGSTOP, "killed": signal.SIGKILL}.get(trouble):
-                asyncio.get_running_loop().call_later(1, processes["other"].signal, number)
+                asyncio.get_running_loop().call_later(1, processes["other"].send_signal, number)
             tally, _ = await asyncio.gather(
                 offer(250, lambda: pool.request("healthy", "put", LARGE)),
                 offer(250, lambda: pool.request("other", "work" if trouble == "slow" else "put", LARGE)),

@@ -62,7 +62,7 @@ def test_the_mark_of_the_last_host_ends(lab: Lab) -> None:
         [host] = [host for host in lab.hosts if host.folder == file.parent]
         [worker] = ready([host.worker()], MAP)
         resource.prlimit(worker.pid, resource.RLIMIT_FSIZE, (file.stat().st_size + 100,) * 2)
-        worker.do(f"put large {'x' * 120}")
+        assert worker.do(f"try-put large {'x' * 120}")["status"].endswith("WRITES_LOST")
         eventually(
             lambda: BOOT_ID.read_bytes() not in file.with_name("shop.map.last").read_bytes(), "the mark has ended"
         )

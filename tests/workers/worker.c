@@ -153,6 +153,9 @@ static void execute(char *line)
         print_state();
     else if (!strcmp(command, "put"))
         OK(gossip_pool_put(pool, argument, value, strlen(value), GOSSIP_PUT_SHARED, 0, &err));
+    else if (!strcmp(command, "try-put"))
+        printf("\"status\": \"%s\"",
+               gossip_status_name(gossip_pool_put(pool, argument, value, strlen(value), GOSSIP_PUT_SHARED, 0, NULL)));
     else if (!strcmp(command, "delete"))
         OK(gossip_pool_put(pool, argument, NULL, 0, GOSSIP_PUT_SHARED, 0, &err));
     else if (!strcmp(command, "work"))
