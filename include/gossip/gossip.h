@@ -1440,10 +1440,10 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 /// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
 /// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`
 ///
-/// The settings are those of `gossip_open`, except `id` and `preset`. There are two more: `keys`,
-/// for encryption keys in base64, and `allow_unencrypted`. A setting overrides its environment
-/// variable. Without seeds, the worker listens only on loopback. With seeds on the network, it
-/// needs an encryption key, unless you set `allow_unencrypted`.
+/// The settings are those of `gossip_open`, except `id` and `preset`. There is one more: `keys`, for
+/// encryption keys in base64. A setting overrides its environment variable. Without seeds, the
+/// worker listens only on loopback. With seeds on the network, it needs an encryption key, unless
+/// you set `allow_unencrypted`. Without either, it admits only processes of the same user.
 ///
 /// `queue` may be NULL. Otherwise it receives the pool's events with the tag 0: all types except
 /// SUSPECT and PING_COMPLETE. To receive events as callbacks, use `gossip_connect_config` instead.
@@ -1519,9 +1519,12 @@ GOSSIP_API const gossip_t *gossip_pool_node(const gossip_pool_t *pool);
 /// Creates a node with one pool and starts it. It doesn't wait until the node has joined.
 ///
 /// `settings` alternates keys and values, and ends with NULL:
-/// `const char *settings[] = {"name", "ada", "seeds", "10.0.0.2", NULL};`. It accepts the keys of
-/// `gossip_config_set` and `gossip_pool_config_set`, each once, and three more: `id` (1 by default),
-/// `preset` (`lan`, `wan` or `local`), and `log_level` for standard error (`warn` by default). Here
+/// `const char *settings[] = {"seeds", "10.0.0.2", "key_file", "pool.key", NULL};`. For other hosts, the
+/// pool needs a key or `allow_unencrypted`.
+///
+/// The function accepts the keys of `gossip_config_set` and `gossip_pool_config_set`, each once, and
+/// three more: `id` (1 by default), `preset` (`lan`, `wan` or `local`), and `log_level` for standard
+/// error (`warn` by default). Here
 /// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
 /// metadata and labels. A NULL value and an empty `key_file` are errors, so an unset variable can't
 /// turn encryption off.
@@ -1559,8 +1562,9 @@ gossip_status_t gossip_new(const gossip_config_t *config,
 /// Starts serving the port and all registered pools. If it fails, nothing is started. A second call
 /// does nothing.
 ///
-/// Memory: borrows `node`. Threads: any. Blocks: no.
-/// Status: NULL_ARG, CLOSED, FORKED; RESOURCE_LIMIT, IO, REJECTED if it could not start.
+/// Memory: borrows `node`. Threads: any. Blocks: only in a worker without keys while the other
+/// workers are frozen, for up to a second for each pool.
+/// Status: NULL_ARG, CLOSED, FORKED; CONFIG, RESOURCE_LIMIT, IO, REJECTED if it could not start.
 GOSSIP_API
 GOSSIP_NODISCARD
 gossip_status_t gossip_start(const gossip_t *node,
@@ -1657,7 +1661,8 @@ GOSSIP_API gossip_status_t gossip_udp_recv_buffer(const gossip_t *node, size_t *
 /// called exactly once, even if this call fails, unless its `struct_size` is invalid.
 ///
 /// Memory: copies `config` and `delegate`. `pool` may be NULL; otherwise free it with
-/// gossip_pool_free. Threads: any. Blocks: only to read and write a `key_file` or `map_file`.
+/// gossip_pool_free. Threads: any. Blocks: to read and write a `key_file` or `map_file`, and on a
+/// running node as gossip_start.
 /// Status: NULL_ARG, CLOSED (the node or the queue), FORKED, CONFIG; EXISTS if the id or label is
 /// in use, or for a second bare pool; INVALID_ARG for an invalid `struct_size`, or if there is both
 /// a delegate and a queue; ABI_MISMATCH if the delegate sets callbacks of a later version; REJECTED
@@ -2103,8 +2108,8 @@ gossip_status_t gossip_member_versions(const gossip_member_t *member,
 GOSSIP_API const char *gossip_state_name(int32_t state);
 
 /// Orders `count` members for a key, by rendezvous hashing. The first owns the key, and the next ones
-/// are its replicas or successors. The order depends only on the key and the names, and is the same in
-/// every language and version.
+/// succeed it, even if they run on its host. The order depends only on the key and the names, and is the
+/// same in every language and version.
 ///
 /// Writes the indices in `members` of the first `cap` owners to `order`, and returns their number: the
 /// smaller of `count` and `cap`. Returns 0 if a pointer or one of the members is NULL, if the key is
@@ -2778,7 +2783,8 @@ gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
 ///
 /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
-/// after a failure; they stay in the map.
+/// after a failure; they stay in the map. After WRITES_LOST, up to 256 further entries are in the map,
+/// but not on the disk.
 ///
 /// Memory: copies keys and values. Threads: any. Blocks: as gossip_pool_put.
 /// Status: as gossip_pool_put.
@@ -4183,6 +4189,9 @@ gossip_status_t gossip_pool_host_metrics(const gossip_pool_t *pool,
 /// 1000 is enough. Each call asks them again, so avoid BUFFER_TOO_SMALL with a large buffer: allow
 /// 64 KiB for each pool of each worker, and 8 KiB for each topic. In an event loop, use
 /// `gossip_pool_all_metrics_async`, which needs no buffer and doesn't block.
+///
+/// This worker is left out too if it is late, for example because it can't start a thread. With the
+/// timeout 0, the call asks no other worker, and waits up to 5 s for this one.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED, BUFFER_TOO_SMALL.
