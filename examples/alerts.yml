@@ -7,8 +7,12 @@ groups:
   - name: gossip-hosts
     rules:
       # It waits two minutes for each seed host, so that a reboot or a rolling update doesn't raise it.
+      #
+      # A host's series ends when the host returns. Federation doesn't pass that on, so the rule also ignores old samples.
       - alert: GossipHostMissing
-        expr: max without (worker) (gossip_pool_seed_host_missing) > 0 or max without (worker) (gossip_pool_seeds_unresolved) > 0
+        expr: |
+          max without (worker) (gossip_pool_seed_host_missing > 0 and time() - timestamp(gossip_pool_seed_host_missing) < 75)
+            or max without (worker) (gossip_pool_seeds_unresolved) > 0
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -46,6 +46,7 @@ HARMLESS = [
     {"replied": "0+60x8 0+60x11", "in_doubt": "0x7 30 0x11", "stalls|refutations|end_of_stream": "0x8 5x11"},
     # In a rolling update behind a DNS cache, some host is missing at every moment.
     {'seed_host="10.0.0.1"': "1 stale " * 10, 'seed_host="10.0.0.2"': "stale 1 " * 10},
+    {'seed_host="10.0.0.1"': "_x5 1 _x10"},
     # A worker ends before it is ready, or just after the others.
     {SECOND_READY: "_x5 0 0 stale"},
     {SECOND_READY: "1x5 stale 0 stale _ _ 0 1x8"},

@@ -13,8 +13,7 @@ RULES = ROOT / "examples/alerts.yml"
 # The seconds between two places in a series.
 INTERVAL = 5
 
-# The gauge of missing hosts has a series even while no host is missing, so the plays wait for that one.
-_USED = "|".join({"gossip_pool_hosts_missing", *re.findall(r"\b(?:gossip_pool|memberlist)_\w+", RULES.read_text())})
+_USED = "|".join(set(re.findall(r"\b(?:gossip_pool|memberlist)_\w+", RULES.read_text())))
 _SAMPLE = re.compile(rf"(?m)^((?:{_USED}){{.*)}} (\S+)$")
 _COUNTER = re.compile(
     r'gossip_pool_((refutations|probes_saved_by_stream|conflicts|refused)_total|dropped_total.*(_full|no_buffer)")'
