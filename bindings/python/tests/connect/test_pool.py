@@ -192,6 +192,7 @@ def test_coroutines_wait_for_readiness(run: Run, second_host: Callable[[], gossi
             assert not state.done() and not call.done() and not early.done()
             second = second_host()
             assert (await call).data == b"none" and await state is None
+            assert await asyncio.to_thread(second.wait_ready, timeout=DEADLINE)
             await asyncio.to_thread(second.publish, "early", b"first", timeout=DEADLINE)
             assert isinstance(event := await early, gossip.Publication) and event.data == b"first"
             news = await async_pool.subscribe("news")
