@@ -251,6 +251,11 @@ fn the_owners_of_a_port_notice_nothing_of_many_attackers() {
     let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
     udp.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
     use_everything(to, &udp);
+    // A crash watch that opened later would look like a leak.
+    eventually("both nodes watch each other", || {
+        let watches = |(pool, _): &(Pool, _)| pool.stats().unwrap().machine.watches > 0;
+        pools_of_a.iter().all(watches) && pools_of_b.iter().all(watches)
+    });
     let at_peace = resources();
 
     let attackers = [keep_silent, say_one_byte, half_close, reset, claim, throw_garbage]

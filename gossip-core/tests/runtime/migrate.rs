@@ -35,7 +35,9 @@ fn with_key(byte: u8) -> PoolConfig {
 #[derive(Default)]
 struct Keeper {
     messages: AtomicUsize,
+    /// The members that have gone, except the one named "silent". Its event can come after it has left the list.
     lost: AtomicUsize,
+    has_lost_silent: AtomicBool,
     steps: Mutex<Vec<Migrated>>,
 }
 
@@ -43,8 +45,12 @@ impl Delegate for Keeper {
     fn notify_msg(&self, _: &UserMessage) {
         self.messages.fetch_add(1, SeqCst);
     }
-    fn notify_leave(&self, _: &Member) {
-        self.lost.fetch_add(1, SeqCst);
+    fn notify_leave(&self, member: &Member) {
+        if member.name().as_bytes() == b"silent" {
+            self.has_lost_silent.store(true, SeqCst);
+        } else {
+            self.lost.fetch_add(1, SeqCst);
+        }
     }
     fn notify_migrated(&self, migrated: &Migrated) {
         self.steps.lock().unwrap().push(migrated.clone());
@@ -202,11 +208,10 @@ fn a_silent_member_is_named_and_the_call_can_be_repeated() {
     drop(pool);
     gossip.shutdown(PATIENCE).unwrap();
     // The others never had an answer of it, so that they do not miss it.
-    let lost = || cluster.nodes[0].2.lost.load(SeqCst);
+    let is_lost = || cluster.nodes[0].2.has_lost_silent.load(SeqCst);
     eventually("it is known to be dead", || {
-        lost() == 1 && cluster.nodes.iter().all(|node| node.1.num_members() == 3)
+        is_lost() && cluster.nodes.iter().all(|node| node.1.num_members() == 3)
     });
-    cluster.nodes.iter().for_each(|(.., keeper)| keeper.lost.store(0, SeqCst));
     let report = cluster.while_messages_flow(|| {
         cluster.pool(2).migrate(Migration::Key(key(2)), options, PATIENCE, |_| {}).unwrap()
     });
