@@ -152,7 +152,7 @@ impl Promise {
                 | Self::LeaveKeepsHandlersWrites
                 | Self::OwnEntriesPrecedeTheLeave
                 | Self::EntriesSurvive
-| Self::ReadyHostIsCurrent
+                | Self::ReadyHostIsCurrent
                 // A handler runs twice, or after a refusal.
                 | Self::ReliableArrivesOnce
                 | Self::BroadcastArrivesOnce
