@@ -160,7 +160,7 @@ impl Promise {
                 | Self::WaitingBroadcastEnds
                 // Members disagree for good.
                 | Self::MembersAgree
-| Self::WorkersFormOnePool
+                | Self::WorkersFormOnePool
                 | Self::MapsAgree
                 | Self::ServersAgree
                 | Self::OwnEntriesEndWithTheirProcess
