@@ -251,10 +251,10 @@ fn the_owners_of_a_port_notice_nothing_of_many_attackers() {
     let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
     udp.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
     use_everything(to, &udp);
-    // A crash watch that opened later would look like a leak.
+    // A crash watch that opened later would look like a leak. The pools of a node share one in each direction.
     eventually("both nodes watch each other", || {
-        let watches = |(pool, _): &(Pool, _)| pool.stats().unwrap().machine.watches > 0;
-        pools_of_a.iter().all(watches) && pools_of_b.iter().all(watches)
+        let watches = |(pool, _): &(Pool, _)| pool.stats().unwrap().machine.watches;
+        [&pools_of_a, &pools_of_b].iter().all(|pools| pools.iter().map(watches).sum::<u64>() >= 2)
     });
     let at_peace = resources();
 
