@@ -75,7 +75,7 @@ def test_a_terminal_gets_a_new_token_at_each_start_but_never_a_configured_one(tm
 
 
 def test_an_agent_that_cannot_give_out_its_token_says_so(agent: StartAgent) -> None:
-    assert "--read-token-file" in agent("a", "--control", "off").warning("nobody can open the dashboard")
+    assert "--read-token-file" in agent("a", "--control", "off").warning("the commands are unavailable")
 
 
 def test_a_token_goes_only_to_a_named_agent(

@@ -34,7 +34,7 @@ class Access:
     trusted: bool = False
     read_token: str | None = None
     asks_for_password: bool = True
-    """Whether a browser should ask its user for the token. Nobody knows a generated token by heart."""
+    """Whether a browser should ask its user for the token. A user cannot type a generated one."""
 
     def check_read(self, request: Request) -> None:
         """Raises unless the request may read."""
