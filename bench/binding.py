@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 from time import perf_counter, process_time
 
 import gossip
-from gossip._events import event
+from gossip._values.events import event
 
 SHORT = "--short" in sys.argv
 ROUNDS = 3 if SHORT else 7

@@ -1,4 +1,4 @@
-//! Converts events and questions to tuples, from which `_events.py` builds its classes.
+//! Converts events and questions to tuples, from which `_values/events.py` builds its classes.
 
 use std::net::SocketAddr;
 

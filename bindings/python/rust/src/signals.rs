@@ -1,4 +1,4 @@
-//! What `_sigterm.py` needs of `sigaction`, which Python doesn't expose.
+//! What `_process/sigterm_handler.py` needs of `sigaction`, which Python doesn't expose.
 
 use pyo3::prelude::*;
 

@@ -22,15 +22,21 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 # Before the compiled part, which takes long to load, and must not be loaded in a subinterpreter.
-from . import _command_start, _interpreter  # noqa: F401
+from ._base import command_start as _command_start  # noqa: F401
+from ._base import interpreter as _interpreter  # noqa: F401
 
 # isort: split
 from . import _core
-from ._address import Endpoint, Seconds, Target
-from ._base_pool import BasePool
-from ._config import Config, PoolConfig
-from ._delegate import Delegate
-from ._events import (
+from ._node import Gossip
+from ._pools.base_pool import BasePool
+from ._pools.delegate import Delegate
+from ._pools.keyring import Keyring
+from ._pools.owners import owners
+from ._pools.pool import Pool
+from ._pools.subscription import Subscription
+from ._values.address import Endpoint, Seconds, Target
+from ._values.config import Config, PoolConfig
+from ._values.events import (
     BroadcastRoom,
     BroadcastsLost,
     DeclaredDead,
@@ -52,15 +58,10 @@ from ._events import (
     SeedsTried,
     ServersChanged,
 )
-from ._keyring import Keyring
-from ._migration import MigrationKind, MigrationProgress, MigrationReport, Missing, Step, Trouble
-from ._node import Gossip
-from ._owners import owners
-from ._pool import Pool
-from ._publications import Publication, PublicationsLost
-from ._results import RequestResult
-from ._subscription import Subscription
-from ._types import (
+from ._values.migration import MigrationKind, MigrationProgress, MigrationReport, Missing, Step, Trouble
+from ._values.publications import Publication, PublicationsLost
+from ._values.results import RequestResult
+from ._values.types import (
     Buffer,
     Delivery,
     HostPort,
@@ -107,8 +108,17 @@ from .errors import (
 if TYPE_CHECKING:
     from . import aio as aio
     from . import testing as testing
-    from ._connect import ConnectedPool, connect, connect_config
-    from ._diagnosis import (
+    from ._pools.map_watch import MapWatch
+    from ._pools.request_server import RequestServer
+    from ._pools.shared_map import MapEntry, OwnMap, SharedMap
+    from ._port.dial import dial
+    from ._port.inherit import sockets_from_systemd
+    from ._port.listener import Listener, TLSListener
+    from ._port.packets import Packets
+    from ._port.shared_listener import SharedListener
+    from ._process.interrupt import Interrupt
+    from ._process.signal_exit import exit_on_signals
+    from ._values.diagnosis import (
         Check,
         CheckKind,
         CheckResult,
@@ -118,16 +128,7 @@ if TYPE_CHECKING:
         PathState,
         UnansweredProbe,
     )
-    from ._dial import dial
-    from ._inherit import sockets_from_systemd
-    from ._interrupt import Interrupt
-    from ._listener import Listener, TLSListener
-    from ._map import MapEntry, OwnMap, SharedMap
-    from ._map_watch import MapWatch
-    from ._packets import Packets
-    from ._request_server import RequestServer
-    from ._share import SharedListener
-    from ._signals import exit_on_signals
+    from ._workers.connect import ConnectedPool, connect, connect_config
 
 __all__ = [
     "BasePool",
@@ -244,30 +245,30 @@ if _core.__version__ != __version__:
 
 # Imported on first use. Many programs need no sockets, map or diagnoses, which would slow the import down.
 _LAZY = {
-    "Check": "_diagnosis",
-    "CheckKind": "_diagnosis",
-    "CheckResult": "_diagnosis",
-    "ConnectedPool": "_connect",
-    "Diagnosis": "_diagnosis",
-    "Explanation": "_diagnosis",
-    "Finding": "_diagnosis",
-    "Interrupt": "_interrupt",
-    "Listener": "_listener",
-    "MapEntry": "_map",
-    "MapWatch": "_map_watch",
-    "OwnMap": "_map",
-    "Packets": "_packets",
-    "PathState": "_diagnosis",
-    "RequestServer": "_request_server",
-    "SharedListener": "_share",
-    "SharedMap": "_map",
-    "TLSListener": "_listener",
-    "UnansweredProbe": "_diagnosis",
-    "connect": "_connect",
-    "connect_config": "_connect",
-    "dial": "_dial",
-    "exit_on_signals": "_signals",
-    "sockets_from_systemd": "_inherit",
+    "Check": "_values.diagnosis",
+    "CheckKind": "_values.diagnosis",
+    "CheckResult": "_values.diagnosis",
+    "ConnectedPool": "_workers.connect",
+    "Diagnosis": "_values.diagnosis",
+    "Explanation": "_values.diagnosis",
+    "Finding": "_values.diagnosis",
+    "Interrupt": "_process.interrupt",
+    "Listener": "_port.listener",
+    "MapEntry": "_pools.shared_map",
+    "MapWatch": "_pools.map_watch",
+    "OwnMap": "_pools.shared_map",
+    "Packets": "_port.packets",
+    "PathState": "_values.diagnosis",
+    "RequestServer": "_pools.request_server",
+    "SharedListener": "_port.shared_listener",
+    "SharedMap": "_pools.shared_map",
+    "TLSListener": "_port.listener",
+    "UnansweredProbe": "_values.diagnosis",
+    "connect": "_workers.connect",
+    "connect_config": "_workers.connect",
+    "dial": "_port.dial",
+    "exit_on_signals": "_process.signal_exit",
+    "sockets_from_systemd": "_port.inherit",
 }
 _LAZY_MODULES = ("aio", "testing")
 

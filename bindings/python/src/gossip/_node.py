@@ -8,23 +8,24 @@ from types import MappingProxyType, TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, final
 from weakref import WeakMethod
 
-from . import _core, _lifecycle
-from ._address import Seconds, check_id, optional_seconds
-from ._base_node import BaseNode
-from ._caller import HookCaller
-from ._config import Config, PoolConfig
-from ._delegate import Delegate
-from ._dispatcher import HOOKS_END, AnyDispatcher, Dispatcher, current_hook_runner
-from ._events import Event, event
-from ._greenlets import refuse_green_threads
-from ._lazy import LazyModule
-from ._pool import Pool
-from ._signal_mask import with_signals_blocked
-from ._source import EventSource
-from ._subscription import Subscription
-from ._types import Buffer
-from ._wait import monotonic
-from ._weakset import SafeWeakSet
+from . import _core
+from ._base.greenlets import refuse_green_threads
+from ._base.lazy import LazyModule
+from ._base.wait import monotonic
+from ._base.weakset import SafeWeakSet
+from ._pools.delegate import Delegate
+from ._pools.dispatcher import HOOKS_END, AnyDispatcher, Dispatcher, current_hook_runner
+from ._pools.event_source import EventSource
+from ._pools.hook_caller import HookCaller
+from ._pools.pool import Pool
+from ._pools.subscription import Subscription
+from ._process import lifecycle
+from ._process.base_node import BaseNode
+from ._process.signal_mask import with_signals_blocked
+from ._values.address import Seconds, check_id, optional_seconds
+from ._values.config import Config, PoolConfig
+from ._values.events import Event, event
+from ._values.types import Buffer
 from .errors import GossipError, UnknownPoolError
 
 if TYPE_CHECKING:
@@ -32,8 +33,8 @@ if TYPE_CHECKING:
 
     import gossip
 
-    from ._listener import Listener
-    from ._packets import Packets
+    from ._port.listener import Listener
+    from ._port.packets import Packets
 else:
     socket, gossip = LazyModule("socket"), LazyModule(__package__)
 
@@ -78,7 +79,7 @@ class Gossip(BaseNode, EventSource):
         if sockets is None:
             self._core = _core.Gossip(self._config._values(), None)
         else:
-            from ._inherit import adopt
+            from ._port.inherit import adopt
 
             self._core = adopt(self._config, list(sockets))
         self._pools: dict[int, Pool] = {}
@@ -90,9 +91,9 @@ class Gossip(BaseNode, EventSource):
         self._closed = False
         self._ended = False
         # Imported first, so that `atexit` closes the nodes before it shuts down `logging`.
-        from ._logging import follow
+        from ._process.node_logs import follow
 
-        _lifecycle.opened(self)
+        lifecycle.opened(self)
         try:
             follow(self)
         except RuntimeError:
@@ -122,7 +123,7 @@ class Gossip(BaseNode, EventSource):
         """
         hooks: list[str] = []
         if delegate is not None:
-            from ._hooks import overridden
+            from ._pools.hooks import overridden
 
             hooks = overridden(delegate)
         return self._register(
@@ -189,7 +190,7 @@ class Gossip(BaseNode, EventSource):
 
     def packets(self) -> "gossip.Packets":
         """Returns a socket for the datagrams that aren't gossip."""
-        from ._packets import Packets
+        from ._port.packets import Packets
 
         return self._track(Packets(self._core.packets(), self.addresses))
 
@@ -246,7 +247,7 @@ class Gossip(BaseNode, EventSource):
             self._leave_gracefully()
         # A failed leave must not hide the block's own exception. Ctrl-C isn't caught, and cuts the leave short.
         except Exception as failure:
-            from ._logging import warn_of_failed_leave
+            from ._process.node_logs import warn_of_failed_leave
 
             warn_of_failed_leave(self.node_name, failure)
         finally:
@@ -266,7 +267,7 @@ class Gossip(BaseNode, EventSource):
         raise TypeError("a Gossip node owns a port and cannot be pickled; create one in each process")
 
     def _listener(self, source: _core.Listener, **named: Any) -> "gossip.Listener":
-        from ._listener import Listener
+        from ._port.listener import Listener
 
         listener = self._track(Listener(source, self.address, **named))
         listener._stop_accepting = WeakMethod(self.stop_accepting)

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from enum import Enum
 
 from . import _core
-from ._migration import MigrationReport
+from ._values.migration import MigrationReport
 
 __all__ = [
     "BusyError",

@@ -8,8 +8,8 @@ from typing import Any, Unpack, get_type_hints
 import gossip
 import pytest
 from gossip import Config, ConfigError, PoolConfig, _core
-from gossip._changes import ConfigChanges, PoolChanges, PresetChanges
-from gossip._config import Key
+from gossip._values.config import Key
+from gossip._values.config_keywords import ConfigChanges, PoolChanges, PresetChanges
 
 OURS = {Config: ["leave_timeout"], PoolConfig: ["id", "keys"]}
 """What is not in the core's tables: the end of a `with` block, and what has no text form."""

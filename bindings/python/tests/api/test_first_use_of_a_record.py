@@ -4,7 +4,7 @@ from collections.abc import Callable
 from unittest.mock import patch
 
 import pytest
-from gossip._record import record
+from gossip._base.record import record
 
 
 def compare(value: object) -> bool:

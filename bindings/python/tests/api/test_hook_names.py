@@ -3,7 +3,7 @@
 import gossip
 import pytest
 from gossip import aio
-from gossip._hooks import own_hooks
+from gossip._pools.hooks import own_hooks
 
 ENABLED_BY_NAME = {
     "allow_tcp_ping", "local_state", "merge_remote_state", "merge_remote_state_from", "notify_alive",

@@ -9,7 +9,7 @@ from unittest import mock
 import gossip
 import pytest
 from conftest import MakeNode
-from gossip._log_records import get_logger
+from gossip._base.log_records import get_logger
 from support import DEADLINE, PACKAGE, config, eventually, pool_config
 
 FORMAT = logging.Formatter("%(node)s|%(pool_id)s|%(event)s|%(fields)s|%(message)s")

@@ -11,7 +11,7 @@ from unittest import mock
 
 import pytest
 from conftest import MakeNode
-from gossip import _logging
+from gossip._process import node_logs
 from support import DEADLINE, PYTHONPATH, eventually, pool_config
 
 
@@ -178,14 +178,14 @@ def test_a_node_that_can_not_log_says_so(caplog: pytest.LogCaptureFixture) -> No
     class Node:
         _core, node_name = Core(), "ada"
 
-    _logging._set(Node(), 3, None)  # type: ignore[arg-type]
+    node_logs._set(Node(), 3, None)  # type: ignore[arg-type]
 
     assert "ada could not set its log level: no thread for it" in caplog.text
 
 
 def test_a_new_node_does_not_hide_a_new_level_from_the_others(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_logging._Bridge, "_run", lambda self: None)
-    bridge, old, new = _logging._Bridge(), mock.Mock(), mock.Mock()
+    monkeypatch.setattr(node_logs._Bridge, "_run", lambda self: None)
+    bridge, old, new = node_logs._Bridge(), mock.Mock(), mock.Mock()
     bridge.add(old, 2)
     bridge.add(new, 4)
 

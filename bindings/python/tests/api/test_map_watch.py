@@ -49,7 +49,7 @@ def test_a_prefix_follows_members_and_expiry(pair: Pair, prefix: str) -> None:
 
 
 def test_a_slow_reader_gets_the_newest_state_after_an_overflow(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gossip._map_watch.QUEUE_SIZE", 2)
+    monkeypatch.setattr("gossip._pools.map_watch.QUEUE_SIZE", 2)
     shared = pair[0].map
     states = shared.watch("last")
     assert next(states) is None

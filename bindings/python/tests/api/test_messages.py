@@ -16,7 +16,7 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip import Delivery, Message, NotTakenError, Refusal, aio
-from gossip._events import event
+from gossip._values.events import event
 from loops import Main
 from support import DEADLINE, config, eventually, pool_config
 
@@ -155,7 +155,7 @@ def test_the_time_for_looking_up_a_target_counts(
     with gossip.Gossip(config("a")) as node:
         pool = node.register_pool(pool_config())
         with monkeypatch.context() as patched:
-            patched.setattr("gossip._wait.monotonic", lambda: clock[0])
+            patched.setattr("gossip._base.wait.monotonic", lambda: clock[0])
             patched.setattr(pool, "_core", SimpleNamespace(run=run))
             patched.setattr(gossip.BasePool, "_direct", lambda self, target: target)
             patched.setattr(aio.Pool, "_member_or", no_member)

@@ -14,8 +14,8 @@ from unittest import mock
 import gossip
 import pytest
 from gossip import Member, MemberState
-from gossip._address import seconds, split
-from gossip._record import record
+from gossip._base.record import record
+from gossip._values.address import seconds, split
 from support import DEADLINE, PYTHONPATH, need, pool_config
 
 
@@ -161,8 +161,8 @@ here = set(sys.modules) - before
 slow = here & {'asyncio', 'dataclasses', 'inspect', 'ipaddress', 'logging', 'selectors', 'socket', 'ssl', 'traceback'}
 slow |= here & {'datetime', 'resource', 'select'}
 assert not slow, slow
-ours = {name.partition('.')[2] for name in here if name.startswith('gossip.')}
-late = ours & {'_diagnosis', '_dial', '_inherit', '_listener', '_logging', '_map', '_packets', '_share', '_socket'}
+ours = {name.rpartition('.')[2] for name in here if name.startswith('gossip.')}
+late = ours & {'diagnosis', 'dial', 'inherit', 'listener', 'node_logs', 'packets', 'shared_map', '_port', '_workers'}
 assert not late, late
 """
     # Without what the site imports for itself.

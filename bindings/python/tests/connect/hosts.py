@@ -10,7 +10,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from gossip._connection import close_all
+from gossip._workers.lazy_worker import close_all
 from rig.process import Process
 from support import PACKAGE, eventually
 

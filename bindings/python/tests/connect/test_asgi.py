@@ -5,7 +5,7 @@ from typing import Any
 
 import gossip
 import pytest
-from gossip._connection import open_workers
+from gossip._workers.lazy_worker import open_workers
 from gossip.contrib.asgi import with_pool
 from support import DEADLINE, need
 

@@ -50,7 +50,7 @@ def test_a_child_that_has_handled_sigterm_itself_finishes_its_job(host: Host, jo
     [
         ("pass", "wait_in_c(3600)"),
         ("signal.signal(signal.SIGTERM, signal.signal(signal.SIGTERM, print))", "threading.Event().wait()"),
-        ("gossip._sigterm.restore(signal.signal(signal.SIGTERM, print))", "wait_in_c(3600)"),
+        ("gossip._process.sigterm_handler.restore(signal.signal(signal.SIGTERM, print))", "wait_in_c(3600)"),
         ("signal.signal(signal.SIGTERM, signal.signal(signal.SIGTERM, print)); pool.__enter__()", "wait_in_c(3600)"),
     ],
     ids=["in a long call", "after another handler", "after a server", "in a later block"],

@@ -14,8 +14,8 @@ from typing import Any
 import gossip
 import pytest
 from gossip import aio
-from gossip._app_settings import resolve
-from gossip._connection import open_workers
+from gossip._workers.app_settings import resolve
+from gossip._workers.lazy_worker import open_workers
 from gossip.testing import isolated
 from leaks import sockets_and_threads
 from loops import Main, cancelled
@@ -34,7 +34,7 @@ Run = Callable[[Main], None]
 def second_host(host: Host) -> Callable[[], gossip.Pool]:
     """The pool isn't ready until the test calls the result."""
     host.set(**never_ready())
-    host.patch.setattr("gossip._worker.GRACE", 0.05)
+    host.patch.setattr("gossip._workers.worker.GRACE", 0.05)
 
     def start() -> gossip.Pool:
         address = os.environ["GOSSIP_SEEDS"].split(",")[1].partition(":")[0]
@@ -153,8 +153,8 @@ def test_only_shared_writes_that_nobody_keeps_are_reported(caplog: pytest.LogCap
 
 
 def test_a_pool_that_is_not_ready_says_why(host: Host, second_host: Callable[[], gossip.Pool]) -> None:
-    host.patch.setattr("gossip._connect.BLOCK_TIMEOUT", 0.05)
-    host.patch.setattr("gossip._connection.READY_TIMEOUT", 0.05)
+    host.patch.setattr("gossip._workers.connect.BLOCK_TIMEOUT", 0.05)
+    host.patch.setattr("gossip._workers.lazy_worker.READY_TIMEOUT", 0.05)
     uses: list[Callable[[], object]] = [
         pool.__enter__,
         pool.members,

@@ -145,7 +145,7 @@ def test_uvicorn_finishes_its_request_within_a_block(host: Host, has_thread: boo
             config = gossip.Config(bind_addr='127.0.0.1', bind_port=0)
             async with gossip.aio.connect('shop'), gossip.aio.Gossip(config) as node:
                 if {has_thread}:
-                    gossip._sigterm.EXIT_TIMEOUT = 0.5
+                    gossip._process.sigterm_handler.EXIT_TIMEOUT = 0.5
                     threading.Thread(target=lambda: print(list(pool.map.watch('a')))).start()
                 listener = node.listen_tcp()
                 print(node.address[1])

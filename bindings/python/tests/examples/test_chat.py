@@ -18,7 +18,7 @@ import gossip
 import pytest
 from dashboard.test_browser import HOSTILE, WAIT
 from dashboard.test_browser import browser as browser_of_module
-from gossip._app_settings import ISOLATED, resolve
+from gossip._workers.app_settings import ISOLATED, resolve
 from loops import until
 from rig.pausing import freeze
 from support import DEADLINE, ROOT, need, reserved_port

@@ -10,7 +10,7 @@ import django
 from asgiref.sync import async_to_sync
 from channels.layers import get_channel_layer
 from django.test import override_settings
-from gossip._lifecycle import _open
+from gossip._process.lifecycle import _open
 
 def nodes():
     return sum(not node.closed for node in _open)

@@ -4,7 +4,7 @@ from typing import get_args
 
 import gossip
 from gossip import _core, aio
-from gossip._events import KINDS, Dropped, Kept, Overflow, event
+from gossip._values.events import KINDS, Dropped, Kept, Overflow, event
 from support import ROOT
 
 MANUAL = ROOT / "docs" / "events.md"

@@ -142,7 +142,7 @@ def test_an_outdated_host_waits_or_serves_its_old_price(host: Host, min_hosts: s
 def test_the_background_worker_outlasts_an_outage(host: Host) -> None:
     first, second = new_address(), new_address()
     host.set(GOSSIP_SEEDS=f"{first},{second}", GOSSIP_MIN_HOSTS="2", GOSSIP_BIND=first)
-    impatient = "from gossip import _connect, _worker; _connect.BLOCK_TIMEOUT = 0; _worker.WARN_AFTER = 0.5\n"
+    impatient = "from gossip._workers import connect, worker; connect.BLOCK_TIMEOUT = 0; worker.WARN_AFTER = 0.5\n"
     worker = host.start("-c", impatient + recipe("def make_invoice"))
     worker.says("min_hosts")
 

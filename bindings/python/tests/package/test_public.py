@@ -22,6 +22,8 @@ from support import PACKAGE, ROOT
 def modules() -> list[ModuleType]:
     """Every module of the package that is Python."""
     names = [module.name for module in pkgutil.iter_modules(gossip.__path__, "gossip.")]
+    for folder in Path(gossip.__file__).parent.glob("_[a-z]*/"):
+        names += [module.name for module in pkgutil.iter_modules([str(folder)], f"gossip.{folder.name}.")]
     skipped = ("gossip._core", "gossip.__main__")
     return [gossip, *(importlib.import_module(name) for name in names if name not in skipped)]
 

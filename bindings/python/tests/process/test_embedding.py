@@ -81,7 +81,7 @@ def test_an_exception_in_the_child_of_a_handler_is_logged_unless_it_is_an_exit()
 
 LIMITED = """
     import asyncio, os, resource
-    import gossip, gossip.aio, gossip._hooks, gossip._logging, gossip._request_server
+    import gossip, gossip.aio, gossip._pools.hooks, gossip._process.node_logs, gossip._pools.request_server
     from support import config, pool_config
 
     class TwoThreads(gossip.Delegate):

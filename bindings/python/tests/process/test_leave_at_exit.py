@@ -13,7 +13,7 @@ from pathlib import Path
 import gossip
 import pytest
 from conftest import MakeNode
-from gossip._signal_mask import with_signals_blocked
+from gossip._process.signal_mask import with_signals_blocked
 from rig.process import Process
 from support import DEADLINE, PYTHONPATH, Recorder, eventually, need, pool_config
 

@@ -15,7 +15,7 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip import aio
-from gossip._wait import monotonic
+from gossip._base.wait import monotonic
 from support import DEADLINE, config, eventually, pool_config
 
 from process.test_signals_and_forks import run

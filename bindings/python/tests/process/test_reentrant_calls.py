@@ -7,7 +7,7 @@ from typing import Any
 
 import gossip
 import pytest
-from gossip._types import Member
+from gossip._values.types import Member
 from support import DEADLINE, config, eventually, pool_config
 
 

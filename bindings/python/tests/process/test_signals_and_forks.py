@@ -544,7 +544,7 @@ def test_a_handler_of_dict_config_can_create_a_node() -> None:
 def test_a_child_closes_a_socket_that_another_thread_was_closing_at_the_fork() -> None:
     result = run("""
         import os, signal, socket, sys, threading
-        from gossip._socket import WatchedSocket
+        from gossip._port.watched_socket import WatchedSocket
         from support import DEADLINE
 
         watched = WatchedSocket(socket.socket().detach())

@@ -128,7 +128,7 @@ def test_hooks_and_handlers_can_make_requests(make_node: MakeNode) -> None:
 def test_the_end_of_the_block_refuses_what_a_stuck_handler_holds_up(
     pair: tuple[Pool, Pool], callers: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("gossip._request_server.CLOSE_TIMEOUT", 0.01)
+    monkeypatch.setattr("gossip._pools.request_server.CLOSE_TIMEOUT", 0.01)
     (a, b), gate = pair, Gate()
     with b.serve("t", gate, limit=2) as server:
         first = callers.submit(a.request, "b", "t", b"first", timeout=DEADLINE)

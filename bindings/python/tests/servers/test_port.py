@@ -16,7 +16,7 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip import aio
-from gossip._packets import _resolve, _target
+from gossip._port.packets import _resolve, _target
 from support import DEADLINE, eventually, pool_config
 
 

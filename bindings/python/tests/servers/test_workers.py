@@ -159,8 +159,8 @@ def test_gunicorn_workers_serve_and_the_arbiter_gossips(make_node: MakeNode) -> 
 def test_competing_workers_get_each_connection_with_its_address(
     node: gossip.Gossip, monkeypatch: pytest.MonkeyPatch, acknowledge: bool
 ) -> None:
-    monkeypatch.setattr("gossip._share.ACKNOWLEDGE", acknowledge)
-    monkeypatch.setattr("gossip._share._ACK_TIMEOUT", 2 * DEADLINE)
+    monkeypatch.setattr("gossip._port.shared_listener.ACKNOWLEDGE", acknowledge)
+    monkeypatch.setattr("gossip._port.shared_listener._ACK_TIMEOUT", 2 * DEADLINE)
     monkeypatch.delattr(socket, "SOCK_SEQPACKET")
 
     def work(shared: gossip.SharedListener) -> None:

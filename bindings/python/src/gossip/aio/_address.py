@@ -4,8 +4,8 @@ import asyncio
 import ipaddress
 import socket
 
-from .._address import Target, split
-from .._types import HostPort, Member, host_port
+from .._values.address import Target, split
+from .._values.types import HostPort, Member, host_port
 
 __all__ = ["addresses", "literal"]
 

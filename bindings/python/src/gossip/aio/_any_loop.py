@@ -7,10 +7,10 @@ from contextlib import suppress
 from typing import Any
 
 from .. import _core
-from .._connection import Connection, ready_deadline, time_left
-from .._events import RawEvent
-from .._wait import seconds_until
-from .._worker import Worker
+from .._base.wait import seconds_until
+from .._values.events import RawEvent
+from .._workers.lazy_worker import Connection, ready_deadline, time_left
+from .._workers.worker import Worker
 from ._calls import Calls
 from ._pool import Pool
 from ._time_limit import time_limit

@@ -10,7 +10,7 @@ from contextvars import Context, copy_context
 from typing import Any
 
 from .. import _core
-from .._events import RawEvent
+from .._values.events import RawEvent
 from ..errors import ClosedError, ForkedError
 
 __all__ = ["Calls"]

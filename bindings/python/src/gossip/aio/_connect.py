@@ -7,16 +7,16 @@ from functools import wraps
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, Unpack, cast
 
-from .. import _sigterm
-from .._address import Seconds, optional_seconds
-from .._changes import ConnectSettings
-from .._config import PoolConfig
-from .._connect import ConnectedPool as SyncPool
-from .._connection import connection_to, open_workers
+from .._base.wait import deadline_of, seconds_until
 from .._core import Operation
-from .._types import PoolStats
-from .._wait import deadline_of, seconds_until
-from .._worker import Worker
+from .._process import sigterm_handler
+from .._values.address import Seconds, optional_seconds
+from .._values.config import PoolConfig
+from .._values.config_keywords import ConnectSettings
+from .._values.types import PoolStats
+from .._workers.connect import ConnectedPool as SyncPool
+from .._workers.lazy_worker import connection_to, open_workers
+from .._workers.worker import Worker
 from ._any_loop import AnyLoopCalls, pool_on_this_loop, settle
 from ._calls import Calls
 from ._pool import Pool
@@ -135,7 +135,7 @@ class ConnectedPool(Pool):
             await worker.ended.wait_async(0)
         try:
             self._held.append(worker)
-            _sigterm.begin_block(open_workers)
+            sigterm_handler.begin_block(open_workers)
             await settle(worker, worker.grace_end)
             worker.raise_failure()
         except BaseException as error:
@@ -174,7 +174,7 @@ async def _end_block(worker: Worker, *, ends_program: bool) -> str | None:
         worker.warn(loss)
         raise
     finally:
-        _sigterm.end_block()
+        sigterm_handler.end_block()
     return loss
 
 

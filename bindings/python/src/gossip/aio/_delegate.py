@@ -3,11 +3,11 @@
 import inspect
 from collections.abc import Sequence
 
-from .._delegate import Delegate as SyncDelegate
-from .._events import EntryChanged, RemoteState
-from .._hooks import own_hooks
-from .._migration import MigrationKind, Step
-from .._types import JoinResult, Member, Message
+from .._pools.delegate import Delegate as SyncDelegate
+from .._pools.hooks import own_hooks
+from .._values.events import EntryChanged, RemoteState
+from .._values.migration import MigrationKind, Step
+from .._values.types import JoinResult, Member, Message
 
 __all__ = ["Delegate", "overridden"]
 

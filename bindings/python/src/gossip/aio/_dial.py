@@ -8,10 +8,10 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack
 
-from .._address import Target, check_id, split
-from .._dial import dial as blocking_dial
-from .._interrupt import Interrupt
-from .._types import HostPort, Member, host_port
+from .._port.dial import dial as blocking_dial
+from .._process.interrupt import Interrupt
+from .._values.address import Target, check_id, split
+from .._values.types import HostPort, Member, host_port
 from ._address import addresses
 from ._thread import in_new_thread
 

@@ -8,9 +8,9 @@ from contextlib import suppress
 from typing import Any
 
 from .. import _core
-from .._caller import HookCaller
-from .._dispatcher import current_hook_runner, waiting_for
-from .._events import RawEvent
+from .._pools.dispatcher import current_hook_runner, waiting_for
+from .._pools.hook_caller import HookCaller
+from .._values.events import RawEvent
 from ._time_limit import time_limit
 from ._watch import Watch
 

@@ -8,20 +8,20 @@ from types import MappingProxyType, TracebackType
 from typing import Self, TypeVar, final
 
 from .. import _core
-from .._address import Seconds, Target, optional_seconds
-from .._base_node import BaseNode
-from .._config import Config, PoolConfig
-from .._delegate import Delegate as SyncDelegate
-from .._dispatcher import HOOKS_END, AnyDispatcher
-from .._dispatcher import Dispatcher as SyncDispatcher
-from .._handler import release_own_handler
-from .._hooks import overridden as sync_overridden
-from .._logging import warn_of_failed_leave
+from .._base.wait import monotonic
+from .._base.weakset import SafeWeakSet
 from .._node import Gossip as SyncGossip
-from .._pool import Pool as SyncPool
-from .._types import Buffer
-from .._wait import monotonic
-from .._weakset import SafeWeakSet
+from .._pools.delegate import Delegate as SyncDelegate
+from .._pools.dispatcher import HOOKS_END, AnyDispatcher
+from .._pools.dispatcher import Dispatcher as SyncDispatcher
+from .._pools.hooks import overridden as sync_overridden
+from .._pools.pool import Pool as SyncPool
+from .._pools.topic_handler import release_own_handler
+from .._process.base_node import BaseNode
+from .._process.node_logs import warn_of_failed_leave
+from .._values.address import Seconds, Target, optional_seconds
+from .._values.config import Config, PoolConfig
+from .._values.types import Buffer
 from ..errors import NotJoinedError, UnknownPoolError
 from ._calls import Calls
 from ._delegate import Delegate, overridden

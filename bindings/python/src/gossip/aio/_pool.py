@@ -6,8 +6,9 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Literal, overload
 
-from .._address import Endpoint, Peer, Seconds, Target, as_bytes, direct, is_address, name_of, optional_seconds, seconds
-from .._arguments import (
+from .._base.wait import deadline_of, monotonic, seconds_until
+from .._core import Operation
+from .._pools.arguments import (
     as_predicate,
     check_topic,
     complete_report,
@@ -18,20 +19,30 @@ from .._arguments import (
     seeds_of,
     timeout_text,
 )
-from .._base_pool import BasePool
-from .._core import Operation
-from .._diagnosis import Diagnosis, Explanation
-from .._dial import as_socket, dial_operation
-from .._dispatcher import HOOKS_END
-from .._dispatcher import Dispatcher as SyncDispatcher
-from .._events import CHANGES
-from .._handler import TopicHandler, release_own_handler
-from .._migration import MigrationProgress, MigrationReport, Step, progress_of
-from .._owners import key_bytes
-from .._pool import Pool as SyncPool
-from .._results import RequestResult, results_of
-from .._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply, host_port
-from .._wait import deadline_of, monotonic, seconds_until
+from .._pools.base_pool import BasePool
+from .._pools.dispatcher import HOOKS_END
+from .._pools.dispatcher import Dispatcher as SyncDispatcher
+from .._pools.owners import key_bytes
+from .._pools.pool import Pool as SyncPool
+from .._pools.topic_handler import TopicHandler, release_own_handler
+from .._port.dial import as_socket, dial_operation
+from .._values.address import (
+    Endpoint,
+    Peer,
+    Seconds,
+    Target,
+    as_bytes,
+    direct,
+    is_address,
+    name_of,
+    optional_seconds,
+    seconds,
+)
+from .._values.diagnosis import Diagnosis, Explanation
+from .._values.events import CHANGES
+from .._values.migration import MigrationProgress, MigrationReport, Step, progress_of
+from .._values.results import RequestResult, results_of
+from .._values.types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply, host_port
 from ..errors import UnknownMemberError
 from ._calls import Calls
 from ._dial import dial

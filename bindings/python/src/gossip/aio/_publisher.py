@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Mapping
 
 from .. import _core
-from .._address import Seconds, optional_seconds
 from .._core import Operation
-from .._pool import Pool as SyncPool
-from .._publications import Publication, PublicationsLost
-from .._types import Buffer
+from .._pools.pool import Pool as SyncPool
+from .._values.address import Seconds, optional_seconds
+from .._values.publications import Publication, PublicationsLost
+from .._values.types import Buffer
 from ._calls import Calls
 from ._subscribing import Subscribing, SubscribingCoroutine, marked_as_coroutine
 from ._subscription import Subscription

@@ -7,12 +7,12 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from types import TracebackType
 from typing import Any, Generic, Self, TypeAlias, TypeVar, final
 
-from .._address import Target
-from .._listener import Listener as SyncListener
-from .._listener import check_plain
-from .._packets import Packets as SyncPackets
-from .._share import SharedListener
-from .._types import Buffer, HostPort, Packet, host_port
+from .._port.listener import Listener as SyncListener
+from .._port.listener import check_plain
+from .._port.packets import Packets as SyncPackets
+from .._port.shared_listener import SharedListener
+from .._values.address import Target
+from .._values.types import Buffer, HostPort, Packet, host_port
 from ._address import literal
 from ._watch import Watch
 

@@ -9,9 +9,9 @@ from inspect import isawaitable
 from types import TracebackType
 from typing import Any, Self
 
-from .._address import Seconds, optional_seconds
-from .._dispatcher import current_hook_runner, waiting_for
-from .._handler import CLOSE_TIMEOUT, RequestSource, Responder, TopicHandler
+from .._pools.dispatcher import current_hook_runner, waiting_for
+from .._pools.topic_handler import CLOSE_TIMEOUT, RequestSource, Responder, TopicHandler
+from .._values.address import Seconds, optional_seconds
 from ..errors import ForkedError
 from ._time_limit import time_limit
 from ._waiters import with_waiters

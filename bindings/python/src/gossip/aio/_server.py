@@ -10,9 +10,9 @@ from types import TracebackType
 from typing import Any, Self, TypeAlias, cast, final
 from weakref import WeakKeyDictionary, WeakSet
 
-from .._address import Seconds, optional_seconds
-from .._log_records import get_logger
-from .._share import EXHAUSTED
+from .._base.log_records import get_logger
+from .._port.shared_listener import EXHAUSTED
+from .._values.address import Seconds, optional_seconds
 from ._queues import AnyListener, Listener, is_closed, socket_without_tls
 from ._time_limit import time_limit
 

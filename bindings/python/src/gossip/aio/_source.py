@@ -2,9 +2,9 @@
 
 from typing import TypeVar, overload
 
-from .._events import Dropped, Event, Kept, Overflow
-from .._source import EventSource as SyncSource
-from .._subscription import Subscription as SyncSubscription
+from .._pools.event_source import EventSource as SyncSource
+from .._pools.subscription import Subscription as SyncSubscription
+from .._values.events import Dropped, Event, Kept, Overflow
 from ._subscription import Subscription
 
 __all__ = ["EventSource"]

@@ -5,7 +5,7 @@ import sys
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any, TypeAlias, TypeVar
 
-from .._publications import Publication, PublicationsLost
+from .._values.publications import Publication, PublicationsLost
 from ._subscription import Subscription
 
 __all__ = ["Subscribing", "SubscribingCoroutine", "marked_as_coroutine"]

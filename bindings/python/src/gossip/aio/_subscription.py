@@ -5,11 +5,11 @@ from collections.abc import AsyncIterator
 from types import TracebackType
 from typing import Generic, Self, TypeVar, final
 
-from .. import _lifecycle, _termination
-from .._subscription import Subscription as SyncSubscription
-from .._subscription import must_withhold
-from .._types import QueueStats
-from .._wait import handles_signals
+from .._base.wait import handles_signals
+from .._pools.subscription import Subscription as SyncSubscription
+from .._pools.subscription import must_withhold
+from .._process import lifecycle, loop_ending
+from .._values.types import QueueStats
 from ..errors import ClosedError
 from ._calls import Calls
 from ._watch import Watch
@@ -94,12 +94,12 @@ class Subscription(Generic[T_co]):
                 break
             except SystemExit:
                 # The exit ends waiting threads in this way. Here it would stop the whole loop, which `atexit` may need.
-                if handles_signals() or not _lifecycle.is_exiting():
+                if handles_signals() or not lifecycle.is_exiting():
                     raise
                 break
-            if not (_termination.has_begun and must_withhold(event)):
+            if not (loop_ending.has_begun and must_withhold(event)):
                 yield event
-        await _termination.end_async_loop(lambda: self._sync.closed)
+        await loop_ending.end_async_loop(lambda: self._sync.closed)
 
     def __enter__(self) -> Self:
         return self

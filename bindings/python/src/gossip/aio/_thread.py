@@ -10,7 +10,7 @@ from contextvars import copy_context
 from threading import Thread
 from typing import Any, TypeVar
 
-from .._signal_mask import with_signals_blocked
+from .._process.signal_mask import with_signals_blocked
 
 __all__ = ["in_new_thread", "threaded"]
 

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from types import BuiltinFunctionType
 
-from .._signal_mask import with_signals_blocked
+from .._process.signal_mask import with_signals_blocked
 
 __all__ = ["time_limit"]
 

@@ -4,7 +4,7 @@ import time
 from itertools import count
 from threading import Lock
 
-from .._pool import Pool
+from .._pools.pool import Pool
 from ._mailboxes import Mailboxes
 from ._worker_node import Publications
 

@@ -7,10 +7,10 @@ from contextlib import suppress
 from threading import Event, Lock, Thread
 from zlib import crc32
 
-from .._lifecycle import call_before_leave, cancel_before_leave
-from .._publications import Publication
-from .._signal_mask import with_signals_blocked
-from .._wait import monotonic
+from .._base.wait import monotonic
+from .._process.lifecycle import call_before_leave, cancel_before_leave
+from .._process.signal_mask import with_signals_blocked
+from .._values.publications import Publication
 from ..errors import ClosedError, GossipError
 from ._group_subscriptions import GroupSubscriptions
 from ._losses import QUIET, Losses

@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack
 from typing import Any
 
-from .._app_settings import logger
+from .._workers.app_settings import logger
 
 __all__ = ["Receive", "Send", "run_lifespan"]
 

@@ -3,8 +3,8 @@
 import logging
 from threading import Lock, Timer
 
-from .._signal_mask import with_signals_blocked
-from .._wait import monotonic
+from .._base.wait import monotonic
+from .._process.signal_mask import with_signals_blocked
 from ._mailboxes import Mailboxes
 
 __all__ = ["QUIET", "Losses"]

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from threading import RLock
 
-from .._wait import monotonic
+from .._base.wait import monotonic
 from ..errors import ClosedError
 
 __all__ = ["LOST_GROUP", "Limits", "Mailboxes", "is_named"]

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from threading import RLock
 
-from .._request_server import RequestServer
-from .._types import Message
-from .._wait import monotonic
+from .._base.wait import monotonic
+from .._pools.request_server import RequestServer
+from .._values.types import Message
 from ..errors import Declined, NotTakenError, Refusal, RegistrationError, RequestError
 from ._mailboxes import Mailboxes, is_named
 from ._worker_node import WorkerNode

@@ -10,11 +10,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from threading import Event, Thread
 
+from .._base.wait import monotonic
 from .._core import parse_keys
-from .._keyring import Keyring
-from .._pool import Pool
-from .._signal_mask import with_signals_blocked
-from .._wait import monotonic
+from .._pools.keyring import Keyring
+from .._pools.pool import Pool
+from .._process.signal_mask import with_signals_blocked
 from ..errors import GossipError
 
 __all__ = ["following_key_file"]

@@ -9,10 +9,10 @@ from typing import Any, Self
 
 from opentelemetry import context, propagate, trace
 
+from .._base.log_records import get_logger, log
 from .._core import check_headers
-from .._log_records import get_logger, log
-from .._publications import Publication
-from .._types import Message, Reply
+from .._values.publications import Publication
+from .._values.types import Message, Reply
 from ..errors import Declined, ForkedError, NotStartedError, NotTakenError, Rejected, RequestError
 
 __all__ = ["ClientSpan", "ConsumerSpan", "ProducerSpan", "ServerSpan", "TracedHeaders"]

@@ -12,8 +12,8 @@ from collections.abc import Collection, Hashable
 from contextlib import suppress
 from math import inf
 
-from .._listener import Listener
-from .._wait import monotonic
+from .._base.wait import monotonic
+from .._port.listener import Listener
 from ..errors import GossipError
 
 __all__ = ["PROBE_PATHS", "Probes", "Requests", "WindDown"]

@@ -3,8 +3,8 @@
 import os
 from typing import Any
 
-from .._app_settings import as_given_now, resolve_with
-from .._config import Config, PoolConfig
+from .._values.config import Config, PoolConfig
+from .._workers.app_settings import as_given_now, resolve_with
 
 __all__ = ["NAME", "WorkerSettings"]
 

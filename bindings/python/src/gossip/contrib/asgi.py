@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 from .. import aio
-from .._connect import ConnectedPool
+from .._workers.connect import ConnectedPool
 from ._lifespan import Receive, Send, run_lifespan
 
 __all__ = ["with_pool"]

@@ -19,9 +19,9 @@ from gunicorn.util import load_class
 from gunicorn.workers.gthread import ThreadWorker
 from gunicorn.workers.sync import SyncWorker
 
-from .._listener import Listener, check_plain
-from .._share import SharedListener
-from .._wait import monotonic
+from .._base.wait import monotonic
+from .._port.listener import Listener, check_plain
+from .._port.shared_listener import SharedListener
 from ._wind_down import PROBE_PATHS, Probes, Requests, WindDown
 
 __all__ = ["run"]

@@ -31,9 +31,9 @@ from typing import Any, TypeAlias, TypeVar
 from opentelemetry import trace
 
 from .. import __version__
-from .._pool import Pool
-from .._publications import Publication
-from .._types import Message
+from .._pools.pool import Pool
+from .._values.publications import Publication
+from .._values.types import Message
 from ..aio import Pool as AsyncPool
 from ._spans import ClientSpan, ConsumerSpan, ProducerSpan, ServerSpan, TracedHeaders
 

@@ -17,9 +17,9 @@ from types import TracebackType
 from typing import Self, final
 
 from .. import _core
-from .._address import Seconds, optional_seconds
-from .._signal_mask import with_signals_blocked
-from .._wait import SLICE, deadline_of, seconds_until
+from .._base.wait import SLICE, deadline_of, seconds_until
+from .._process.signal_mask import with_signals_blocked
+from .._values.address import Seconds, optional_seconds
 from ..aio import AnyListener, start_server
 from ..aio._queues import socket_without_tls
 

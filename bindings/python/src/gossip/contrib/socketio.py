@@ -35,9 +35,9 @@ from typing import TYPE_CHECKING, Any
 from socketio.packet import Packet
 
 from .. import aio
-from .._log_records import get_logger
-from .._pool import Pool
-from .._publications import Publication
+from .._base.log_records import get_logger
+from .._pools.pool import Pool
+from .._values.publications import Publication
 from ._per_process import PerProcess
 from ._versions import unsupported
 from ._worker_node import Publications, Role, WorkerNode, pool_or_settings

@@ -14,13 +14,13 @@ from typing import Any
 import uvicorn
 import uvicorn.server
 
-from .._listener import Listener as SyncListener
-from .._wait import monotonic
+from .._base.wait import monotonic
+from .._port.listener import Listener as SyncListener
 from ..aio import AnyListener, Listener, Server, create_server
 from ..aio._queues import socket_without_tls
 from ..aio._shield import shielded
 from ._event_streams import EventStreams
-from ._sigterm import exit_on_sigterm, wind_down
+from ._stop_servers import exit_on_sigterm, wind_down
 from ._wind_down import PROBE_PATHS, Probes, Requests, WindDown
 
 __all__ = ["serve"]

@@ -5,15 +5,15 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import wraps
 from typing import Any, TypeVar
 
-from .._address import Seconds, Target, as_bytes, optional_seconds
-from .._arguments import as_predicate, check_topic, positive
-from .._events import RawEvent
-from .._pool import Pool
-from .._publications import Publication, PublicationsLost
-from .._request_server import RequestServer, blocking_handler
-from .._results import RequestResult
-from .._subscription import Subscription
-from .._types import Buffer, Message, Readiness, Reply
+from .._pools.arguments import as_predicate, check_topic, positive
+from .._pools.pool import Pool
+from .._pools.request_server import RequestServer, blocking_handler
+from .._pools.subscription import Subscription
+from .._values.address import Seconds, Target, as_bytes, optional_seconds
+from .._values.events import RawEvent
+from .._values.publications import Publication, PublicationsLost
+from .._values.results import RequestResult
+from .._values.types import Buffer, Message, Readiness, Reply
 from ._loop import Loop
 from ._subscription import HANG_LIMIT, finite
 from ._task import Task

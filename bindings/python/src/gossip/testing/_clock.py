@@ -7,7 +7,7 @@ from itertools import count
 from typing import Any
 
 from .. import _core
-from .._address import Seconds
+from .._values.address import Seconds
 from ._errors import UnreachedError, repeat
 from ._values import nanos
 

@@ -7,10 +7,10 @@ from contextlib import AsyncExitStack, ContextDecorator, ExitStack, asynccontext
 from typing import Any, TypeAlias
 
 from .. import aio
-from .._address import joined
-from .._config import Config, PoolConfig
-from .._delegate import Delegate
 from .._node import Gossip
+from .._pools.delegate import Delegate
+from .._values.address import joined
+from .._values.config import Config, PoolConfig
 from ..aio._delegate import overridden as coroutines
 from ..aio._thread import in_new_thread
 from ._leaks import check_leaks, resources, wait_until

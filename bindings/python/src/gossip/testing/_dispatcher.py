@@ -3,11 +3,11 @@
 import asyncio
 from collections import deque
 
-from .._caller import HookCaller
-from .._dispatcher import current_hook_runner, waiting_for
-from .._events import RawEvent
-from .._hooks import overridden
-from .._types import Buffer
+from .._pools.dispatcher import current_hook_runner, waiting_for
+from .._pools.hook_caller import HookCaller
+from .._pools.hooks import overridden
+from .._values.events import RawEvent
+from .._values.types import Buffer
 from ..aio._delegate import overridden as coroutines
 from ..aio._dispatcher import await_hook
 from ._clock import Clock

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from tempfile import TemporaryDirectory
 
-from .._app_settings import ISOLATED, isolated_folders
-from .._connection import close_all
+from .._workers.app_settings import ISOLATED, isolated_folders
+from .._workers.lazy_worker import close_all
 
 __all__ = ["isolated"]
 

@@ -5,7 +5,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from .._wait import monotonic
+from .._base.wait import monotonic
 from ..errors import GossipError
 
 __all__ = ["LeakError", "check_leaks", "resources", "wait_until"]

@@ -12,7 +12,7 @@ from types import AsyncGeneratorType
 from typing import Any, TypeVar, TypeVarTuple
 from weakref import WeakKeyDictionary
 
-from .._address import Seconds
+from .._values.address import Seconds
 from ._clock import Clock
 from ._values import LONGEST
 

@@ -7,12 +7,12 @@ from random import Random
 from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, final
 
 from .. import aio
-from .._address import Seconds, name_of, seconds
-from .._config import PoolConfig
-from .._delegate import Delegate
-from .._lazy import LazyModule
-from .._log_records import get_logger, log
-from .._types import Member, Message
+from .._base.lazy import LazyModule
+from .._base.log_records import get_logger, log
+from .._pools.delegate import Delegate
+from .._values.address import Seconds, name_of, seconds
+from .._values.config import PoolConfig
+from .._values.types import Member, Message
 from ..errors import UnknownMemberError
 from ._dispatcher import Answer, Dispatcher
 from ._loop import new_loop

@@ -12,22 +12,33 @@ from ipaddress import ip_address
 from typing import Any, Literal, NoReturn, TypeAlias, TypeVar, cast, overload
 
 from .. import _core, aio
-from .._address import Endpoint, Peer, Seconds, as_bytes, count, joined, name_of, optional_seconds, seconds, split
-from .._arguments import check_topic, complete_report, migration_request, positive, seed_of
-from .._base_pool import BasePool
-from .._config import PoolConfig
 from .._core import Operation
-from .._diagnosis import Diagnosis, Explanation
-from .._dispatcher import HOOKS_END, current_hook_runner
-from .._events import RawEvent
-from .._handler import TopicHandler, release_own_handler
-from .._map import SharedMap
-from .._migration import MigrationProgress, MigrationReport, Step, progress_of
-from .._owners import key_bytes
-from .._publications import Publication, PublicationsLost
-from .._results import RequestResult, results_of
-from .._subscription import Subscription
-from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Message, Readiness, Reply
+from .._pools.arguments import check_topic, complete_report, migration_request, positive, seed_of
+from .._pools.base_pool import BasePool
+from .._pools.dispatcher import HOOKS_END, current_hook_runner
+from .._pools.owners import key_bytes
+from .._pools.shared_map import SharedMap
+from .._pools.subscription import Subscription
+from .._pools.topic_handler import TopicHandler, release_own_handler
+from .._values.address import (
+    Endpoint,
+    Peer,
+    Seconds,
+    as_bytes,
+    count,
+    joined,
+    name_of,
+    optional_seconds,
+    seconds,
+    split,
+)
+from .._values.config import PoolConfig
+from .._values.diagnosis import Diagnosis, Explanation
+from .._values.events import RawEvent
+from .._values.migration import MigrationProgress, MigrationReport, Step, progress_of
+from .._values.publications import Publication, PublicationsLost
+from .._values.results import RequestResult, results_of
+from .._values.types import Buffer, Delivery, HostPort, JoinResult, Member, Message, Readiness, Reply
 from ..aio._subscribing import Subscribing
 from ..aio._watch import BATCH
 from ..errors import ClosedError, JoinError

@@ -8,12 +8,12 @@ from typing import NoReturn, cast
 from weakref import WeakValueDictionary
 
 from .. import _core
-from .._address import Seconds, optional_seconds
-from .._arguments import check_prefix
 from .._core import Operation
-from .._events import RawEvent
-from .._publications import Publication, PublicationsLost, publication
-from .._types import Buffer
+from .._pools.arguments import check_prefix
+from .._values.address import Seconds, optional_seconds
+from .._values.events import RawEvent
+from .._values.publications import Publication, PublicationsLost, publication
+from .._values.types import Buffer
 from ._clock import Clock
 from ._errors import ViolationError
 from ._handle import Handle

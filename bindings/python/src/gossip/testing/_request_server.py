@@ -6,9 +6,9 @@ from functools import partial
 from typing import Any
 
 from .. import _core, aio
-from .._handler import TopicHandler
-from .._request_server import RequestServer
-from .._types import Buffer
+from .._pools.request_server import RequestServer
+from .._pools.topic_handler import TopicHandler
+from .._values.types import Buffer
 from ..errors import RegistrationError
 from ._loop import Loop
 

@@ -7,11 +7,11 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Self, TypeVar, final
 
 from .. import _core, aio
-from .._address import Seconds, name_of
-from .._config import PoolConfig
-from .._delegate import Delegate
-from .._events import event
-from .._types import MemberState
+from .._pools.delegate import Delegate
+from .._values.address import Seconds, name_of
+from .._values.config import PoolConfig
+from .._values.events import event
+from .._values.types import MemberState
 from ._clock import Clock
 from ._errors import ViolationError
 from ._loop import new_loop

@@ -5,12 +5,12 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from .. import _core, aio
-from .._events import RawEvent
-from .._map_watch import QUEUE_SIZE, MapChanges
-from .._subscription import Subscription
-from .._types import Message
-from .._wakeups import Wakeups
-from .._weakset import SafeWeakSet
+from .._base.wakeups import Wakeups
+from .._base.weakset import SafeWeakSet
+from .._pools.map_watch import QUEUE_SIZE, MapChanges
+from .._pools.subscription import Subscription
+from .._values.events import RawEvent
+from .._values.types import Message
 from ..aio._watch import Watch
 from ._clock import Clock
 from ._loop import Loop

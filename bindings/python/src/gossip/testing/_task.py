@@ -5,7 +5,7 @@ import inspect
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any, Generic, NoReturn, TypeVar, final
 
-from .._address import Seconds
+from .._values.address import Seconds
 from ..errors import ClosedError
 from ._clock import POLL
 from ._loop import Loop

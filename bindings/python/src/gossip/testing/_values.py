@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Self, final
 
-from .._address import Seconds, seconds
-from .._events import Event
+from .._values.address import Seconds, seconds
+from .._values.events import Event
 
 __all__ = ["Bounds", "Bursts", "Detection", "Heard", "Quality", "Report", "Tail", "Traffic", "nanos"]
 

@@ -1,0 +1,1 @@
+"""Waits, records and other helpers that know nothing of pools."""

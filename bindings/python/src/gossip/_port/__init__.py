@@ -1,0 +1,1 @@
+"""The program's own protocols on a node's port."""

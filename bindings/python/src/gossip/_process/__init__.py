@@ -1,0 +1,1 @@
+"""What belongs to the whole process: the exit, forks, signals and logging."""

@@ -1,0 +1,187 @@
+"""`connect`, and the pool that it returns."""
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import wraps
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Self, Unpack, cast
+
+from .. import _core
+from .._base.wait import deadline_of, seconds_until
+from .._pools.base_pool import BasePool
+from .._pools.pool import Pool
+from .._pools.shared_map import SharedMap
+from .._process import sigterm_handler
+from .._values.address import Seconds, optional_seconds
+from .._values.config import Config, PoolConfig
+from .._values.config_keywords import ConnectSettings
+from .app_settings import as_given_now, resolve
+from .lazy_worker import Connection, connection_to, open_workers
+from .worker import Worker
+
+__all__ = ["ConnectedPool", "connect", "connect_config"]
+
+BLOCK_TIMEOUT = 30.0
+"""Seconds that `with` waits for readiness."""
+
+_READ_BY_METHODS = ("dns_config_path", "protocol_version", "tcp_timeout")
+"""The settings that inherited methods read before the node is open. No variable sets them."""
+
+
+def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool":
+    """Returns the pool that all processes of the application `app` share. Call it at module level.
+
+    It opens nothing. Each process opens its own node when it first uses the pool, and finds the others on its host.
+    Set `map_file` to keep the map while no process runs. For several hosts, also set `seeds` and `key_file`.
+
+    The settings are the fields of `Config` and `PoolConfig`. They override variables such as `GOSSIP_SEEDS`,
+    `GOSSIP_KEY_FILE`, `GOSSIP_MAP_FILE` and `GOSSIP_MIN_HOSTS`, which are read when the node opens.
+
+        >>> import gossip
+        >>> pool = gossip.connect("shop", map_file="shop.map")
+        >>> with gossip.testing.isolated(), pool:
+        ...     pool.map["tea"] = b"4.50"
+        ...     pool.map.get("tea")
+        b'4.50'
+    """
+    return ConnectedPool(connection_to(app, settings))
+
+
+def connect_config(app: str, /, **settings: Unpack[ConnectSettings]) -> tuple[Config, PoolConfig]:
+    """Returns the configurations that `connect` would use now, with its variables, checks and warnings.
+
+    A node that you build from them is a worker of `app`, and can have a delegate, listeners and further pools. It is an
+    ordinary `Gossip`, so configure logging, and call `wait_ready` before you read the map.
+
+        >>> import gossip
+        >>> with gossip.testing.isolated():
+        ...     config, shop = gossip.connect_config("shop")
+        ...     with gossip.Gossip(config) as node:
+        ...         [node.register_pool(pool).id for pool in (shop, shop.further_pool(2))]
+        [1, 2]
+    """
+    return resolve(app, as_given_now(settings))
+
+
+def _direct(
+    method: Callable[..., Any], worker_of: Callable[[Connection], Worker] = Connection.worker
+) -> Callable[..., Any]:
+    """Calls the method of the node's ordinary pool, which doesn't wait for readiness."""
+
+    @wraps(method)
+    def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
+        return getattr(worker_of(self._connection).pool, method.__name__)(*args, **named)
+
+    return call
+
+
+class ConnectedPool(Pool):
+    """A `Pool` whose node opens at the first use in each process, created by `connect`.
+
+    Until the node has joined and loaded the map, calls wait within their timeout, or for 10 s. The map and the member
+    list wait until 3 s after the opening. Then they raise `NotReadyError`. `map.watch` keeps waiting, and
+    `subscribe` works at once.
+
+    Use `with pool:` in a script. It waits 30 s for readiness, and makes SIGTERM leave first unless you handle that signal.
+    The end of the last block leaves, and raises `WritesLostError` if shared writes may be lost. Without a block, or if
+    another thread has opened the node outside a block, it leaves when the process exits.
+    """
+
+    # Type checkers see the inherited signatures, which are the same.
+    if not TYPE_CHECKING:
+        all_metrics = _direct(Pool.all_metrics)
+        doctor = _direct(Pool.doctor)
+        host_metrics = _direct(Pool.host_metrics)
+        join = _direct(Pool.join)
+        ping = _direct(Pool.ping)
+        serve = _direct(Pool.serve, Connection.held)
+        stats = _direct(Pool.stats)
+        wait_ready = _direct(Pool.wait_ready)
+
+    def __init__(self, connection: Connection) -> None:
+        known = {name: value for name, value in connection.settings.items() if name in _READ_BY_METHODS}
+        BasePool.__init__(self, PoolConfig.lan(1, **known), cast(_core.Pool, connection.core), connection.caller)
+        self._connection = connection
+        self._map = SharedMap(self._core, lambda _: connection.worker().follow_map())
+        self._held: list[Worker] = []
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return ConnectedPool, (self._connection,)
+
+    @property
+    def config(self) -> PoolConfig:
+        """The pool's settings, with the defaults and the environment variables."""
+        worker = self._connection.current()
+        return worker.pool.config if worker else resolve(self._connection.app, self._connection.settings)[1]
+
+    def start(self) -> None:
+        """Opens the node without waiting, and keeps it until the process ends. Then you can call `serve`.
+
+        Call it in `wsgi.py`, or in the hook that starts a worker, so that an idle server is a member too. uWSGI needs
+        `lazy-apps`. With gunicorn's `--preload`, `wsgi.py` runs in the master, so call `serve` in `post_worker_init`.
+        """
+        self._connection.hold()
+        sigterm_handler.begin_block(open_workers)
+
+    def shutdown(self, timeout: Seconds | None = 5.0) -> None:
+        """Closes the node, even within a block. Call `leave` first. The next use opens a new node."""
+        wait = optional_seconds(timeout)
+        if worker := self._connection.current():
+            worker.warn(worker.close(lambda: worker.node.shutdown(wait)))
+
+    def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
+        """Like `Pool.wait_for`, but first waits for readiness within the same timeout."""
+        if self._connection.ready is None:
+            deadline = deadline_of(optional_seconds(timeout))
+            self._worker().ready_core(deadline)
+            timeout = seconds_until(deadline)
+        super().wait_for(condition, timeout=timeout)
+
+    def __enter__(self) -> Self:
+        self._enter(BLOCK_TIMEOUT, is_script=True)
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
+    ) -> None:
+        worker = self._held.pop()
+        try:
+            loss = worker.release()
+        finally:
+            sigterm_handler.end_block()
+        worker.report(loss, error)
+
+    def __repr__(self) -> str:
+        return f"<gossip.ConnectedPool {self._connection.app!r}>"
+
+    def _enter(self, ready_within: float | None, *, is_script: bool) -> None:
+        self._held.append(worker := self._connection.hold(is_script=is_script))
+        with ExitStack() as stack:
+            stack.push(self)
+            sigterm_handler.begin_block(open_workers)
+            if ready_within is not None:
+                worker.ready_core(deadline_of(ready_within))
+            stack.pop_all()
+
+    @contextmanager
+    def _block(self) -> Iterator[None]:
+        """For the commands: `with` without the wait for readiness, and without the warning of an empty pool."""
+        self._enter(None, is_script=False)
+        with ExitStack() as stack:
+            stack.push(self)
+            yield
+
+    @contextmanager
+    def _subscribing(self, subject: str, prefix: bool) -> Iterator[Any]:
+        with super()._subscribing(subject, prefix) as parts:
+            worker = self._worker()
+            worker.raise_failure()
+            worker.may_be_alone = True
+            yield parts
+
+    def _begin_subscription(self, operation: _core.Operation) -> None:
+        """Doesn't wait for readiness, so that a subscription survives an outage at the start."""
+        self._worker().pool._begin_subscription(operation)
+
+    def _worker(self) -> Worker:
+        return self._connection.worker()
