@@ -36,7 +36,8 @@ def build(source: Path, text: str, flags: list[str]) -> tuple[str, Program]:
     if source.suffix == ".py":
         command = [sys.executable, "-u", str(source)]
         return f"python3 {source.name}", Program(command, "KeyboardInterrupt" in text)
-    program = compile_c(source, source.with_suffix(""), "-std=c99", "-pedantic", *flags)
+    standard = "-std=c++17" if source.suffix == ".cpp" else "-std=c99"
+    program = compile_c(source, source.with_suffix(""), standard, "-pedantic", *flags)
     return f"./{source.stem}", Program([str(program)], "SIGINT" in text)
 
 

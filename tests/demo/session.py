@@ -1,7 +1,7 @@
 """Plays a console block of the manual, from top to bottom. Its lines are:
 
     # Terminal 2      The following lines belong to this terminal. Other comments and empty lines are ignored.
-    $ ./hello red     Starts a command, without a shell. The address 127.0.0.1 and the port 7946 become the session's.
+    $ ./hello red     Starts a command, without a shell. 127.0.0.1 and the ports 7946 to 7949 become the session's.
     $ kill -9 1711    Kills the program of terminal 1. The first digit of a process id is always its terminal.
     > text            Types a line.
     ^C or ^D          Stops the program, which must end with status 0.
@@ -75,7 +75,8 @@ class Session:
 
     def start(self, number: str, line: str) -> None:
         address, port = self.variables["GOSSIP_BIND"].split(":")
-        words = shlex.split(re.sub(r"\b7946\b", port, line).replace("127.0.0.1", address))
+        line = re.sub(r"\b794[6-9]\b", lambda found: str(int(port) + int(found[0]) - 7946), line)
+        words = shlex.split(line.replace("127.0.0.1", address))
         variables = self.variables | {"GOSSIP_NAME": f"terminal{number}"}
         while re.match(r"\w+=", words[0]):
             name, _, value = words.pop(0).partition("=")

@@ -14,6 +14,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 from rig.paths import ROOT
 from rig.process import Process
+from rig.waiting import eventually
 
 # Seconds to wait for a line. A shorter time helps while you write a page.
 PATIENCE = int(os.environ.get("PATIENCE", "60"))
@@ -48,29 +49,35 @@ def readme_programs() -> dict[str, str]:
     """The README's programs, by the names of their files."""
     text = (ROOT / "README.md").read_text(encoding="utf-8")
     programs = dict(re.findall(r"<!-- tested: program (\S+) -->\n```\w+\n(.*?)```", text, re.DOTALL))
-    assert list(programs) == ["hello.c", "hello.py"], f"the README has the programs {list(programs)}"
-    assert all(f"`make run FILE={name}" in text for name in programs), "the README should say how to run them"
+    assert list(programs) == ["hello.py", "hello.c"], f"the README has the programs {list(programs)}"
+    assert all(f"make run FILE={name}" in text for name in programs), "the README should say how to run them"
     return programs
 
 
 def run_first_program(suffix: str, command: list[str], folder: Path, variables: Mapping[str, str] = os.environ) -> str:
     """Checks the first program of a language, and returns its output. Those of the README are started twice."""
     host = new_host(variables)
-    with Terminal(command, folder, host) as ada:
+    argument = [] if suffix != ".c" else ["ARGS=red" if command[0] == "make" else "red"]
+    with Terminal([*command, *argument], folder, host) as ada:
         if suffix == ".cpp":
             ada.says(r"ada-\S+ says hi")
             ada.finish()
             return ada.output()
-        line = {".c": "{count} running, no colour", ".py": r"{count} running: HELLO from {member}-\S+"}[suffix].format
-        ada.says(line(count=1, member="ada"))
+        if suffix == ".py":
+            ada.send("tea")
+        ada.says("the colour is red" if suffix == ".c" else r"1 running: TEA from ada-\S+")
         with Terminal(command, folder, host | {"GOSSIP_NAME": "bob"}) as bob:
-            ada.says(line(count=2, member="bob"))
-            bob.says(line(count=2, member="ada"))
-            ada.press_ctrl_c()
-            bob.says(line(count=1, member="bob"))
-            bob.press_ctrl_c()
+            if suffix == ".c":
+                bob.says("the colour is red")
+            else:
+                eventually(lambda: is_answered_by_ada(bob), "ada answers a call of bob", PATIENCE)
+            ada.finish()
+            bob.finish()
     output = ada.output() + bob.output()
-    # Ctrl-C also reaches make, which then ends by that signal.
-    statuses = {0, -signal.SIGINT} if command[0] == "make" else {0}
-    assert "Traceback" not in output and {ada.status(), bob.status()} <= statuses, output
+    assert "Traceback" not in output, output
     return output
+
+
+def is_answered_by_ada(caller: Terminal) -> bool:
+    caller.send("milk")
+    return "from ada-" in caller.says(r"2 running: MILK from \S+")
