@@ -138,13 +138,13 @@ def test_the_time_for_looking_up_a_target_counts(
 ) -> None:
     limits: list[float] = []
 
-    def run(operation: object, timeout: float) -> object:
+    def run(operation: object, timeout: float, progress: None = None) -> object:
         """The core of a pool, in which each operation takes half a second. The first one finds the name."""
         limits.append(timeout)
         clock[0] += 0.5
-        return b"", ("127.0.0.1", 1)
+        return (b"", ("127.0.0.1", 1)) if len(limits) == 1 else 0.0
 
-    async def run_in_loop(pool: object, operation: object, timeout: float) -> object:
+    async def run_in_loop(pool: object, operation: object, timeout: float, progress: None = None) -> object:
         return run(operation, timeout)
 
     async def no_member(self: object, target: object) -> object:

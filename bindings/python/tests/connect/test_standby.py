@@ -38,7 +38,7 @@ application = get_{kind}_application()
 
 def report_readiness():
     # It only looks, because any use would open the node.
-    while not pool._connection.ready:
+    while not pool._lazy.ready:
         time.sleep(0.02)
     os.write(1, b"is a member")
 

@@ -20,7 +20,7 @@ def pool() -> Iterator[gossip.ConnectedPool]:
 
 def test_a_layer_keeps_the_node_open_from_its_first_use_until_its_close(pool: gossip.ConnectedPool) -> None:
     worker, sender = (need("gossip.contrib.channels").GossipChannelLayer(pool=pool) for _ in range(2))
-    assert pool._connection.current() is None
+    assert pool._lazy.current() is None
     with pool:
         channel = run(worker.new_channel())
 
@@ -33,7 +33,7 @@ def test_a_layer_keeps_the_node_open_from_its_first_use_until_its_close(pool: go
         await worker.close()
 
     run(main())
-    assert pool._connection.current() is None
+    assert pool._lazy.current() is None
 
 
 def test_the_block_of_a_script_that_only_sends_leaves(
@@ -45,7 +45,7 @@ def test_the_block_of_a_script_that_only_sends_leaves(
         assert isinstance(events.get(DEADLINE), gossip.Publication)
 
     assert caplog.text.count("no other process was found") == 1
-    assert pool._connection.current() is None
+    assert pool._lazy.current() is None
 
 
 def test_a_manager_on_the_asyncio_pool_reaches_its_clients(pool: gossip.ConnectedPool) -> None:

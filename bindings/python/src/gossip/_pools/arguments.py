@@ -1,23 +1,19 @@
-"""Checks the arguments of the pool methods that wait, and converts them for the core."""
+"""Checks and converts the arguments that several methods of a pool have."""
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeAlias, TypeVar
+from collections.abc import Callable, Iterable
+from typing import TypeVar
 
-from .._values.address import Endpoint, Seconds, as_bytes, count, joined, seconds, short
-from .._values.migration import MigrationKind, MigrationReport, Step
-from .._values.types import Buffer, Member, MemberState
-from ..errors import MigrationError
+from .._values.address import Endpoint, Seconds, count, joined, seconds, short
+from .._values.types import Member, MemberState
 
 __all__ = [
     "check_prefix",
     "check_topic",
     "positive",
-    "complete_report",
     "poll_interval",
     "seed_of",
     "seeds_of",
     "timeout_text",
-    "migration_request",
     "as_predicate",
 ]
 
@@ -52,6 +48,9 @@ def _is_plain(name: str) -> bool:
 
 def check_topic(topic: str) -> str:
     """Checks the topic of a request."""
+    if type(topic) is str and topic.isascii() and 0 < len(topic) <= TOPIC_MAX:
+        # Every request comes here, and its size is then known without encoding it.
+        return topic
     if not isinstance(topic, str):
         raise TypeError(f"topic must be str, not {type(topic).__name__}")
     if not 1 <= (size := len(short(topic, "topic", TOPIC_MAX).encode())) <= TOPIC_MAX:
@@ -97,47 +96,3 @@ def timeout_text(condition: object, members: int, timeout: Seconds | None) -> st
     if isinstance(condition, int):
         return f"timed out {after} with {members} of {condition} members"
     return f"timed out {after}: the condition is still false (members: {members})"
-
-
-MigrationRequest: TypeAlias = tuple[str, Buffer, str, bool, bool, bool, bool]
-"""A migration for the core: kind, key or label, last step, `by_hand`, `without_lost`, `without_crashed`, `send_key`."""
-
-
-def migration_request(
-    key: Buffer | None,
-    encryption: Buffer | None,
-    label: str | Buffer | None,
-    until: Step | str,
-    by_hand: bool,
-    without_lost: bool,
-    without_crashed: bool,
-    send_key: bool,
-) -> MigrationRequest:
-    """Checks and converts the arguments of `migrate`."""
-    given = {"key": key, "encryption": encryption, "label": None if label is None else as_bytes(label)}
-    named = [(kind, to) for kind, to in given.items() if to is not None]
-    if len(named) != 1:
-        names = " and ".join(kind for kind, _ in named) or "none"
-        raise TypeError(f"exactly one of key, encryption and label must be given, not {names}")
-    try:
-        last = Step(until)
-    except ValueError:
-        raise ValueError(f"until is {until!r}, must be one of {', '.join(Step)}") from None
-    [(kind, to)] = named
-    if not send_key and kind == MigrationKind.LABEL:
-        raise TypeError("send_key must not be used with label")
-    if without_crashed and kind == MigrationKind.LABEL:
-        raise TypeError("without_crashed must not be used with label")
-    try:
-        memoryview(to).release()
-    except TypeError:
-        raise TypeError(f"{kind} must be bytes, not {type(to).__name__}") from None
-    return kind, to, last.value, bool(by_hand), bool(without_lost), bool(without_crashed), bool(send_key)
-
-
-def complete_report(fields: Mapping[str, Any]) -> MigrationReport:
-    """Returns the report of a complete migration, or raises `MigrationError`."""
-    report = MigrationReport._from_core(fields)
-    if not report.is_complete:
-        raise MigrationError(report)
-    return report

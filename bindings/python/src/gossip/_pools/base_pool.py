@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from .. import _core
 from .._base.lazy import LazyModule
-from .._values.address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of, split
+from .._values.address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of, seconds, split
 from .._values.config import PoolConfig
 from .._values.types import Buffer, Member, PoolStats
 from ..errors import UnknownMemberError
@@ -39,6 +39,7 @@ class BasePool:
 
     def __init__(self, config: PoolConfig, core: _core.Pool, caller: HookCaller) -> None:
         self._config = config
+        self._tcp_timeout = seconds(config.tcp_timeout)
         self._core = core
         self._caller = caller
         self._map: shared_map.SharedMap | None = None

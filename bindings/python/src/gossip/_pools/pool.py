@@ -6,30 +6,25 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 from .. import _core
 from .._base.lazy import LazyModule
 from .._base.wait import deadline_of, monotonic, seconds_until
-from .._core import Operation
 from .._values.address import Endpoint, Peer, Seconds, Target, as_bytes, count, optional_seconds, seconds
 from .._values.config import PoolConfig
 from .._values.events import CHANGES, Event, RawEvent, event, hooks_of, message
-from .._values.migration import MigrationProgress, MigrationReport, Step, progress_of
-from .._values.results import RequestResult, results_of
-from .._values.types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply, host_port
+from .._values.migration import MigrationProgress, MigrationReport, Step
+from .._values.results import RequestResult
+from .._values.types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply
 from ..errors import ClosedError
+from . import operations
 from .arguments import (
     as_predicate,
     check_topic,
-    complete_report,
-    migration_request,
     poll_interval,
     positive,
-    seed_of,
-    seeds_of,
     timeout_text,
 )
 from .base_pool import BasePool
 from .dispatcher import HOOKS_END, AnyDispatcher
 from .event_source import EventSource
 from .hook_caller import HookCaller
-from .owners import key_bytes
 from .publisher import Publisher
 from .subscription import Subscription
 
@@ -70,7 +65,7 @@ class Pool(BasePool, EventSource, Publisher):
         """
         wait = optional_seconds(timeout)
         deadline = monotonic() + (seconds(self._config.tcp_timeout) if wait is None else wait)
-        result = JoinResult._from_core(self._core.run(Operation.join(seeds_of(seeds)), wait))
+        result = self._run(operations.join(seeds, wait))
         if self._dispatcher is not None:
             self._dispatcher.wait_merged(max(0.0, deadline - monotonic()))
         return result
@@ -88,7 +83,7 @@ class Pool(BasePool, EventSource, Publisher):
         """
         wait = optional_seconds(timeout)
         deadline = deadline_of(wait)
-        readiness = Readiness(self._core.run(Operation.wait_ready(), wait))
+        readiness = self._run(operations.wait_ready(wait))
         if readiness and self._dispatcher is not None:
             rest = seconds_until(deadline)
             self._dispatcher.wait_merged(seconds(self._config.tcp_timeout) if rest is None else rest)
@@ -134,7 +129,7 @@ class Pool(BasePool, EventSource, Publisher):
         if (wait := optional_seconds(timeout)) == 0.0:
             self._core.broadcast(as_bytes(name, "broadcast name"), message)
         else:
-            self._core.run(Operation.broadcast(as_bytes(name, "broadcast name"), message), wait)
+            self._run(operations.broadcast(message, name, wait))
 
     @overload
     def send(
@@ -169,8 +164,7 @@ class Pool(BasePool, EventSource, Publisher):
         """
         deadline = deadline_of(optional_seconds(timeout))
         peer = self._peer(target, timeout)
-        acknowledged = self._core.run(Operation.send_reliable(peer, message), seconds_until(deadline))
-        return Delivery.ACKNOWLEDGED if acknowledged else Delivery.CLOSED
+        return self._run(operations.send_reliable(peer, message, seconds_until(deadline)))
 
     def request(
         self,
@@ -202,9 +196,8 @@ class Pool(BasePool, EventSource, Publisher):
             ...         pool.request("a", "shout", b"hello", timeout=30)
             b'HELLO'
         """
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        reply: bytes = self._core.run(Operation.request(self._callee(member), check_topic(topic), data, headers), wait)
-        return reply
+        operation, wait, read = operations.request(self, member, topic, data, timeout, headers)
+        return read(self._core.run(operation, wait))
 
     def request_first(
         self,
@@ -224,9 +217,8 @@ class Pool(BasePool, EventSource, Publisher):
         The exceptions are those of `request`, and their attribute `member` is the member that was tried last, or `None`.
         `NotTakenError` means that no member has taken the request.
         """
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.request_first(self._callees(members), check_topic(topic), data, headers)
-        return Reply._from_core(self._core.run(operation, wait))
+        operation, wait, read = operations.request_first(self, members, topic, data, timeout, headers)
+        return read(self._core.run(operation, wait))
 
     def call(
         self,
@@ -249,9 +241,8 @@ class Pool(BasePool, EventSource, Publisher):
         While the topic has no server, the call waits for one. After the timeout, which is `tcp_timeout` by default, it
         raises `NotTakenError` with the reason `Refusal.NO_SERVER`, and a text that names the cause.
         """
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.call(check_topic(topic), None if key is None else key_bytes(key), data, headers)
-        return Reply._from_core(self._core.run(operation, wait))
+        operation, wait, read = operations.call(self, topic, data, key, timeout, headers)
+        return read(self._core.run(operation, wait))
 
     def request_all(
         self,
@@ -272,10 +263,7 @@ class Pool(BasePool, EventSource, Publisher):
         it lists no other server; `wait_ready` tells that from a topic without servers. If a seed refuses the node, the
         only result has its own name, and a `NotTakenError` with that reason.
         """
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        asked = None if members is None else self._callees(members)
-        operation = Operation.request_all(asked, check_topic(topic), data, headers)
-        return results_of(self._core.run(operation, wait))
+        return self._run(operations.request_all(self, topic, data, members, timeout, headers))
 
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
@@ -314,8 +302,7 @@ class Pool(BasePool, EventSource, Publisher):
         """
         wait = self._config.probe_timeout if timeout is None else timeout
         deadline = deadline_of(optional_seconds(wait))
-        rtt: float = self._core.run(Operation.ping(self._peer(target, wait)), seconds_until(deadline))
-        return rtt
+        return self._run(operations.ping(self._peer(target, wait), seconds_until(deadline)))
 
     def host_metrics(self, *, timeout: Seconds = 1.0) -> str:
         """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
@@ -323,8 +310,7 @@ class Pool(BasePool, EventSource, Publisher):
         Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
         A worker is left out if it doesn't answer within `timeout`.
         """
-        text: str = self._core.run(Operation.host_metrics(), seconds(timeout))
-        return text
+        return self._run(operations.host_metrics(timeout))
 
     def all_metrics(self, *, timeout: Seconds = 1.0) -> str:
         """Returns the metrics of all workers on this host, with all their pools, their ports and their listeners.
@@ -332,8 +318,7 @@ class Pool(BasePool, EventSource, Publisher):
         Each series has the worker's port as the label `worker`. Any pool of the node returns the same text, even before
         it is ready. A worker is left out if it doesn't answer within `timeout`.
         """
-        text: str = self._core.run(Operation.all_metrics(), seconds(timeout))
-        return text
+        return self._run(operations.all_metrics(timeout))
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> "diagnosis.Diagnosis":
         """Finds out why a peer can't be reached.
@@ -353,11 +338,11 @@ class Pool(BasePool, EventSource, Publisher):
             >>> diagnosis.is_healthy, diagnosis.check(gossip.CheckKind.UDP).result
             (True, <CheckResult.OK: 'ok'>)
         """
-        return diagnosis.Diagnosis._from_core(self._core.run(Operation.doctor(seed_of(target)), seconds(timeout)))
+        return self._run(operations.doctor(target, timeout))
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
         """Announces new metadata, at most 512 bytes, and returns when it has been gossiped."""
-        self._core.run(Operation.update_node(meta), optional_seconds(timeout))
+        self._run(operations.update_node(meta, timeout))
 
     def rotate_key(self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0) -> MigrationReport:
         """Replaces the key on all members. Short for `migrate(key=key)`.
@@ -417,9 +402,10 @@ class Pool(BasePool, EventSource, Publisher):
             require: a is done, 1 of 1
             key: all 1 members have taken require
         """
-        to = migration_request(key, encryption, label, until, by_hand, without_lost, without_crashed, send_key)
-        report = None if progress is None else lambda fields: progress(progress_of(fields))
-        return complete_report(self._core.run(Operation.migrate(to), optional_seconds(timeout), report))
+        migration = operations.migrate(
+            key, encryption, label, until, by_hand, without_lost, without_crashed, send_key, timeout
+        )
+        return self._run(migration, operations.reporter(progress))
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
@@ -453,6 +439,11 @@ class Pool(BasePool, EventSource, Publisher):
     def __repr__(self) -> str:
         return f"<gossip.Pool {self.id} of {self._node.node_name!r}>"
 
+    def _run(self, prepared: operations.Prepared[T], progress: Callable[[Any], object] | None = None) -> T:
+        """Requests to one member do this themselves, because a further frame would slow them down."""
+        operation, timeout, read = prepared
+        return read(self._core.run(operation, timeout, progress))
+
     def _abort_servers(self) -> "list[request_server.AnyRequestServer]":
         """Stops serving all topics, and returns the servers whose handlers may still be running."""
         servers = list(self._servers.copy())
@@ -464,8 +455,7 @@ class Pool(BasePool, EventSource, Publisher):
         """Resolves a target for the core."""
         found = self._direct(target)
         if isinstance(found, str):
-            name, address = self._core.run(Operation.look_up(found), optional_seconds(timeout))
-            return name, host_port(address)
+            return self._run(operations.look_up(found, timeout))
         return found
 
     def _events(self, hooks: list[str], maxsize: int, snapshot: bool) -> Subscription[Event]:

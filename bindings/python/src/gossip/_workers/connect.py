@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Self, Unpack, cast
 from .. import _core
 from .._base.wait import deadline_of, seconds_until
 from .._pools.base_pool import BasePool
+from .._pools.operations import BEFORE_READINESS
 from .._pools.pool import Pool
 from .._pools.shared_map import SharedMap
 from .._process import sigterm_handler
@@ -16,7 +17,7 @@ from .._values.address import Seconds, optional_seconds
 from .._values.config import Config, PoolConfig
 from .._values.config_keywords import ConnectSettings
 from .app_settings import as_given_now, resolve
-from .lazy_worker import Connection, connection_to, open_workers
+from .lazy_worker import LazyWorker, lazy_worker_of, open_workers
 from .worker import Worker
 
 __all__ = ["ConnectedPool", "connect", "connect_config"]
@@ -44,7 +45,7 @@ def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool"
         ...     pool.map.get("tea")
         b'4.50'
     """
-    return ConnectedPool(connection_to(app, settings))
+    return ConnectedPool(lazy_worker_of(app, settings))
 
 
 def connect_config(app: str, /, **settings: Unpack[ConnectSettings]) -> tuple[Config, PoolConfig]:
@@ -64,13 +65,13 @@ def connect_config(app: str, /, **settings: Unpack[ConnectSettings]) -> tuple[Co
 
 
 def _direct(
-    method: Callable[..., Any], worker_of: Callable[[Connection], Worker] = Connection.worker
+    method: Callable[..., Any], worker_of: Callable[[LazyWorker], Worker] = LazyWorker.worker
 ) -> Callable[..., Any]:
     """Calls the method of the node's ordinary pool, which doesn't wait for readiness."""
 
     @wraps(method)
     def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
-        return getattr(worker_of(self._connection).pool, method.__name__)(*args, **named)
+        return getattr(worker_of(self._lazy).pool, method.__name__)(*args, **named)
 
     return call
 
@@ -89,30 +90,24 @@ class ConnectedPool(Pool):
 
     # Type checkers see the inherited signatures, which are the same.
     if not TYPE_CHECKING:
-        all_metrics = _direct(Pool.all_metrics)
-        doctor = _direct(Pool.doctor)
-        host_metrics = _direct(Pool.host_metrics)
-        join = _direct(Pool.join)
-        ping = _direct(Pool.ping)
-        serve = _direct(Pool.serve, Connection.held)
+        serve = _direct(Pool.serve, LazyWorker.held)
         stats = _direct(Pool.stats)
-        wait_ready = _direct(Pool.wait_ready)
 
-    def __init__(self, connection: Connection) -> None:
-        known = {name: value for name, value in connection.settings.items() if name in _READ_BY_METHODS}
-        BasePool.__init__(self, PoolConfig.lan(1, **known), cast(_core.Pool, connection.core), connection.caller)
-        self._connection = connection
-        self._map = SharedMap(self._core, lambda _: connection.worker().follow_map())
+    def __init__(self, lazy: LazyWorker) -> None:
+        known = {name: value for name, value in lazy.settings.items() if name in _READ_BY_METHODS}
+        BasePool.__init__(self, PoolConfig.lan(1, **known), cast(_core.Pool, lazy.core), lazy.caller)
+        self._lazy = lazy
+        self._map = SharedMap(self._core, lambda _: lazy.worker().follow_map())
         self._held: list[Worker] = []
 
     def __reduce__(self) -> tuple[object, ...]:
-        return ConnectedPool, (self._connection,)
+        return ConnectedPool, (self._lazy,)
 
     @property
     def config(self) -> PoolConfig:
         """The pool's settings, with the defaults and the environment variables."""
-        worker = self._connection.current()
-        return worker.pool.config if worker else resolve(self._connection.app, self._connection.settings)[1]
+        worker = self._lazy.current()
+        return worker.pool.config if worker else resolve(self._lazy.app, self._lazy.settings)[1]
 
     def start(self) -> None:
         """Opens the node without waiting, and keeps it until the process ends. Then you can call `serve`.
@@ -120,18 +115,18 @@ class ConnectedPool(Pool):
         Call it in `wsgi.py`, or in the hook that starts a worker, so that an idle server is a member too. uWSGI needs
         `lazy-apps`. With gunicorn's `--preload`, `wsgi.py` runs in the master, so call `serve` in `post_worker_init`.
         """
-        self._connection.hold()
+        self._lazy.hold()
         sigterm_handler.begin_block(open_workers)
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Closes the node, even within a block. Call `leave` first. The next use opens a new node."""
         wait = optional_seconds(timeout)
-        if worker := self._connection.current():
+        if worker := self._lazy.current():
             worker.warn(worker.close(lambda: worker.node.shutdown(wait)))
 
     def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
         """Like `Pool.wait_for`, but first waits for readiness within the same timeout."""
-        if self._connection.ready is None:
+        if self._lazy.ready is None:
             deadline = deadline_of(optional_seconds(timeout))
             self._worker().ready_core(deadline)
             timeout = seconds_until(deadline)
@@ -152,10 +147,10 @@ class ConnectedPool(Pool):
         worker.report(loss, error)
 
     def __repr__(self) -> str:
-        return f"<gossip.ConnectedPool {self._connection.app!r}>"
+        return f"<gossip.ConnectedPool {self._lazy.app!r}>"
 
     def _enter(self, ready_within: float | None, *, is_script: bool) -> None:
-        self._held.append(worker := self._connection.hold(is_script=is_script))
+        self._held.append(worker := self._lazy.hold(is_script=is_script))
         with ExitStack() as stack:
             stack.push(self)
             sigterm_handler.begin_block(open_workers)
@@ -184,4 +179,8 @@ class ConnectedPool(Pool):
         self._worker().pool._begin_subscription(operation)
 
     def _worker(self) -> Worker:
-        return self._connection.worker()
+        return self._lazy.worker()
+
+
+for name in BEFORE_READINESS:
+    setattr(ConnectedPool, name, _direct(getattr(Pool, name)))

@@ -13,7 +13,7 @@ from ..errors import ClosedError, ConfigError, NotStartedError
 from .app_settings import as_given_now, as_texts, resolve
 from .worker import Worker
 
-__all__ = ["Connection", "close_all", "connection_to", "open_workers", "ready_deadline", "time_left"]
+__all__ = ["LazyWorker", "close_all", "lazy_worker_of", "open_workers", "ready_deadline", "time_left"]
 
 READY_TIMEOUT = 10.0
 """Seconds that a call without a timeout waits for readiness."""
@@ -32,12 +32,12 @@ _NEED_READINESS = {
 }
 _ABOUT_THE_LEAVE = {"leave_confirmed", "leave_kept_map"}
 
-_connections: list["Connection"] = []
+_lazy_workers: list["LazyWorker"] = []
 # Held to open a node. Reentrant, because a signal handler may use a pool.
 _lock = threading.RLock()
 
 
-class Connection:
+class LazyWorker:
     """An application's settings, and its current node. It survives forks, and the end of a node."""
 
     def __init__(self, app: str, settings: Mapping[str, Any]) -> None:
@@ -53,7 +53,7 @@ class Connection:
 
     def __reduce__(self) -> tuple[object, ...]:
         """Another process gets the name and the settings, and opens a node of its own."""
-        return connection_to, (self.app, dict(self.settings))
+        return lazy_worker_of, (self.app, dict(self.settings))
 
     def current(self) -> Worker | None:
         """The open node. A failed one stays until its blocks end, because a new one wouldn't serve their topics."""
@@ -121,10 +121,10 @@ class Connection:
 class LazyCore:
     """Stands in for the compiled pool. While the node is ready it has that pool's own methods, so it costs nothing."""
 
-    __slots__ = ("_connection", *_METHODS)
+    __slots__ = ("_lazy", *_METHODS)
 
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
+    def __init__(self, lazy: LazyWorker) -> None:
+        self._lazy = lazy
         for name in _METHODS:
             setattr(self, name, self.waiting(name))
 
@@ -134,7 +134,7 @@ class LazyCore:
 
     def _run(self, operation: _core.Operation, timeout: float | None, progress: Any = None) -> Any:
         deadline = ready_deadline(timeout)
-        core = self._connection.worker().ready_core(deadline)
+        core = self._lazy.worker().ready_core(deadline)
         return core.run(operation, time_left(timeout, deadline), progress)
 
     def _call(self, name: str, args: tuple[Any, ...]) -> Any:
@@ -142,9 +142,9 @@ class LazyCore:
             # The caller then runs an operation, which can wait.
             return False
         if name in _ABOUT_THE_LEAVE:
-            latest = self._connection.latest
+            latest = self._lazy.latest
             return latest is not None and getattr(latest.pool._core, name)()
-        worker = self._connection.worker()
+        worker = self._lazy.worker()
         worker.raise_failure()
         core = worker.ready_core(worker.grace_end) if name in _NEED_READINESS else worker.pool._core
         return getattr(core, name)(*args)
@@ -160,47 +160,47 @@ def time_left(timeout: float | None, deadline: float | None) -> float | None:
     return None if timeout is None else seconds_until(deadline)
 
 
-def connection_to(app: str, settings: Mapping[str, Any]) -> Connection:
-    """Returns the same connection for the same arguments."""
+def lazy_worker_of(app: str, settings: Mapping[str, Any]) -> LazyWorker:
+    """Returns the same object for the same arguments."""
     if not isinstance(app, str):
         raise TypeError(f"the name of the application must be str, not {type(app).__name__}")
-    new = Connection(app, as_given_now(settings))
+    new = LazyWorker(app, as_given_now(settings))
     # The program's later `atexit` functions then run before the leave.
     lifecycle.register_exit()
     with _lock:
-        for connection in _connections:
-            if connection.identity == new.identity:
-                return connection
+        for lazy in _lazy_workers:
+            if lazy.identity == new.identity:
+                return lazy
         _refuse_other_settings(new)
-        _connections.append(new)
+        _lazy_workers.append(new)
     return new
 
 
 def open_workers() -> list[Worker]:
     """The nodes of this process."""
-    return [worker for connection in _connections.copy() if (worker := connection.current())]
+    return [worker for lazy in _lazy_workers.copy() if (worker := lazy.current())]
 
 
 def close_all() -> None:
     """Closes and forgets the nodes of this process, despite their blocks."""
-    for connection in _connections.copy():
-        if worker := connection.current():
+    for lazy in _lazy_workers.copy():
+        if worker := lazy.current():
             worker.finish()
             worker.failure = None
 
 
-def _refuse_other_settings(connection: Connection) -> None:
-    if any(worker.app == connection.app for worker in open_workers()):
+def _refuse_other_settings(lazy: LazyWorker) -> None:
+    if any(worker.app == lazy.app for worker in open_workers()):
         advice = "call connect in one module, and import its result"
-        raise ConfigError(None, None, f"this process already uses {connection.app!r} with other settings; {advice}")
+        raise ConfigError(None, None, f"this process already uses {lazy.app!r} with other settings; {advice}")
 
 
 def _in_child() -> None:
     global _lock
     _lock = threading.RLock()
-    for connection in _connections:
-        connection.latest = None
-        connection._set_ready(None)
+    for lazy in _lazy_workers:
+        lazy.latest = None
+        lazy._set_ready(None)
 
 
 os.register_at_fork(after_in_child=_in_child)

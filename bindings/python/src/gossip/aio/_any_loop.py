@@ -9,7 +9,7 @@ from typing import Any
 from .. import _core
 from .._base.wait import seconds_until
 from .._values.events import RawEvent
-from .._workers.lazy_worker import Connection, ready_deadline, time_left
+from .._workers.lazy_worker import LazyWorker, ready_deadline, time_left
 from .._workers.worker import Worker
 from ._calls import Calls
 from ._pool import Pool
@@ -21,25 +21,25 @@ __all__ = ["AnyLoopCalls", "pool_on_this_loop", "settle"]
 class AnyLoopCalls:
     """Stands in for `Calls`. It waits for readiness, and then uses the calls of the running loop."""
 
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
+    def __init__(self, lazy: LazyWorker) -> None:
+        self._lazy = lazy
 
     def run(self, _: object, operation: _core.Operation, timeout: float | None, progress: Any = None) -> Awaitable[Any]:
         """Not a coroutine itself, which would slow every call down."""
-        if (worker := self._connection.ready) is None:
+        if (worker := self._lazy.ready) is None:
             return self._run_when_ready(operation, timeout, progress)
         return _calls_of_this_loop(worker).run(worker.pool._core, operation, timeout, progress)
 
     async def take_or_wait(self, queue: _core.Events) -> RawEvent | None:
         """Opens no node, because a subscription ends with its own."""
-        if (worker := self._connection.latest) is None or worker.ended.count:
+        if (worker := self._lazy.latest) is None or worker.ended.count:
             queue.close()
             return None
         return await _calls_of_this_loop(worker).take_or_wait(queue)
 
     async def _run_when_ready(self, operation: _core.Operation, timeout: float | None, progress: Any) -> Any:
         deadline = ready_deadline(timeout)
-        await settle(worker := self._connection.worker(), deadline)
+        await settle(worker := self._lazy.worker(), deadline)
         core = worker.ready_core(0.0)
         return await _calls_of_this_loop(worker).run(core, operation, time_left(timeout, deadline), progress)
 

@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Any, Self, Unpack, cast
 
 from .._base.wait import deadline_of, seconds_until
 from .._core import Operation
+from .._pools.operations import BEFORE_READINESS
 from .._process import sigterm_handler
 from .._values.address import Seconds, optional_seconds
 from .._values.config import PoolConfig
 from .._values.config_keywords import ConnectSettings
 from .._values.types import PoolStats
 from .._workers.connect import ConnectedPool as SyncPool
-from .._workers.lazy_worker import connection_to, open_workers
+from .._workers.lazy_worker import lazy_worker_of, open_workers
 from .._workers.worker import Worker
 from ._any_loop import AnyLoopCalls, pool_on_this_loop, settle
 from ._calls import Calls
@@ -38,7 +39,7 @@ def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool"
         pool = gossip.aio.connect("shop", map_file="shop.map")
         app = FastAPI(lifespan=pool.lifespan)
     """
-    return ConnectedPool(SyncPool(connection_to(app, settings)))
+    return ConnectedPool(SyncPool(lazy_worker_of(app, settings)))
 
 
 def _direct(method: Callable[..., Any]) -> Callable[..., Any]:
@@ -46,7 +47,7 @@ def _direct(method: Callable[..., Any]) -> Callable[..., Any]:
 
     @wraps(method)
     async def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
-        return await getattr(pool_on_this_loop(self._connection.worker()), method.__name__)(*args, **named)
+        return await getattr(pool_on_this_loop(self._lazy.worker()), method.__name__)(*args, **named)
 
     return call
 
@@ -54,7 +55,7 @@ def _direct(method: Callable[..., Any]) -> Callable[..., Any]:
 def _within_block(method: Callable[..., Any]) -> Callable[..., Any]:
     @wraps(method)
     def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
-        return method(pool_on_this_loop(self._connection.held()), *args, **named)
+        return method(pool_on_this_loop(self._lazy.held()), *args, **named)
 
     return call
 
@@ -69,18 +70,12 @@ class ConnectedPool(Pool):
 
     # Type checkers see the inherited signatures, which are the same.
     if not TYPE_CHECKING:
-        all_metrics = _direct(Pool.all_metrics)
-        doctor = _direct(Pool.doctor)
-        host_metrics = _direct(Pool.host_metrics)
-        join = _direct(Pool.join)
         leave = _direct(Pool.leave)
-        ping = _direct(Pool.ping)
         serve = _within_block(Pool.serve)
-        wait_ready = _direct(Pool.wait_ready)
 
     def __init__(self, sync: SyncPool) -> None:
-        super().__init__(sync, cast(Calls, AnyLoopCalls(sync._connection)))
-        self._connection = sync._connection
+        super().__init__(sync, cast(Calls, AnyLoopCalls(sync._lazy)))
+        self._lazy = sync._lazy
         self._map = sync.map
         self._held: list[Worker] = []
 
@@ -118,20 +113,20 @@ class ConnectedPool(Pool):
 
     async def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Closes the node, even within a block. Call `leave` first. The next use opens a new node."""
-        if worker := self._connection.current():
+        if worker := self._lazy.current():
             await shielded(_close(worker, lambda: self.sync.shutdown(timeout)))
 
     async def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
         """Like `Pool.wait_for`, but first waits for readiness within the same timeout."""
-        if self._connection.ready is None:
+        if self._lazy.ready is None:
             deadline = deadline_of(optional_seconds(timeout))
-            await settle(worker := self._connection.worker(), deadline)
+            await settle(worker := self._lazy.worker(), deadline)
             worker.ready_core(0.0)
             timeout = seconds_until(deadline)
         await super().wait_for(condition, timeout=timeout)
 
     async def __aenter__(self) -> Self:
-        while not (worker := self._connection.opened()).hold():
+        while not (worker := self._lazy.opened()).hold():
             await worker.ended.wait_async(0)
         try:
             self._held.append(worker)
@@ -151,10 +146,14 @@ class ConnectedPool(Pool):
 
     async def _begin_subscription(self, operation: Operation) -> None:
         """Doesn't wait for readiness, so that a subscription survives an outage at the start."""
-        await pool_on_this_loop(self._connection.worker())._begin_subscription(operation)
+        await pool_on_this_loop(self._lazy.worker())._begin_subscription(operation)
 
     def __repr__(self) -> str:
-        return f"<gossip.aio.ConnectedPool {self._connection.app!r}>"
+        return f"<gossip.aio.ConnectedPool {self._lazy.app!r}>"
+
+
+for name in BEFORE_READINESS:
+    setattr(ConnectedPool, name, _direct(getattr(Pool, name)))
 
 
 async def _end_block(worker: Worker, *, ends_program: bool) -> str | None:

@@ -4,25 +4,20 @@ import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
-from typing import Literal, overload
+from typing import Any, Literal, TypeVar, overload
 
 from .._base.wait import deadline_of, monotonic, seconds_until
-from .._core import Operation
+from .._pools import operations
 from .._pools.arguments import (
     as_predicate,
     check_topic,
-    complete_report,
-    migration_request,
     poll_interval,
     positive,
-    seed_of,
-    seeds_of,
     timeout_text,
 )
 from .._pools.base_pool import BasePool
 from .._pools.dispatcher import HOOKS_END
 from .._pools.dispatcher import Dispatcher as SyncDispatcher
-from .._pools.owners import key_bytes
 from .._pools.pool import Pool as SyncPool
 from .._pools.topic_handler import TopicHandler, release_own_handler
 from .._port.dial import as_socket, dial_operation
@@ -31,18 +26,16 @@ from .._values.address import (
     Peer,
     Seconds,
     Target,
-    as_bytes,
     direct,
     is_address,
-    name_of,
     optional_seconds,
     seconds,
 )
-from .._values.diagnosis import Diagnosis, Explanation
+from .._values.diagnosis import Diagnosis
 from .._values.events import CHANGES
-from .._values.migration import MigrationProgress, MigrationReport, Step, progress_of
-from .._values.results import RequestResult, results_of
-from .._values.types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply, host_port
+from .._values.migration import MigrationProgress, MigrationReport, Step
+from .._values.results import RequestResult
+from .._values.types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply
 from ..errors import UnknownMemberError
 from ._calls import Calls
 from ._dial import dial
@@ -55,6 +48,8 @@ from ._thread import threaded
 from ._time_limit import time_limit
 
 __all__ = ["Pool"]
+
+T = TypeVar("T")
 
 
 class Pool(BasePool, EventSource, Publisher):
@@ -88,9 +83,9 @@ class Pool(BasePool, EventSource, Publisher):
         """
         wait = optional_seconds(timeout)
         deadline = monotonic() + (seconds(self.config.tcp_timeout) if wait is None else wait)
-        found = await self._calls.run(self._core, Operation.join(seeds_of(seeds)), wait)
+        result = await self._run(operations.join(seeds, wait))
         await self._wait_merged(max(0.0, deadline - monotonic()))
-        return JoinResult._from_core(found)
+        return result
 
     async def wait_ready(self, timeout: Seconds | None = 30.0) -> Readiness:
         """Waits until this node has joined another member and loaded the shared map, or the timeout has expired.
@@ -105,7 +100,7 @@ class Pool(BasePool, EventSource, Publisher):
         """
         wait = optional_seconds(timeout)
         deadline = deadline_of(wait)
-        readiness = Readiness(await self._calls.run(self._core, Operation.wait_ready(), wait))
+        readiness = await self._run(operations.wait_ready(wait))
         if readiness:
             rest = seconds_until(deadline)
             await self._wait_merged(seconds(self.config.tcp_timeout) if rest is None else rest)
@@ -136,7 +131,7 @@ class Pool(BasePool, EventSource, Publisher):
         You can `join` again afterwards. If the call is cancelled, the notification still spreads.
         """
         release_own_handler()
-        await self._calls.run(self._core, Operation.leave(), optional_seconds(timeout))
+        await self._run(operations.leave(timeout))
 
     async def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Stops this pool and frees its id. It doesn't notify the other members, so call `leave` first.
@@ -173,7 +168,7 @@ class Pool(BasePool, EventSource, Publisher):
             # This doesn't wait for room in the queue.
             self._sync.broadcast(message, name=name, timeout=0.0)
         else:
-            await self._calls.run(self._core, Operation.broadcast(as_bytes(name, "broadcast name"), message), wait)
+            await self._run(operations.broadcast(message, name, wait))
 
     @overload
     async def send(
@@ -193,10 +188,10 @@ class Pool(BasePool, EventSource, Publisher):
         """
         if reliable:
             return await self.send_reliable(target, message, timeout=timeout)
-        core, to = self._core, await self._peer(target, optional_seconds(timeout))
-        if not core.send_at_once(to, message):
+        to = await self._peer(target, optional_seconds(timeout))
+        if not self._core.send_at_once(to, message):
             # The pool's task must check the message first, or its queue is full.
-            await self._calls.run(core, Operation.send_best_effort(to, message), None)
+            await self._run(operations.send_best_effort(to, message))
         return None
 
     async def send_reliable(self, target: Target, message: Buffer, *, timeout: Seconds | None = None) -> Delivery:
@@ -214,8 +209,7 @@ class Pool(BasePool, EventSource, Publisher):
         wait = optional_seconds(self.config.tcp_timeout if timeout is None else timeout)
         deadline = deadline_of(wait)
         to = await self._peer(target, wait)
-        sent = await self._calls.run(self._core, Operation.send_reliable(to, message), seconds_until(deadline))
-        return Delivery.ACKNOWLEDGED if sent else Delivery.CLOSED
+        return await self._run(operations.send_reliable(to, message, seconds_until(deadline)))
 
     async def request(
         self,
@@ -240,10 +234,8 @@ class Pool(BasePool, EventSource, Publisher):
         - `RequestError`: it has failed.
         - `TimeoutError` or `ConnectionError`: it may have run, or may still run. The same holds after a cancellation or a shutdown.
         """
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.request(self._callee(member), check_topic(topic), data, headers)
-        reply: bytes = await self._calls.run(self._core, operation, wait)
-        return reply
+        operation, wait, read = operations.request(self, member, topic, data, timeout, headers)
+        return read(await self._calls.run(self._core, operation, wait))
 
     async def request_first(
         self,
@@ -263,9 +255,8 @@ class Pool(BasePool, EventSource, Publisher):
         The exceptions are those of `request`, and their attribute `member` is the member that was tried last, or `None`.
         `NotTakenError` means that no member has taken the request.
         """
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.request_first(self._callees(members), check_topic(topic), data, headers)
-        return Reply._from_core(await self._calls.run(self._core, operation, wait))
+        operation, wait, read = operations.request_first(self, members, topic, data, timeout, headers)
+        return read(await self._calls.run(self._core, operation, wait))
 
     async def call(
         self,
@@ -288,9 +279,8 @@ class Pool(BasePool, EventSource, Publisher):
         While the topic has no server, the call waits for one. After the timeout, which is `tcp_timeout` by default, it
         raises `NotTakenError` with the reason `Refusal.NO_SERVER`, and a text that names the cause.
         """
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.call(check_topic(topic), None if key is None else key_bytes(key), data, headers)
-        return Reply._from_core(await self._calls.run(self._core, operation, wait))
+        operation, wait, read = operations.call(self, topic, data, key, timeout, headers)
+        return read(await self._calls.run(self._core, operation, wait))
 
     async def request_all(
         self,
@@ -311,10 +301,7 @@ class Pool(BasePool, EventSource, Publisher):
         it lists no other server; `wait_ready` tells that from a topic without servers. If a seed refuses the node, the
         only result has its own name, and a `NotTakenError` with that reason.
         """
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        asked = None if members is None else self._callees(members)
-        operation = Operation.request_all(asked, check_topic(topic), data, headers)
-        return results_of(await self._calls.run(self._core, operation, wait))
+        return await self._run(operations.request_all(self, topic, data, members, timeout, headers))
 
     def serve(
         self,
@@ -362,8 +349,7 @@ class Pool(BasePool, EventSource, Publisher):
         wait = optional_seconds(self.config.probe_timeout if timeout is None else timeout)
         deadline = deadline_of(wait)
         to = await self._peer(target, wait)
-        rtt: float = await self._calls.run(self._core, Operation.ping(to), seconds_until(deadline))
-        return rtt
+        return await self._run(operations.ping(to, seconds_until(deadline)))
 
     async def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Diagnosis:
         """Finds out why a peer can't be reached.
@@ -375,8 +361,7 @@ class Pool(BasePool, EventSource, Publisher):
         Raises `BusyError` if another `doctor` is running in this pool, and `OSError` or `ValueError` if a name can't be
         resolved. Interrupting the call stops the tests.
         """
-        found = await self._calls.run(self._core, Operation.doctor(seed_of(target)), seconds(timeout))
-        return Diagnosis._from_core(found)
+        return await self._run(operations.doctor(target, timeout))
 
     async def host_metrics(self, *, timeout: Seconds = 1.0) -> str:
         """Returns this pool's metrics from all workers on this host, each with its port as the label `worker`.
@@ -384,8 +369,7 @@ class Pool(BasePool, EventSource, Publisher):
         Serve this text instead of `metrics` if several workers share one HTTP port. It works before the pool is ready.
         A worker is left out if it doesn't answer within `timeout`.
         """
-        text: str = await self._calls.run(self._core, Operation.host_metrics(), seconds(timeout))
-        return text
+        return await self._run(operations.host_metrics(timeout))
 
     async def all_metrics(self, *, timeout: Seconds = 1.0) -> str:
         """Returns the metrics of all workers on this host, with all their pools, their ports and their listeners.
@@ -393,15 +377,14 @@ class Pool(BasePool, EventSource, Publisher):
         Each series has the worker's port as the label `worker`. Any pool of the node returns the same text, even before
         it is ready. A worker is left out if it doesn't answer within `timeout`.
         """
-        text: str = await self._calls.run(self._core, Operation.all_metrics(), seconds(timeout))
-        return text
+        return await self._run(operations.all_metrics(timeout))
 
     async def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
         """Announces new metadata of up to 512 bytes, and returns when it has been gossiped.
 
         If the call is cancelled, the metadata still spreads.
         """
-        await self._calls.run(self._core, Operation.update_node(meta), optional_seconds(timeout))
+        await self._run(operations.update_node(meta, timeout))
 
     async def rotate_key(
         self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0
@@ -453,10 +436,10 @@ class Pool(BasePool, EventSource, Publisher):
         any node continues. Raises `BusyError` during another migration, and `KeyringError` if the key is invalid or
         doesn't suit the pool.
         """
-        to = migration_request(key, encryption, label, until, by_hand, without_lost, without_crashed, send_key)
-        report = None if progress is None else lambda fields: progress(progress_of(fields))
-        ended = await self._calls.run(self._core, Operation.migrate(to), optional_seconds(timeout), report)
-        return complete_report(ended)
+        migration = operations.migrate(
+            key, encryption, label, until, by_hand, without_lost, without_crashed, send_key, timeout
+        )
+        return await self._run(migration, operations.reporter(progress))
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
@@ -489,6 +472,11 @@ class Pool(BasePool, EventSource, Publisher):
                 raise TimeoutError(timeout_text(condition, len(self), timeout)) from None
             raise
 
+    async def _run(self, prepared: operations.Prepared[T], progress: Callable[[Any], object] | None = None) -> T:
+        """Requests to one member do this themselves, because a further frame would slow them down."""
+        operation, timeout, read = prepared
+        return read(await self._calls.run(self._core, operation, timeout, progress))
+
     def _source(self) -> SyncPool:
         return self._sync
 
@@ -498,15 +486,13 @@ class Pool(BasePool, EventSource, Publisher):
             return target
         if (member := self.find(target)) is None and not is_address(target):
             with suppress(UnknownMemberError):
-                why = await self._calls.run(self._core, Operation.explain(name_of(target)), None)
-                return Explanation._from_core(why).member
+                return (await self._run(operations.explain(target))).member
         return member or target
 
     async def _peer(self, target: Target, timeout: float | None) -> Peer:
         found = direct(await self._member_or(target))
         if isinstance(found, str):
-            name, address = await self._calls.run(self._core, Operation.look_up(found), timeout)
-            return name, host_port(address)
+            return await self._run(operations.look_up(found, timeout))
         return found
 
     def __repr__(self) -> str:

@@ -1,19 +1,20 @@
 """The synchronous API of a simulated pool."""
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from functools import wraps
+from inspect import iscoroutinefunction
 from typing import Any, TypeVar
 
+from .. import aio
 from .._pools.arguments import as_predicate, check_topic, positive
 from .._pools.pool import Pool
 from .._pools.request_server import RequestServer, blocking_handler
 from .._pools.subscription import Subscription
-from .._values.address import Seconds, Target, as_bytes, optional_seconds
+from .._values.address import Seconds, optional_seconds
 from .._values.events import RawEvent
 from .._values.publications import Publication, PublicationsLost
-from .._values.results import RequestResult
-from .._values.types import Buffer, Message, Readiness, Reply
+from .._values.types import Buffer, Message, Readiness
 from ._loop import Loop
 from ._subscription import HANG_LIMIT, finite
 from ._task import Task
@@ -34,21 +35,27 @@ def _blocking(method: Callable[..., object]) -> Any:
     return call
 
 
+def _request(method: Callable[..., object]) -> Any:
+    """Like `_blocking`, but first checks that it may wait. Otherwise the request would be sent although the call fails."""
+    blocking = _blocking(method)
+
+    @wraps(method)
+    def call(self: "BlockingPool", *args: Any, **named: Any) -> Any:
+        if self._node._clock.is_running:
+            raise RuntimeError("the simulation is already advancing; a handler that makes requests must await them")
+        return blocking(self, *args, **named)
+
+    return call
+
+
 class BlockingPool(Pool):
     """A `gossip.Pool` whose blocking methods advance the simulation."""
 
     add_seeds = _blocking(Pool.add_seeds)
-    dial = _blocking(Pool.dial)
-    doctor = _blocking(Pool.doctor)
-    host_metrics = _blocking(Pool.host_metrics)
-    all_metrics = _blocking(Pool.all_metrics)
-    join = _blocking(Pool.join)
-    leave = _blocking(Pool.leave)
-    migrate = _blocking(Pool.migrate)
-    ping = _blocking(Pool.ping)
-    send = _blocking(Pool.send)
-    send_reliable = _blocking(Pool.send_reliable)
-    update_node = _blocking(Pool.update_node)
+    call = _request(Pool.call)
+    request = _request(Pool.request)
+    request_all = _request(Pool.request_all)
+    request_first = _request(Pool.request_first)
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         task = self._node.shutdown(timeout)
@@ -57,61 +64,7 @@ class BlockingPool(Pool):
             self._wait(task, timeout)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
-        self._wait(self._node._broadcast(as_bytes(name, "broadcast name"), message, optional_seconds(timeout)), timeout)
-
-    def request(
-        self,
-        member: Target,
-        topic: str,
-        data: Buffer,
-        *,
-        timeout: Seconds | None = None,
-        headers: Mapping[str, str] | None = None,
-    ) -> bytes:
-        return self.request_first([member], topic, data, timeout=timeout, headers=headers).data
-
-    def request_first(
-        self,
-        members: Iterable[Target],
-        topic: str,
-        data: Buffer,
-        *,
-        timeout: Seconds | None = None,
-        headers: Mapping[str, str] | None = None,
-    ) -> Reply:
-        self._check_may_wait()
-        reply: Reply = self._wait(
-            self._node.request_first(members, topic, data, timeout=timeout, headers=headers), timeout
-        )
-        return reply
-
-    def call(
-        self,
-        topic: str,
-        data: Buffer,
-        *,
-        key: str | Buffer | None = None,
-        timeout: Seconds | None = None,
-        headers: Mapping[str, str] | None = None,
-    ) -> Reply:
-        self._check_may_wait()
-        reply: Reply = self._wait(self._node.call(topic, data, key=key, timeout=timeout, headers=headers), timeout)
-        return reply
-
-    def request_all(
-        self,
-        topic: str,
-        data: Buffer,
-        *,
-        members: Iterable[Target] | None = None,
-        timeout: Seconds | None = None,
-        headers: Mapping[str, str] | None = None,
-    ) -> list[RequestResult]:
-        self._check_may_wait()
-        task: Task[list[RequestResult]] = self._node.request_all(
-            topic, data, members=members, timeout=timeout, headers=headers
-        )
-        return self._wait(task, timeout)
+        self._wait(self._node._broadcast(message, name, timeout), timeout)
 
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
@@ -158,13 +111,14 @@ class BlockingPool(Pool):
         subscription: Subscription[T] = self._node._subscribe(make, hooks, maxsize, snapshot)
         return subscription
 
-    def _check_may_wait(self) -> None:
-        """Call it before a request begins, or the request would be sent although the call fails."""
-        if self._node._clock.is_running:
-            raise RuntimeError("the simulation is already advancing; a handler that makes requests must await them")
-
     def _wait(self, task: Task[T], timeout: Seconds | None) -> T:
         clock, longest = self._node._clock, HANG_LIMIT + (finite(optional_seconds(timeout)) or 0.0)
         if not clock.run_until(lambda: task.done, longest):
             raise clock.unreached(f"{task!r} is not done after {longest:g} s")
         return task.result()
+
+
+# A method waits if it is a coroutine in asyncio. Those that the class doesn't define need nothing special.
+for name, method in vars(aio.Pool).items():
+    if iscoroutinefunction(method) and not name.startswith("_") and name not in vars(BlockingPool):
+        setattr(BlockingPool, name, _blocking(getattr(Pool, name)))

@@ -12,11 +12,10 @@ from ipaddress import ip_address
 from typing import Any, Literal, NoReturn, TypeAlias, TypeVar, cast, overload
 
 from .. import _core, aio
-from .._core import Operation
-from .._pools.arguments import check_topic, complete_report, migration_request, positive, seed_of
+from .._pools import operations
+from .._pools.arguments import check_topic, positive, seed_of
 from .._pools.base_pool import BasePool
 from .._pools.dispatcher import HOOKS_END, current_hook_runner
-from .._pools.owners import key_bytes
 from .._pools.shared_map import SharedMap
 from .._pools.subscription import Subscription
 from .._pools.topic_handler import TopicHandler, release_own_handler
@@ -24,7 +23,6 @@ from .._values.address import (
     Endpoint,
     Peer,
     Seconds,
-    as_bytes,
     count,
     joined,
     name_of,
@@ -35,9 +33,9 @@ from .._values.address import (
 from .._values.config import PoolConfig
 from .._values.diagnosis import Diagnosis, Explanation
 from .._values.events import RawEvent
-from .._values.migration import MigrationProgress, MigrationReport, Step, progress_of
+from .._values.migration import MigrationProgress, MigrationReport, Step
 from .._values.publications import Publication, PublicationsLost
-from .._values.results import RequestResult, results_of
+from .._values.results import RequestResult
 from .._values.types import Buffer, Delivery, HostPort, JoinResult, Member, Message, Readiness, Reply
 from ..aio._subscribing import Subscribing
 from ..aio._watch import BATCH
@@ -144,10 +142,7 @@ class SimulatedPool(aio.Pool):
 
     def wait_ready(self, timeout: Seconds | None = 30.0) -> Task[Readiness]:
         """Waits until this node has joined another member and loaded the shared map, or the timeout has expired."""
-        waiting = self._task(
-            "wait_ready", self._pool.start(Operation.wait_ready(), optional_seconds(timeout)), Readiness
-        )
-        return self._when_merged("wait_ready", waiting, timeout)
+        return self._when_merged("wait_ready", self._begin("wait_ready", operations.wait_ready(timeout)), timeout)
 
     def _when_merged(self, what: str, exchange: Task[T], timeout: Seconds | None) -> Task[T]:
         """Delays the end of a task until the delegate has merged the states that have arrived."""
@@ -192,7 +187,7 @@ class SimulatedPool(aio.Pool):
     def leave(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Finishes the accepted requests, and leaves the pool. The process keeps running, and can `join` again."""
         release_own_handler()
-        return self._task("leave", self._pool.start(Operation.leave(), optional_seconds(timeout)))
+        return self._begin("leave", operations.leave(timeout))
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Stops the pool without notifying the other members. The application's tasks and timers keep running.
@@ -221,9 +216,7 @@ class SimulatedPool(aio.Pool):
         """
         # The result is `Any`, so that a node also satisfies protocols that describe `gossip.Pool.broadcast`.
         can_wait = isinstance(asyncio._get_running_loop(), Loop) and asyncio.current_task() is not None
-        return self._broadcast(
-            as_bytes(name, "broadcast name"), message, optional_seconds(timeout) if can_wait else 0.0
-        )
+        return self._broadcast(message, name, timeout if can_wait else 0.0)
 
     @overload
     def send(
@@ -244,8 +237,7 @@ class SimulatedPool(aio.Pool):
 
     def send_reliable(self, target: Target, message: Buffer, *, timeout: Seconds | None = None) -> Task[Delivery]:
         """Sends a message to one member over TCP. The task is done when the message has arrived or failed."""
-        call = self._pool.start(Operation.send_reliable(self._resolve(target), message), optional_seconds(timeout))
-        return self._task("send", call, lambda acked: Delivery.ACKNOWLEDGED if acked else Delivery.CLOSED)
+        return self._begin("send", operations.send_reliable(self._resolve(target), message, timeout))
 
     def request(
         self,
@@ -270,9 +262,7 @@ class SimulatedPool(aio.Pool):
         headers: Mapping[str, str] | None = None,
     ) -> Task[Reply]:
         """Sends a request to the first of `members` that takes it. The task's result is that member and its reply."""
-        wait = seconds(self.config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.request_first(self._callees(members), check_topic(topic), data, headers)
-        return self._task("request", self._pool.start(operation, wait), Reply._from_core)
+        return self._begin("request", operations.request_first(self, members, topic, data, timeout, headers))
 
     def call(
         self,
@@ -284,9 +274,7 @@ class SimulatedPool(aio.Pool):
         headers: Mapping[str, str] | None = None,
     ) -> Task[Reply]:
         """Calls a server of `topic`: the owner of `key`, or any. The task's result is that member and its reply."""
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        operation = Operation.call(check_topic(topic), None if key is None else key_bytes(key), data, headers)
-        return self._task("call", self._pool.start(operation, wait), Reply._from_core)
+        return self._begin("call", operations.call(self, topic, data, key, timeout, headers))
 
     def request_all(
         self,
@@ -298,10 +286,7 @@ class SimulatedPool(aio.Pool):
         headers: Mapping[str, str] | None = None,
     ) -> Task[list[RequestResult]]:
         """Sends a request to all servers of `topic`, or to these `members`. The task has one result for each."""
-        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        asked = None if members is None else self._callees(members)
-        operation = Operation.request_all(asked, check_topic(topic), data, headers)
-        return self._task("request_all", self._pool.start(operation, wait), results_of)
+        return self._begin("request_all", operations.request_all(self, topic, data, members, timeout, headers))
 
     def _callee(self, member: Target) -> Peer:
         return super()._callee(member.name if isinstance(member, SimulatedPool) else member)
@@ -351,8 +336,7 @@ class SimulatedPool(aio.Pool):
 
     def ping(self, target: Target, *, timeout: Seconds | None = None) -> Task[float]:
         """Measures the round-trip time to a member, in seconds. The default timeout is `probe_timeout`."""
-        call = self._pool.start(Operation.ping(self._resolve(target)), optional_seconds(timeout))
-        return self._task("ping", call, float)
+        return self._begin("ping", operations.ping(self._resolve(target), timeout))
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Task[Diagnosis]:
         """Tests UDP, TCP, label, keys and versions between this node and a peer."""
@@ -371,7 +355,7 @@ class SimulatedPool(aio.Pool):
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> Task[None]:
         """Announces new metadata. The task is done when it has been gossiped."""
-        return self._task("update_node", self._pool.start(Operation.update_node(meta), optional_seconds(timeout)))
+        return self._begin("update_node", operations.update_node(meta, timeout))
 
     def rotate_key(
         self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0
@@ -397,20 +381,19 @@ class SimulatedPool(aio.Pool):
 
         Like a real node, a restarted node has the keys and the label of its configuration.
         """
-        to, earlier = (
-            migration_request(key, encryption, label, until, by_hand, without_lost, without_crashed, send_key),
-            len(self._pool.progress(0)),
+        migration = operations.migrate(
+            key, encryption, label, until, by_hand, without_lost, without_crashed, send_key, timeout
         )
-        call = self._pool.start(Operation.migrate(to), optional_seconds(timeout))
-        task: Task[MigrationReport] = self._task("migrate", call, complete_report)
-        if progress is None:
+        earlier = len(self._pool.progress(0))
+        task = self._begin("migrate", migration)
+        if (report := operations.reporter(progress)) is None:
             return task
 
         async def migrate(reported: int) -> MigrationReport:
             while True:
                 for fields in self._pool.progress(reported):
                     reported += 1
-                    progress(progress_of(fields))
+                    report(fields)
                 if task.done:
                     return task.result()
                 await asyncio.sleep(POLL)
@@ -425,15 +408,19 @@ class SimulatedPool(aio.Pool):
         if not self._is_open:
             raise ClosedError(f"{self.name} is down")
 
-    def _task(self, what: str, begun: _core.SimulatedCall, convert: Callable[[Any], Any] = lambda _: None) -> Task[Any]:
+    def _begin(self, what: str, prepared: operations.Prepared[T]) -> Task[T]:
+        operation, timeout, read = prepared
+        return self._task(what, self._pool.start(operation, timeout), read)
+
+    def _task(self, what: str, begun: _core.SimulatedCall, read: Callable[[Any], T]) -> Task[T]:
         call = self._host.follow(begun)
-        return Task(f"{what} of {self.name}", lambda: call.is_done(), lambda: convert(call.result()), call.cancel)
+        return Task(f"{what} of {self.name}", lambda: call.is_done(), lambda: read(call.result()), call.cancel)
 
     def _finished(self, what: str) -> Task[None]:
         return Task(f"{what} of {self.name}", lambda: True, lambda: None)
 
-    def _broadcast(self, name: Buffer, message: Buffer, timeout: float | None) -> Task[None]:
-        return self._task("broadcast", self._pool.start(Operation.broadcast(name, message), timeout))
+    def _broadcast(self, message: Buffer, name: str | Buffer, timeout: Seconds | None) -> Task[None]:
+        return self._begin("broadcast", operations.broadcast(message, name, timeout))
 
     def _subscribe(
         self, make: Callable[[RawEvent], T | None], hooks: list[str], maxsize: int, snapshot: bool
