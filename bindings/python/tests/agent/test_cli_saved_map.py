@@ -81,7 +81,11 @@ def test_an_endless_file_is_refused() -> None:
 
 
 def dump(prefix: str = "k", count: int = 5) -> list[str]:
-    return list(numbered({"key": f"{prefix}{number}", "text": "on"} for number in range(count)))
+    return list(
+        numbered(
+            json.dumps({"key": f"{prefix}{number}", "text": "on"}, separators=(",", ":")) for number in range(count)
+        )
+    )
 
 
 def response(count: int = 5, complete: bool = True) -> list[str]:

@@ -17,7 +17,7 @@ from ..config.settings import given
 from ..config.tokens import parse_token, read_token
 from ..status import FAILED, REFUSED, UNREACHABLE, USAGE, Failure
 
-__all__ = ["Agent", "Busy", "Unsupported", "agent_of", "find"]
+__all__ = ["Agent", "Busy", "Line", "Unsupported", "agent_of", "find"]
 
 DEFAULT = "127.0.0.1:7946"
 TIMEOUT = 20.0
@@ -29,6 +29,11 @@ QUIET = 15.0
 LIMIT = 64 << 20
 UNKNOWN_TO_AGENT = ("not found; try /", "there is no command ")
 """The beginnings of an agent's error for an unknown route or command."""
+READ_SIZE = 65536
+_DECODER = json.JSONDecoder()
+
+Line = tuple[str, dict[str, Any]]
+"""An object of a stream, both as text and parsed. Whoever passes it on needn't encode it again."""
 
 
 class Unsupported(Failure):
@@ -112,16 +117,16 @@ class Agent:
         given = {name: value for name, value in query.items() if value is not None}
         return self._object(self.get(f"/map.json?{urlencode(given, errors='surrogateescape')}"), "entries")
 
-    def snapshot(self, **query: str | int | None) -> tuple[dict[str, Any], Iterator[dict[str, Any]]]:
+    def snapshot(self, **query: str | int | None) -> tuple[dict[str, Any], Iterator[Line]]:
         """The line that counts the entries of the shared map, and the entries with their whole values."""
         given = {name: value for name, value in query.items() if value is not None}
         response = self._request("GET", f"/map.jsonl?{urlencode(given, errors='surrogateescape')}")
         head = self._object(self._line(response), "count")
 
-        def entries() -> Iterator[dict[str, Any]]:
+        def entries() -> Iterator[Line]:
             with response:
                 for _ in range(head["count"]):
-                    yield self._object(self._line(response), "key")
+                    yield self._parsed(self._line(response), {"key"})
 
         return head, entries()
 
@@ -139,15 +144,20 @@ class Agent:
         answer = self._read(self._post(command, fields, TIMEOUT + extra_time))
         return self._object(answer, {"leave": "leaving", "dashboard": "url"}.get(command, "pool"))
 
-    def subscribe(self, **fields: Any) -> Iterator[dict[str, Any] | None]:
-        """The events of a subscription, and `None` for each second without one. Raises when the agent has stopped."""
+    def subscribe(self, **fields: Any) -> Iterator[list[Line]]:
+        """The events of a subscription that arrive together, and an empty list for each second without one.
+
+        Raises when the agent has stopped.
+        """
         with self._post("subscribe", fields, QUIET) as response:
             if response.headers.get_content_type() != "application/jsonl":
                 raise self._not_an_agent()
             why = "the agent has closed it"
             try:
-                while (line := response.readline(LIMIT)).endswith(b"\n"):
-                    yield None if line == b"\n" else self._object(line, "event", "time", "pool")
+                rest, required = b"", {"event", "time", "pool"}
+                while len(rest) < LIMIT and (piece := response.read1(READ_SIZE)):
+                    *lines, rest = (rest + piece).split(b"\n")
+                    yield [self._parsed(line, required) for line in lines if line]
             except TimeoutError:
                 why = f"the agent has sent nothing for {QUIET:g} s"
             except (OSError, http.client.HTTPException) as error:
@@ -241,6 +251,17 @@ class Agent:
         if not isinstance(value, dict) or not value.keys() >= set(fields):
             raise self._not_an_agent()
         return value
+
+    def _parsed(self, line: bytes, fields: set[str]) -> Line:
+        """Like `_object`, for the many lines of a stream. The agent writes them in ASCII."""
+        try:
+            text = line.decode("ascii").rstrip()
+            value, end = _DECODER.raw_decode(text)
+        except (ValueError, RecursionError):
+            raise self._not_an_agent() from None
+        if end < len(text) or not isinstance(value, dict) or not value.keys() >= fields:
+            raise self._not_an_agent()
+        return text, value
 
     def _not_an_agent(self) -> Failure:
         return Failure(f"the server at {self.where} is not a gossip agent", UNREACHABLE)

@@ -8,7 +8,6 @@ import stat
 import sys
 from collections.abc import Iterable
 from functools import partial
-from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
@@ -79,17 +78,16 @@ def _dump(agent: Agent, arguments: argparse.Namespace) -> int:
         if head["total"] == 0:
             advice = f"an agent without seeds has no map until the first write or join; otherwise {advice}"
         raise Failure(f"{INCOMPLETE}; {advice}")
-    shared = (entry for entry in entries if not entry["own"])
-    first = list(islice(shared, 1))
-    if not first:
+    shared = [text for text, entry in entries if not entry["own"]]
+    if not shared:
         # This isn't a failure, because a healthy map can be empty too.
         which = " with this prefix" if arguments.prefix else ""
         complain(f"warning: the dump is empty, because pool {head['pool']} has no shared entry{which}")
-    lines = numbered(chain(first, shared))
+    lines = numbered(shared)
     if arguments.file in (None, "-"):
         sys.stdout.writelines(lines)
     else:
-        _save(arguments.file, (line.encode() for line in lines), is_empty=not first)
+        _save(arguments.file, (line.encode() for line in lines), is_empty=not shared)
     return DONE
 
 
@@ -131,7 +129,7 @@ def _list_whole(agent: Agent, arguments: argparse.Namespace) -> int:
     limit = None if arguments.limit is None else min(arguments.limit, 1 << 31)
     head, entries = agent.snapshot(pool=arguments.pool, prefix=arguments.prefix, limit=limit)
     map_changes.warn_if_incomplete(head)
-    sys.stdout.writelines(numbered(entries))
+    sys.stdout.writelines(numbered(text for text, _ in entries))
     return _conclude(head, head["count"])
 
 
@@ -148,7 +146,8 @@ def _list_previews(agent: Agent, arguments: argparse.Namespace) -> int:
     # The warning comes first, because a reader such as `head` may end the command.
     map_changes.warn_if_incomplete({"complete": is_complete})
     if arguments.json:
-        sys.stdout.writelines(numbered({"pool": page["pool"], **entry} for entry in entries))
+        objects = (json.dumps({"pool": page["pool"], **entry}, separators=(",", ":")) for entry in entries)
+        sys.stdout.writelines(numbered(objects))
     else:
         print_table(HEAD, [_cells(entry) for entry in entries], ["plain"] * len(entries))
     return _conclude(page, len(entries))

@@ -11,8 +11,9 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
+from ..binding import value_preview
 from ..config.files import encoding_of
-from ..dashboard.entries import FORMAT_VERSION, KEY_MAX, VALUE_MAX, preview, room_of
+from ..dashboard.entries import FORMAT_VERSION, KEY_MAX, VALUE_MAX, room_of
 from ..status import USAGE, Failure
 
 __all__ = ["SavedEntry", "SavedMap", "numbered", "read_saved_map"]
@@ -61,10 +62,13 @@ class _Malformed(_Invalid):
         return f"{self.args[0]}; a valid line is {EXAMPLE}"
 
 
-def numbered(entries: Iterable[dict[str, Any]]) -> Iterator[str]:
-    """The lines of a saved map. Each has its `number` and the `count` of all, by which a load notices missing lines."""
+def numbered(entries: Iterable[str]) -> Iterator[str]:
+    """The lines of a saved map, from a JSON object for each entry.
+
+    Each gets its `number` and the `count` of all, by which a load notices missing lines.
+    """
     # All entries are read first: the agent disconnects a client that stalls, as this one does while a pager waits.
-    lines = [json.dumps(entry, separators=(",", ":")) for entry in entries]
+    lines = list(entries)
     return (f'{line[:-1]},"number":{number},"count":{len(lines)}}}\n' for number, line in enumerate(lines, 1))
 
 
@@ -290,7 +294,7 @@ def _value(fields: dict[str, Any]) -> bytes:
         except binascii.Error:
             raise _Malformed("value_base64 is not base64") from None
         # If a user has edited only one of the two fields, loading the other would silently drop the edit.
-        if text is not None and text != preview(value):
+        if text is not None and text != value_preview(value):
             raise _Invalid("text and value_base64 differ; remove the field that you did not edit, and size")
     elif text is None:
         raise _Malformed("the entry has no value; values are only saved with the control socket or the token")

@@ -1,7 +1,6 @@
 """The commands `publish` and `subscribe`."""
 
 import asyncio
-import base64
 import json
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
@@ -10,6 +9,7 @@ from typing import Any
 
 from gossip import ClosedError, GossipError, Pool, Publication, PublicationsLost, aio
 
+from ..binding import publication_lines
 from ..dashboard.http import CHUNK, HttpError
 from ..state import now
 from .fields import data_field, headers_field, timeout_field
@@ -71,10 +71,10 @@ class Publications:
         async def lines() -> AsyncIterator[bytes]:
             try:
                 async with aio.Subscription(subscription) as events:
-                    yield _line("subscribed", pool.id, subject=subject, prefix=is_prefix)
+                    yield _subscribed(pool.id, subject, is_prefix)
                     with suppress(ClosedError):
                         while True:
-                            yield await _next_lines(events, pool.id)
+                            yield await _next_lines(events)
                             # A fast reader never makes the writer wait, and other requests need their turn.
                             await asyncio.sleep(0)
             finally:
@@ -107,32 +107,15 @@ def _subject(body: dict[str, Any]) -> str:
     return subject
 
 
-async def _next_lines(events: aio.Subscription[Received], pool: int) -> bytes:
+async def _next_lines(events: aio.Subscription[Received]) -> bytes:
     """About `CHUNK` bytes of events. The others stay in the subscription, which is bounded and reports losses."""
     try:
         async with asyncio.timeout(HEARTBEAT):
-            first = await events.get()
+            return await publication_lines(events, CHUNK)
     except TimeoutError:
         return b"\n"
-    lines = bytearray(_line_of(first, pool))
-    while len(lines) < CHUNK and (more := events.drain(1)):
-        lines += _line_of(more[0], pool)
-    return bytes(lines)
 
 
-def _line_of(event: Received, pool: int) -> bytes:
-    if isinstance(event, PublicationsLost):
-        return _line("publications_lost", pool)
-    return _line(
-        "publication",
-        pool,
-        subject=event.subject,
-        sender=event.sender,
-        headers=dict(event.headers),
-        size=len(event.data),
-        data_base64=base64.b64encode(event.data).decode(),
-    )
-
-
-def _line(kind: str, pool: int, **fields: Any) -> bytes:
-    return json.dumps({"time": now(), "event": kind, "pool": pool, **fields}, separators=(",", ":")).encode() + b"\n"
+def _subscribed(pool: int, subject: str, is_prefix: bool) -> bytes:
+    event = {"time": now(), "event": "subscribed", "pool": pool, "subject": subject, "prefix": is_prefix}
+    return json.dumps(event, separators=(",", ":")).encode() + b"\n"
