@@ -32,7 +32,7 @@ quoted = '$(subst ','\'',$(1))'
 # Names each missing tool of a build, with the command that installs it.
 NEEDS = $(foreach name,CARGO CC PYTHON,$(name)=$(call quoted,$($(name)))) sh tests/needs.sh
 
-.PHONY: demo run file-to-run gossip help compilers built library install wheel clean test test-python test-release check lint
+.PHONY: demo run file-to-run gossip help compilers built site library install wheel clean test test-python test-release check lint
 .PHONY: promises publications planted test-upgrade version dist test-dist bench bench-python faults header docs licences function-order
 
 demo: built
@@ -62,6 +62,7 @@ Common
   make test              the quick tests; needs no root
   make install           the library for C and C++, in PREFIX=/usr/local; make library only builds it
   make wheel             the Python package; OPTIMISE=1 gives it, or the library, the speed of a release
+  make site              the manual and the references as one searchable site, in target/site; needs doxygen and mandoc
   make check             after an edit: make lint, and the tests without a network
   make clean             removes the build
 
@@ -157,7 +158,10 @@ wheel:
 	$(BUILD)/wheels/venv/bin/pip install --quiet --no-index $(BUILD)/wheels/*.whl
 	$(BUILD)/wheels/venv/bin/python -W error bindings/python/tests/installed.py
 
-# The packages of a release, in target/dist: wheel, archive, Debian packages, checksums. For another platform:
+site: built
+	@sh packaging/website/build.sh
+
+# The packages of a release, in target/dist: wheel, archive, Debian packages, site, checksums. For another platform:
 # make dist TARGET=aarch64-unknown-linux-gnu (or x86_64-unknown-linux-musl, aarch64-unknown-linux-musl)
 dist:
 	$(PYTHON) packaging/dist.py $(BUILD)/dist $(if $(TARGET),--target $(TARGET))

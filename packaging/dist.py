@@ -89,6 +89,12 @@ def main() -> None:
     shutil.rmtree(out, ignore_errors=True)
     work = out / "work"
     work.mkdir(parents=True)
+    # The site comes first, because a broken link should fail before the long builds.
+    run("sh", "tests/build.sh")
+    run("sh", "packaging/website/build.sh")
+    site = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "site"
+    archive(out, f"site-of-gossip-{contents.version()}", site)
+
     rust = [] if toolchain.has_standard_library(target) else [toolchain.oldest_rust(target)]
     os.environ["PATH"] = os.pathsep.join(map(str, [*rust, toolchain.zig(), os.environ["PATH"]]))
 

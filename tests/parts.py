@@ -22,7 +22,7 @@ PARTS = {
     "core": "the Rust library: protocol, simulator, port, runtime",
     "c": "the C and C++ interface, its programs and examples, also under sanitizers and valgrind",
     "python": "the Python package, the command and the agent; their types and their installation",
-    "demo": "the demonstration, and the programs of the manual",
+    "demo": "the demonstration, the programs of the manual, and the site",
     "install": "the installed library, and the packages",
     "interop": "clusters with Go programs",
     "ffi": "other languages and servers that call the C interface",
@@ -198,6 +198,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "cpp-header", headers, after=BOTH)
     yield Job("demo", "make-run", python("tests", "tests/test_make_run.py"), after=BOTH)
     yield Job("install", "optimise-tools", python("tests", "tests/test_optimise.py::TestTools"), after=VENV)
+    yield Job("demo", "site-links", python("tests", "tests/test_website.py"), after=VENV)
     yield Job("bench", "harness", python("tests", "bench/test_harness.py"), after=VENV)
     # It also compiles the Go packages, which `interop` and the benchmarks then find in Go's cache.
     yield Job("project", "lint", ["sh", "tests/lint.sh"], priority=Priority.LOW, after=VENV)
@@ -263,16 +264,17 @@ def _without_deadlines() -> Iterator[Job]:
     yield Job("project", "clippy", ["sh", "tests/lint.sh", "rust"], lane="cargo")
     bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
     yield Job("core", "without-sockets", bare, lane="cargo")
-    documented = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "testing")]
+    documented = [f"--package=gossip-{name}" for name in ("os", "ffi", "testing")]
     manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
     yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}, lane="cargo")
+    # It also checks the core's documentation.
+    yield Job("demo", "site", ["sh", "packaging/website/build.sh"], after=BOTH, lane="cargo")
     # These share no dependency with the other builds, so they have their own folders.
     header = [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"]
     yield Job("c", "gossip.h", [*header, f"--target-dir={TARGET}/header"])
     loom = [CARGO, "run", "--locked", "--quiet", f"--target-dir={TARGET}/loom"]
     yield Job("core", "loom", [*loom, "--manifest-path=gossip-core/loom/Cargo.toml"])
-    for step in ("types", "reference"):
-        yield Job("python", step, python(step), after=BOTH)
+    yield Job("python", "types", python("types"), after=BOTH)
     # bench.py would build the library first, and wait for cargo's lock.
     rows = script("-m", "overload", "retried 1.5", "late of 30 s, same", "visible: 3x of 8")
     yield Job("bench", "overload", rows, environment={"PYTHONPATH": "bench:bindings/python/src"}, after=LIBRARY)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | newest | free-threaded | types | reference | package
+# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | newest | free-threaded | types | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -159,12 +159,6 @@ types)
             skip "pyright can't fetch Node; the types are checked by mypy alone"
         fi
     fi
-    ;;
-reference)
-    have pdoc || exit 0
-    PYTHONPATH=bindings/python/src "$venv/bin/pdoc" --no-show-source --output-directory "$target/python-reference" \
-        gossip gossip.aio gossip.testing gossip.contrib
-    echo "open $target/python-reference/gossip.html"
     ;;
 package)
     # What `pip install` does, from the source distribution, in an environment without anything else.
