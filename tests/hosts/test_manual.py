@@ -127,7 +127,9 @@ def test_a_signal_cancels_a_call(sandbox: Sandbox) -> None:
 
 @pytest.mark.needs("luajit")
 def test_the_script_for_luajit(sandbox: Sandbox) -> None:
-    (script,) = re.findall(r"```lua\n(.*?)```", PAGE, re.DOTALL)
+    (script,) = re.findall(
+        r"```lua\n(.*?)```", (ROOT / "docs/other-languages.md").read_text(encoding="utf-8"), re.DOTALL
+    )
     (SCRATCH / "libgossip.so").symlink_to(sandbox.library)
     os.environ["LD_LIBRARY_PATH"] = str(SCRATCH)
 

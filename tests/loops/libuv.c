@@ -1,4 +1,4 @@
-/* The recipe of docs/c.md: the events of a queue and the connections of a listener in libuv's loop. */
+/* The recipe of docs/event-loops.md: the events of a queue and the connections of a listener in libuv's loop. */
 #include "../c/check.h"
 
 #include <uv.h>

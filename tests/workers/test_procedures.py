@@ -1,4 +1,4 @@
-"""The commands of docs/operations.md and docs/security.md, as they are written there, on three hosts."""
+"""The commands of docs/operations.md and docs/key-rotation.md, as they are written there, on three hosts."""
 
 import re
 import shutil
@@ -18,7 +18,7 @@ from rig.compiling import compile_c, link_flags
 from rig.paths import ROOT
 from rig.waiting import eventually
 
-PAGES = (ROOT / "docs/operations.md").read_text() + (ROOT / "docs/security.md").read_text()
+PAGES = (ROOT / "docs/operations.md").read_text() + (ROOT / "docs/key-rotation.md").read_text()
 COMMAND = f'gossip() {{ PYTHONPATH="{ROOT}/bindings/python/src" "{sys.executable}" -m gossip "$@"; }}\n'
 
 

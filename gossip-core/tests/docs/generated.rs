@@ -7,7 +7,7 @@ use gossip_core::base::settings::{ConfigKey, Kind};
 use gossip_core::pool::api::settings::KEYS as POOL_KEYS;
 use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::runtime::metrics::table;
-use gossip_core::{Config, PoolConfig, Refusal};
+use gossip_core::{Config, ConnectSettings, PoolConfig, Refusal};
 
 use crate::text::{between, read, root};
 
@@ -108,6 +108,24 @@ fn the_configuration_reference_is_that_of_the_source() {
     check("configuration.md", "pool", &(pool + "\n"));
 }
 
+/// The rows of the settings that differ between `usual` and `worker`.
+fn differences<C>(keys: &[ConfigKey<C>], usual: &C, worker: &C) -> String {
+    let differing = keys.iter().filter(|key| (key.get)(usual) != (key.get)(worker));
+    differing.map(|key| format!("| `{}` | {} |\n", key.name, shown(key, &(key.get)(worker)))).collect()
+}
+
+#[test]
+fn the_defaults_of_connect_are_those_of_the_source() {
+    let worker = ConnectSettings::read("shop", &[], []).unwrap();
+    let of_node = differences(NODE_KEYS, &Config::default(), &worker.node);
+    let of_pool = differences(POOL_KEYS, &PoolConfig::lan(1), &worker.pool);
+    check(
+        "configuration.md",
+        "connect",
+        &format!("| setting | default |\n| --- | --- |\n{of_node}{of_pool}"),
+    );
+}
+
 fn type_by_name(name: &str) -> &'static str {
     match name.rsplit('_').next() {
         Some("total") => "counter",
@@ -167,7 +185,7 @@ fn the_statuses_are_those_of_the_header() {
         let _ = writeln!(rows, "| `{name}` | {number} | {retriable} | {meaning} |");
     }
     assert!(rows.contains("| yes |"), "the header marks no status as retriable");
-    check("c.md", "statuses", &rows);
+    check("statuses.md", "statuses", &rows);
 }
 
 #[test]
@@ -193,7 +211,7 @@ fn the_refusals_of_each_language_and_the_manual_are_those_of_the_core() {
         rows.push(format!("| `{upper}`{in_rust} | {meaning} |\n"));
     }
     rows.sort();
-    check("c.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
+    check("statuses.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
     check_part("gossip-ffi/src/values/error.rs", "// generated: refusals\n", "    // end", &c);
     check_part("include/gossip/errors.hpp", "// generated: refusals\n", "    // end", &cpp);
     check_part("bindings/python/src/gossip/errors.py", "# generated: refusals\n", "    # end", &python);

@@ -27,7 +27,7 @@ pub struct Limits {
     pub address_check: Duration,
     /// Rule 15: about `reconnect_interval`
     pub reunion: Duration,
-    /// memberlist.md: two push/pull intervals
+    /// messages.md: two push/pull intervals
     pub stored: Duration,
     /// The time to fetch a missing broadcast, even without UDP.
     pub repair: Duration,

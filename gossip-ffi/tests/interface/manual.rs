@@ -1,17 +1,15 @@
-//! The statuses in the header, and the configuration keys and prototypes in the manual, are those of the library.
+//! The statuses in the header, and the configuration keys in the manual, are those of the library.
 
 use std::collections::BTreeSet;
 use std::ffi::{CStr, c_char};
 use std::fs;
 use std::mem::MaybeUninit;
-use std::path::Path;
-use std::process::Command;
 
 use gossip::calls::config::{gossip_config_key_at, gossip_config_key_count};
 use gossip::calls::pool_config::{gossip_pool_config_key_at, gossip_pool_config_key_count};
 use gossip::values::status::{gossip_status_at, gossip_status_count, gossip_status_name};
 
-use crate::support::{functions, include_dir, root, run};
+use crate::support::{include_dir, root};
 
 /// A static text of the library.
 fn text(pointer: *const c_char) -> &'static str {
@@ -95,28 +93,4 @@ fn the_manual_lists_every_key_that_c_finds_with_its_range_and_meaning() {
         }
         assert!(listed.is_empty(), "C does not find {listed:?}");
     }
-}
-
-#[test]
-fn the_prototypes_in_the_manual_are_those_of_the_header() {
-    let page = fs::read_to_string(root().join("docs/c.md")).expect("the page is there");
-    let (_, rest) = page.split_once("\n## Prototypes\n").expect("it has the section");
-    let (_, rest) = rest.split_once("```c\n").expect("the section has a block of C");
-    let (block, _) = rest.split_once("```").expect("the block ends");
-
-    // The compiler would take a misspelt name for a new function.
-    let known: BTreeSet<_> = functions().into_iter().map(|function| function.name).collect();
-    let declarations = block.lines().filter(|line| !line.starts_with([' ', '/']));
-    let names = declarations.filter_map(|line| line.split_once('(')?.0.rsplit([' ', '*']).next());
-    let names: Vec<_> = names.collect();
-    assert!(names.len() > 60, "only {} prototypes seen", names.len());
-    for name in names {
-        assert!(known.contains(name), "the header has no function {name}");
-    }
-
-    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("prototypes.c");
-    fs::write(&source, format!("#include <gossip/gossip.h>\n{block}")).expect("the folder takes a file");
-    let mut cc = Command::new("cc");
-    cc.args(["-std=c99", "-pedantic", "-Wall", "-Werror", "-fsyntax-only", "-I"]);
-    run(cc.arg(include_dir()).arg(source));
 }

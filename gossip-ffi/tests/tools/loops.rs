@@ -44,7 +44,7 @@ fn asio_waits_for_events_and_connections() {
 
 #[test]
 fn libuv_waits_for_events_and_connections() {
-    shows("c.md", "**libuv**", "libuv.c");
+    shows("event-loops.md", "**libuv**", "libuv.c");
     if has_header("cc", "uv.h", "libuv's loop") {
         runs("cc", "-std=c11", "libuv.c", &["-luv"]);
     }

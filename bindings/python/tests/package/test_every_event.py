@@ -7,7 +7,7 @@ from gossip import _core, aio
 from gossip._values.events import KINDS, Dropped, Kept, Overflow, event
 from support import ROOT
 
-MANUAL = ROOT / "docs" / "events.md"
+PAGES = [ROOT / "docs/events.md", ROOT / "docs/own-node.md"]
 
 
 def test_every_event_has_an_exported_class() -> None:
@@ -21,7 +21,7 @@ def test_every_event_has_an_exported_class() -> None:
 
 def test_every_event_and_question_has_a_hook_and_a_row_in_the_manual() -> None:
     hooks = [hook for hook, _, _ in _core.Simulation.sample_events()] + _core.Simulation.sample_questions()
-    manual = MANUAL.read_text(encoding="utf-8")
+    manual = "".join(page.read_text(encoding="utf-8") for page in PAGES)
     for hook in hooks:
         assert hook in vars(gossip.Delegate)
         assert hook in vars(aio.Delegate)

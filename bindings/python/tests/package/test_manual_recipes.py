@@ -21,7 +21,7 @@ from connect.hosts import host as host
 from gossip import aio
 from support import DEADLINE, ROOT, eventually, need, reserved_port
 
-PAGES = "".join((ROOT / "docs" / name).read_text() for name in ("python.md", "python-recipes.md"))
+PAGES = "".join(page.read_text() for page in sorted(ROOT.glob("docs/python*.md")))
 BLOCKS: list[str] = re.findall(r"<!-- tested(?:: recipe| with uvicorn) -->\n```\w+\n(.*?)```", PAGES, re.DOTALL)
 
 pool = gossip.connect("shop")

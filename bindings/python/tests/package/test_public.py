@@ -108,7 +108,7 @@ def blocks(page: Path) -> list[str]:
 
 PAGES = [
     PACKAGE / "README.md",
-    ROOT / "docs" / "port.md",
+    ROOT / "docs" / "own-node.md",
     ROOT / "docs" / "python.md",
 ]
 

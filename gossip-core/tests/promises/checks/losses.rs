@@ -12,13 +12,13 @@ use crate::process::{Pid, Process};
 use crate::run::Run;
 use crate::table::Promise;
 
-/// memberlist.md: up to 4 MiB
+/// messages.md: up to 4 MiB
 const STORED_BYTES: usize = 4 << 20;
 
 /// Whether a member that asks for a broadcast at `time` is sure to find it in the stores.
 fn is_stored(run: &Run, broadcast: &Broadcast, time: Time) -> bool {
     let asking = run.limits.about_a_second * 2 + run.limits.round_trips;
-    // memberlist.md: if other members still store it
+    // messages.md: if other members still store it
     time + asking <= broadcast.at + run.limits.stored
         && run.broadcasts.bytes - broadcast.bytes_before <= STORED_BYTES
 }
@@ -169,8 +169,8 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
     let remains = |&(other, &since): &(&Pid, &Time)| {
         run.processes[*other].has_stayed_since(since) && (*other == pid || receiver.met.contains(other))
     };
-    // memberlist.md: and remains one
-    // limits.md: if all members that knew of the broadcast have ended
+    // messages.md: and remains one
+    // messages.md: if all members that knew of the broadcast have ended
     if !receiver.has_stayed_since(at) || !knowers(broadcast).any(|knower| remains(&knower)) {
         return true;
     }
@@ -199,7 +199,7 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
         Some((since.max(at + run.limits.stored), knower))
     };
     let Some((since, other)) = holder.or_else(knower) else { return false };
-    // memberlist.md: up to 64 KiB more in each following `gossip_interval`
+    // messages.md: up to 64 KiB more in each following `gossip_interval`
     let backlog = run.limits.gossip_interval * (run.broadcasts.bytes.min(STORED_BYTES) >> 16) as u32;
     let patience = run.limits.repair + backlog + delay(run, [pid, other], since);
     if run.now() < since + patience {

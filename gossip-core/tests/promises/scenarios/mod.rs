@@ -16,7 +16,7 @@ pub type Scenario = fn(&mut Run);
 const SEEDS: u64 = 6;
 
 /// A test for each scenario. One whose failure depends on chance names its number of seeds. One that shows a
-/// delay or a needless alarm of `docs/limits.md` or `exemptions.md` names the promises of timeliness that
+/// delay or a needless alarm of the manual or `exemptions.md` names the promises of timeliness that
 /// it may break.
 macro_rules! scenarios {
     ($($name:ident $(: $seeds:literal)? $(=> $($late:ident)|+)?,)+) => {

@@ -472,7 +472,7 @@ def _add_keys(commands: Any) -> None:
         "keys",
         help="list and change the keys of an agent or of workers",
         description="rotate changes the key of the whole cluster; install, use and remove change one agent.\n"
-        "Agents and workers save each change in their key files. See security.md in the manual.",
+        "Agents and workers save each change in their key files. See key-rotation.md in the manual.",
         epilog="options and exit statuses: see gossip keys ACTION --help",
         formatter_class=_Formatter,
     )
@@ -492,7 +492,7 @@ def _add_keys(commands: Any) -> None:
         handlers.rotate,
         "give the whole cluster a new key",
         "The new key is sent, encrypted with the old one. If that may have leaked, or a key file is\n"
-        "read-only, see security.md in the manual first.\n"
+        "read-only, see key-rotation.md in the manual first.\n"
         "The command names the members and hosts that it leaves behind.",
         CLIENT | {FAILED: "a member blocks the rotation, or the command failed"},
     )
