@@ -1,4 +1,4 @@
-"""The jobs of each tier, in the order in which they start. CONTRIBUTING.md says how a test gets its tier."""
+"""The jobs of each tier, in the order in which they start. README.md in this folder says how a test gets its tier."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ PORTABLE = {
 }
 
 # The pages that a maintainer edits while the release tier runs. Only the jobs that copy the checkout read them.
-NOTES = ("CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md")
+NOTES = ("CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md", "tests/README.md")
 # The files that the simulations don't read. A pattern also matches in subfolders.
 BESIDE_THE_CORE = (
     "README.md",

@@ -76,7 +76,7 @@ fn every_link_of_the_manual_leads_somewhere() {
 
 #[test]
 fn the_files_that_contributors_are_sent_to_are_there() {
-    let page = read("CONTRIBUTING.md");
+    let page = ["CONTRIBUTING.md", "tests/README.md", "design/CHANGES.md"].map(read).concat();
     let folders =
         ["", "gossip-core/src", "gossip-core/tests", "bindings/python/src"].map(|folder| root().join(folder));
     let is_file = |name: &&str| {
@@ -87,7 +87,7 @@ fn the_files_that_contributors_are_sent_to_are_there() {
     for name in &names {
         assert!(
             folders.iter().any(|folder| folder.join(name).exists()),
-            "CONTRIBUTING.md: {name} is not there"
+            "a page for contributors names {name}, which is not there"
         );
     }
     assert!(names.len() > 20, "only {} names seen", names.len());

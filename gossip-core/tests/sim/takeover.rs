@@ -468,8 +468,8 @@ fn claims_beyond_those_that_are_checked_at_a_time_wait_for_their_turn() {
     });
 }
 
-/// The history of seed 141421455 in the campaign `publications`. Nodes that start together greet each other, so an ack can
-/// arrive when its sender is already a member. That response must not outlast the process.
+/// Nodes that start together greet each other, so an ack can arrive when its sender is already a member. That
+/// response must not outlast the process.
 #[test]
 fn a_late_announcement_does_not_move_a_crashed_member_back() {
     for seed in 0..20 {

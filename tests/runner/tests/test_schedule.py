@@ -157,7 +157,9 @@ def test_no_job_runs_make() -> None:
 def test_the_pages_name_only_targets_that_exist() -> None:
     targets = " ".join(re.findall(r"(?m)^\.PHONY: (.*)", (ROOT / "Makefile").read_text())).split()
     pages = [
-        page for folder in (".", "docs", "design", "bench", "bindings/python") for page in (ROOT / folder).glob("*.md")
+        page
+        for folder in (".", "docs", "design", "tests", "bench", "bindings/python")
+        for page in (ROOT / folder).glob("*.md")
     ]
     for page in pages:
         if page.name != "CHANGELOG.md":

@@ -87,7 +87,7 @@ def test_every_pool_of_every_worker_returns_all_series(worker: StartWorker) -> N
 
 
 def test_a_node_that_is_no_worker_reports_only_shared_pools(worker: StartWorker) -> None:
-    """Its other pools may belong to other tenants. Version 0.1.8 is asked in the same way."""
+    """Its other pools may belong to other tenants."""
     node = worker(2, allow_unencrypted=True)
     with gossip.Gossip(gossip.Config(name="tool", bind_addr=node.address[0], bind_port=0)) as tool:
         tool.register_pool(gossip.PoolConfig.lan(3))
