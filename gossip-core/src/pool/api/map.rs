@@ -1,6 +1,8 @@
 //! The shared map as applications read and write it.
 
 mod heads;
+#[cfg_attr(doc, doc(hidden))]
+pub mod range;
 pub(crate) mod tree;
 
 use std::fmt;
@@ -111,6 +113,14 @@ impl MapView {
     /// The own entries of this node, ordered by key.
     pub fn local_entries(&self) -> impl Iterator<Item = &MapEntry> {
         self.0.local.starting_at(b"")
+    }
+
+    /// The rest of [`shared_entries`](Self::shared_entries) or [`local_entries`](Self::local_entries), whichever has
+    /// `first`, beginning with that entry.
+    #[doc(hidden)]
+    pub fn same_kind_from<'a>(&'a self, first: &MapEntry) -> impl Iterator<Item = &'a MapEntry> + use<'a> {
+        let tree = if first.is_own() { &self.0.local } else { &self.0.shared };
+        tree.starting_at(first.id())
     }
 
     /// The number of shared and own entries.

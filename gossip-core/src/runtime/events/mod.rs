@@ -15,6 +15,8 @@ pub mod delegate;
 pub(crate) mod event;
 mod event_delegate;
 pub(crate) mod feed;
+#[cfg_attr(doc, doc(hidden))]
+pub mod key_filter;
 pub(crate) mod queue;
 mod queued_requests;
 pub(crate) mod responder;

@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use crate::base::ids::{ExchangeId, PoolId};
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
 use crate::pool::api::action::{Asks, Notice, Question, UserMessage};
+use crate::pool::api::map::MapChange;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::request::RequestId;
 use crate::pool::exchange::{Refusal, Verdict};
@@ -16,6 +17,7 @@ use crate::runtime::events::answer::Answer;
 use crate::runtime::events::backlog::{Backlog, Room};
 use crate::runtime::events::event::{Event, Source};
 use crate::runtime::events::feed::Feed;
+use crate::runtime::events::key_filter::KeyFilter;
 use crate::runtime::events::queue::{Events, Waker};
 use crate::runtime::events::responder::{RequestReceiver, Responder};
 
@@ -60,6 +62,7 @@ pub struct Subscriber {
     /// Weak, so that the queue is freed with the program's last handle.
     events: Weak<Events>,
     pub(crate) options: SubscribeOptions,
+    key_filter: Option<Arc<KeyFilter>>,
     /// The questions to queue.
     pub(crate) asks: Asks,
     /// It stays subscribed after its queue is closed, so that later events are counted as dropped.
@@ -87,6 +90,7 @@ impl Subscriber {
         Self {
             events: Arc::downgrade(&events),
             options,
+            key_filter: events.key_filter.clone(),
             asks,
             stays: false,
             number: SUBSCRIBERS.fetch_add(1, Relaxed),
@@ -101,6 +105,12 @@ impl Subscriber {
 
     pub(crate) fn wants(&self, notice: &Notice) -> bool {
         self.options.kinds.want(notice)
+            && match (notice, &self.key_filter) {
+                (Notice::Entry(MapChange::Written(entry) | MapChange::Removed(entry)), Some(filter)) => {
+                    filter.matches(entry.fields().key)
+                }
+                _ => true,
+            }
     }
 
     /// Queues notices under one lock. The last subscriber moves them instead of cloning. Returns whether the queue is

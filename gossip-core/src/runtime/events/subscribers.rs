@@ -47,7 +47,8 @@ impl Subscribers {
         list.retain(|subscriber| {
             index += 1;
             if !pending.iter().any(|pending| subscriber.wants(&pending.notice)) {
-                return true;
+                // A filtered queue may never want another notice.
+                return subscriber.stays || !subscriber.is_abandoned();
             }
             let wanted = pending.iter_mut().filter(|pending| subscriber.wants(&pending.notice));
             let (is_open, waker) =

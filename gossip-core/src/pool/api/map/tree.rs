@@ -37,6 +37,23 @@ struct Subtree {
     node: Arc<TreeNode>,
 }
 
+/// Entries that are neighbours in a tree. The tree copies a leaf that is held here before it changes the leaf.
+#[derive(Debug, Clone)]
+pub(super) struct Leaf(Arc<TreeNode>);
+
+impl Leaf {
+    pub(super) fn entries(&self) -> &[MapEntry] {
+        match &*self.0 {
+            TreeNode::Leaf(entries, _) => entries,
+            TreeNode::Branch(..) => &[],
+        }
+    }
+
+    pub(super) fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
 impl HasId for MapEntry {
     #[inline]
     fn id(&self) -> &[u8] {
@@ -97,6 +114,13 @@ impl EntryTree {
                 }
             }
         })
+    }
+
+    /// The entries whose ids begin with `prefix`, in order. No leaf is empty, and none has another entry.
+    pub(super) fn leaves(&self, prefix: &[u8]) -> Vec<Leaf> {
+        let mut leaves = Vec::new();
+        collect_leaves(&self.root, prefix, &mut leaves);
+        leaves
     }
 
     /// Adds an entry, or replaces the one with its id.
@@ -248,6 +272,35 @@ fn descend<'a>(mut node: &'a TreeNode, id: &[u8], later: &mut Vec<&'a [Subtree]>
                 let place = place_of(subtrees, heads, id);
                 later.push(&subtrees[place + 1..]);
                 node = &subtrees[place].node;
+            }
+        }
+    }
+}
+
+/// Reads ids only along the two edges of the range.
+fn collect_leaves(node: &Arc<TreeNode>, prefix: &[u8], leaves: &mut Vec<Leaf>) {
+    let has_prefix = |entry: &&MapEntry| prefix.is_empty() || entry.id().starts_with(prefix);
+    match &**node {
+        TreeNode::Leaf(entries, _) if entries.is_empty() => {}
+        TreeNode::Leaf(entries, _) if [&entries[0], &entries[entries.len() - 1]].iter().all(has_prefix) => {
+            leaves.push(Leaf(Arc::clone(node)));
+        }
+        TreeNode::Leaf(entries, _) => {
+            let inside: Vec<_> = entries.iter().filter(has_prefix).cloned().collect();
+            if !inside.is_empty() {
+                leaves.push(Leaf(Arc::new(TreeNode::leaf(inside))));
+            }
+        }
+        TreeNode::Branch(subtrees, _) if prefix.is_empty() => {
+            subtrees.iter().for_each(|subtree| collect_leaves(&subtree.node, prefix, leaves));
+        }
+        TreeNode::Branch(subtrees, heads) => {
+            let first = place_of(subtrees, heads, prefix);
+            let last =
+                first + subtrees[first + 1..].partition_point(|subtree| subtree.bound.starts_with(prefix));
+            for (place, subtree) in subtrees.iter().enumerate().take(last + 1).skip(first) {
+                let is_inside = first < place && place < last;
+                collect_leaves(&subtree.node, if is_inside { b"" } else { prefix }, leaves);
             }
         }
     }
