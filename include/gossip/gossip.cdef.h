@@ -808,6 +808,12 @@ gossip_status_t gossip_pool_put_many(const gossip_pool_t *pool,
                                      int64_t ttl_ms,
                                      size_t *written,
                                      gossip_error_t **err);
+gossip_status_t gossip_pool_remove_many(const gossip_pool_t *pool,
+                                        const char *const *keys,
+                                        size_t count,
+                                        int32_t kind,
+                                        size_t *written,
+                                        gossip_error_t **err);
 gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
                                 const char *key,
                                 void *buf,

@@ -271,10 +271,10 @@
 // Headers
 //     gossip_pool_with_headers gossip_event_header gossip_event_header_at
 // The shared map
-//     gossip_pool_put gossip_pool_put_many gossip_pool_get gossip_pool_entries gossip_pool_each
-//     gossip_pool_map_is_complete gossip_entries_len gossip_entries_get gossip_entries_free
-//     gossip_entry_key gossip_entry_value gossip_entry_writer gossip_entry_is_own
-//     gossip_entry_written_ns gossip_entry_expires_ns
+//     gossip_pool_put gossip_pool_put_many gossip_pool_remove_many gossip_pool_get
+//     gossip_pool_entries gossip_pool_each gossip_pool_map_is_complete gossip_entries_len
+//     gossip_entries_get gossip_entries_free gossip_entry_key gossip_entry_value
+//     gossip_entry_writer gossip_entry_is_own gossip_entry_written_ns gossip_entry_expires_ns
 // Callbacks
 //     gossip_delegate_init gossip_callback_failed gossip_buffer_append gossip_buffer_clear
 //     gossip_buffer_len gossip_buffer_limit
@@ -2778,8 +2778,8 @@ gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
                                 gossip_error_t **err);
 
 /// Writes `count` entries in order, as `gossip_pool_put` does, but with less work for each. Entry i
-/// has the key `keys[i]`, and the `lens[i]` bytes at `values[i]`. It deletes nothing: a NULL value
-/// with a length of 0 is an empty value.
+/// has the key `keys[i]`, and the `lens[i]` bytes at `values[i]`. A NULL value with a length of 0
+/// is an empty value. To delete entries, use `gossip_pool_remove_many`.
 ///
 /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
@@ -2798,6 +2798,25 @@ gossip_status_t gossip_pool_put_many(const gossip_pool_t *pool,
                                      int64_t ttl_ms,
                                      size_t *written,
                                      gossip_error_t **err);
+
+/// Deletes the entries with these `count` keys in order, as `gossip_pool_put` does with a NULL
+/// value, but with less work for each. `kind` is the one with which they were written. A key without
+/// an entry is no error.
+///
+/// It isn't a transaction. Readers may see a part of the batch, and it stops at the first key that
+/// fails. `written` may be NULL. Otherwise it receives the number of keys that are done, even after
+/// a failure, and including those without an entry. After WRITES_LOST, up to 256 further keys are
+/// deleted in the map, but not on the disk.
+///
+/// Memory: copies the keys. Threads: any. Blocks: as gossip_pool_put.
+/// Status: as gossip_pool_put, but never MAP_FULL.
+GOSSIP_API
+gossip_status_t gossip_pool_remove_many(const gossip_pool_t *pool,
+                                        const char *const *keys,
+                                        size_t count,
+                                        int32_t kind,
+                                        size_t *written,
+                                        gossip_error_t **err);
 
 /// Copies the value of the shared entry `key`, without adding a NUL. For entries that were written
 /// with GOSSIP_PUT_OWN, use `gossip_pool_each`.

@@ -527,6 +527,23 @@ public:
         write_entry(key, bytes(), kind, 0, fail);
     }
 
+    /// Deletes the entries of a container of keys in order, as `remove` does, but with less work for each. It isn't a
+    /// transaction: it stops at the first key that fails. Returns how many keys are done, including those without an entry.
+    ///
+    /// Errors: as `put`.
+    template <class Keys>
+    std::size_t remove_many(const Keys &keys, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return remove_entries(keys, kind, fail);
+    }
+
+    /// As above, for a list in braces.
+    std::size_t remove_many(std::initializer_list<string_arg> keys, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
+                            on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return remove_entries(keys, kind, fail);
+    }
+
     /// The value of the shared entry `key`, if it exists. For own entries, use `each`. It reads this node's copy of
     /// the map, so a node that isn't a worker can miss an entry until it is ready.
     ///
@@ -1253,20 +1270,16 @@ private:
 
     template <class Batch> std::size_t write_entries(const Batch &batch, entry_kind kind, milliseconds ttl, on_error &fail) const
     {
-        std::vector<std::string> texts;
-        std::vector<const char *> keys;
+        detail::batch_keys texts;
         std::vector<const void *> values;
         std::vector<std::size_t> lens;
-        // `keys` points into these strings, so they must not move.
-        texts.reserve(batch.size());
         for (const auto &pair : batch) {
-            const string_arg key = pair.first;
-            if (key.view().find('\0') != std::string_view::npos)
+            if (!texts.add(pair.first))
                 break;
-            keys.push_back(key.is_null() ? nullptr : texts.emplace_back(key.view()).c_str());
             values.push_back(pair.second.data());
             lens.push_back(pair.second.c_size());
         }
+        const std::vector<const char *> keys = texts.pointers();
         std::size_t written = 0;
         if (ttl != no_limit && ttl.count() <= 0) {
             fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
@@ -1274,8 +1287,21 @@ private:
         }
         const auto status = gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(), static_cast<std::int32_t>(kind),
                                                  ttl == no_limit ? 0 : ttl.count(), &written, fail.c_handle());
-        if (fail.ok(status) && written < batch.size())
-            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        texts.finish(status, fail);
+        return written;
+    }
+
+    template <class Keys> std::size_t remove_entries(const Keys &keys, entry_kind kind, on_error &fail) const
+    {
+        detail::batch_keys texts;
+        for (const auto &key : keys)
+            if (!texts.add(key))
+                break;
+        const std::vector<const char *> pointers = texts.pointers();
+        std::size_t written = 0;
+        texts.finish(gossip_pool_remove_many(c_handle(), pointers.data(), pointers.size(), static_cast<std::int32_t>(kind), &written,
+                                             fail.c_handle()),
+                     fail);
         return written;
     }
 

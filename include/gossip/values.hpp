@@ -380,6 +380,43 @@ private:
     std::string large_;
 };
 
+/// NUL-terminated copies of the keys of a batch. A key with a NUL ends the batch like one that the map refuses.
+class batch_keys {
+public:
+    /// Returns false if the batch must end before this key.
+    bool add(string_arg key)
+    {
+        has_nul_ = key.view().find('\0') != std::string_view::npos;
+        if (has_nul_)
+            return false;
+        starts_.push_back(key.is_null() ? std::string::npos : texts_.size());
+        texts_.append(key.view()).push_back('\0');
+        return true;
+    }
+
+    /// They are valid until the next `add`.
+    std::vector<const char *> pointers() const
+    {
+        std::vector<const char *> keys;
+        keys.reserve(starts_.size());
+        for (const std::size_t start : starts_)
+            keys.push_back(start == std::string::npos ? nullptr : texts_.data() + start);
+        return keys;
+    }
+
+    /// Reports the `status` of the call in C, or else the key with a NUL.
+    void finish(gossip_status_t status, on_error &fail) const
+    {
+        if (fail.ok(status) && has_nul_)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, nul_in_text);
+    }
+
+private:
+    std::string texts_;
+    std::vector<std::size_t> starts_;
+    bool has_nul_ = false;
+};
+
 /// Converts a timeout for C. Negative timeouts become 0.
 inline std::int32_t c_timeout(milliseconds time) noexcept
 {

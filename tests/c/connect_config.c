@@ -87,6 +87,7 @@ static void the_map_is_withheld_while_waiting_for(const char *minimum)
     EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_each(pool, "flag", &each, NULL));
     EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_put(pool, "flag", "on", 2, GOSSIP_PUT_SHARED, 0, NULL));
     EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_put(pool, "flag", NULL, 0, GOSSIP_PUT_SHARED, 0, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_remove_many(pool, (const char *[]){"flag"}, 1, GOSSIP_PUT_SHARED, NULL, NULL));
     EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_publish(pool, "news", "", 0, WAIT_MS, NULL));
     OK(gossip_pool_put(pool, "load", "1", 1, GOSSIP_PUT_OWN, 0, &err));
     int32_t is_complete;

@@ -88,6 +88,38 @@ static void wrong_writes_are_refused(const gossip_pool_t *pool)
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_put(pool, "k", "", 0, GOSSIP_PUT_SHARED, -1, NULL));
 }
 
+static void a_batch_of_deletions_stops_at_the_key_that_fails(void)
+{
+    struct peer peer = start_with_map("eve", NULL);
+    const char *keys[] = {"a", "missing", "b", "\xff", "c"}, *empty[] = {"c", ""};
+    const void *values[] = {"1", "2", "3"};
+    const size_t lens[] = {1, 1, 1};
+    gossip_entries_t *entries;
+    size_t written = 9;
+
+    OK(gossip_pool_put_many(peer.pool, (const char *[]){"a", "b", "c"}, values, lens, 3, GOSSIP_PUT_SHARED, 0, &written, &err));
+    CHECK(written == 3);
+    put(peer, "a", "own", GOSSIP_PUT_OWN, 0);
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_remove_many(peer.pool, keys, 1, 2, &written, NULL));
+    CHECK(written == 0);
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_remove_many(peer.pool, NULL, 1, GOSSIP_PUT_SHARED, NULL, NULL));
+    OK(gossip_pool_remove_many(peer.pool, NULL, 0, GOSSIP_PUT_SHARED, NULL, &err));
+
+    EXPECT(GOSSIP_ERR_INVALID_UTF8, gossip_pool_remove_many(peer.pool, keys, 5, GOSSIP_PUT_SHARED, &written, NULL));
+    OK(gossip_pool_entries(peer.pool, "", &entries, &err));
+    CHECK(written == 3 && gossip_entries_len(entries) == 2);
+    CHECK(is_entry(gossip_entries_get(entries, 0), "a", "own", "eve") && is_entry(gossip_entries_get(entries, 1), "c", "3", "eve"));
+    gossip_entries_free(entries);
+
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_remove_many(peer.pool, empty, 2, GOSSIP_PUT_SHARED, &written, NULL));
+    CHECK(written == 1);
+    OK(gossip_pool_remove_many(peer.pool, keys, 3, GOSSIP_PUT_OWN, &written, &err));
+    OK(gossip_pool_entries(peer.pool, "", &entries, &err));
+    CHECK(written == 3 && gossip_entries_len(entries) == 0);
+    gossip_entries_free(entries);
+    free_peer(peer);
+}
+
 static void own_entries_leave_with_their_member(struct peer ada, struct peer bob)
 {
     gossip_entries_t *entries;
@@ -185,6 +217,7 @@ int main(void)
     free_peer(ada);
     free_peer(bob);
     a_ready_node_has_the_whole_map();
+    a_batch_of_deletions_stops_at_the_key_that_fails();
     errors_point_to_map_size();
     return 0;
 }

@@ -46,6 +46,12 @@ int main()
     CHECK(pool.put_many({{"f", "7"}, {binary, "x"}, {"h", "8"}}, gossip::entry_kind::shared, 1h, refused) == 1);
     CHECK(refused == gossip::errc::invalid_arg && pool.get("f") == "7" && !pool.get("h"));
     THROWS(gossip::errc::invalid_arg, pool.put_many({{binary, "x"}}));
+    CHECK(pool.remove_many({"a", "missing", "c"}) == 3 && !pool.get("a") && pool.get("b") && pool.each("c").size() == 1);
+    CHECK(pool.remove_many(std::vector<std::string>{"b", "c"}, gossip::entry_kind::own) == 2 && pool.get("b") && pool.each("c").empty());
+    CHECK(pool.remove_many({"b", binary, "f"}, gossip::entry_kind::shared, refused) == 1);
+    CHECK(refused == gossip::errc::invalid_arg && !pool.get("b") && pool.get("f") && pool.remove_many({}) == 0);
+    THROWS(gossip::errc::too_large, pool.remove_many({"f", std::string(GOSSIP_MAP_KEY_MAX + 1, 'k')}));
+    CHECK(!pool.get("f"));
     THROWS(gossip::errc::map_full, pool.put("second", large));
     THROWS(gossip::errc::invalid_arg, pool.put(binary, "x"));
     THROWS(gossip::errc::invalid_arg, pool.put("k", "x", gossip::entry_kind::shared, 0ms));

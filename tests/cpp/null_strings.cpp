@@ -72,6 +72,8 @@ void map(const gossip::pool &pool)
     REFUSED(pool.put_many({{"first", "1"}, {null, "1"}}));
     REFUSED(pool.put_many({{"kept", null}}));
     REFUSED(pool.remove(null));
+    REFUSED(pool.remove_many({"missing", null, "kept"}));
+    REFUSED(pool.remove_many(std::vector<const char *>{null, "kept"}));
     REFUSED(pool.get(null));
     REFUSED(pool.entries(null));
     REFUSED(pool.each(null));

@@ -86,6 +86,30 @@ fn a_reader_that_falls_behind_is_asked_to_read_the_map_and_loses_no_message() {
 }
 
 #[test]
+fn a_batch_of_deletions_reaches_the_others_and_stops_at_the_key_that_fails() {
+    let (seed, ada, _) = started_with("ada", config());
+    let (_node, bob, _) = started_with("bob", config());
+    let names: Vec<_> = (0..700).map(|number| number.to_string()).collect();
+    let mut keys: Vec<_> = names.iter().map(String::as_str).collect();
+    ada.put_many(&keys.iter().map(|key| (*key, &b"tea"[..], SHARED)).collect::<Vec<_>>()).unwrap();
+    ada.put("1", b"own", Put { own: true, ttl: None }).unwrap();
+    join(&bob, &seed);
+    keys.splice(600..600, ["missing", ""]);
+
+    let stopped = ada.remove_many(&keys, false).unwrap_err();
+
+    assert!(matches!(stopped.error, Error::Command(CommandError::InvalidMapKey)), "{stopped}");
+    assert_eq!((stopped.written, ada.map().unwrap().len()), (601, 101));
+    ada.remove_many(&["1", "699"], true).unwrap();
+    eventually("bob has the deletions", || {
+        bob.map().unwrap().entries("").map(MapEntry::key).eq(keys[602..].iter().copied())
+    });
+    ada.leave(PATIENCE).unwrap();
+    let refused = ada.remove_many(&["699"], false).unwrap_err();
+    assert!(matches!(refused.error, Error::Command(CommandError::HasLeft)), "{refused}");
+}
+
+#[test]
 fn a_seed_name_without_an_address_makes_the_map_incomplete() {
     let (own, pool, _) = started_with("ada", config());
     let own = own.local_addr().to_string();

@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 use std::time::Duration;
 
-use gossip_core::{MAP_VALUE_MAX, Put};
+use gossip_core::{BatchError, MAP_VALUE_MAX, Put};
 
 use crate::boundary::entry::cancellable;
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -76,8 +76,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_put(
 }
 
 /// Writes `count` entries in order, as `gossip_pool_put` does, but with less work for each. Entry i
-/// has the key `keys[i]`, and the `lens[i]` bytes at `values[i]`. It deletes nothing: a NULL value
-/// with a length of 0 is an empty value.
+/// has the key `keys[i]`, and the `lens[i]` bytes at `values[i]`. A NULL value with a length of 0
+/// is an empty value. To delete entries, use `gossip_pool_remove_many`.
 ///
 /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
@@ -114,13 +114,58 @@ pub unsafe extern "C-unwind" fn gossip_pool_put_many(
             });
             Ok(())
         });
-        let result = pool.put_many(&entries);
-        if let Some(written) = written {
-            *written = result.as_ref().map_or_else(|batch| batch.written, |()| entries.len());
-        }
-        result.map_err(|batch| batch.error)?;
+        end_batch(pool.put_many(&entries), entries.len(), written)?;
         read
     })
+}
+
+/// Deletes the entries with these `count` keys in order, as `gossip_pool_put` does with a NULL
+/// value, but with less work for each. `kind` is the one with which they were written. A key without
+/// an entry is no error.
+///
+/// It isn't a transaction. Readers may see a part of the batch, and it stops at the first key that
+/// fails. `written` may be NULL. Otherwise it receives the number of keys that are done, even after
+/// a failure, and including those without an entry. After WRITES_LOST, up to 256 further keys are
+/// deleted in the map, but not on the disk.
+///
+/// Memory: copies the keys. Threads: any. Blocks: as gossip_pool_put.
+/// Status: as gossip_pool_put, but never MAP_FULL.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_remove_many(
+    pool: Option<&gossip_pool_t>,
+    keys: *const *const c_char,
+    count: usize,
+    kind: i32,
+    written: Option<&mut MaybeUninit<usize>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let written = written.map(|written| written.write(0));
+        let (pool, put) = (pool_of(pool)?, put_of(kind, 0)?);
+        // SAFETY: the header's rule for arrays.
+        let keys = unsafe { list(keys, count, "keys") }?;
+        let mut texts = Vec::with_capacity(count);
+        // A key that can't be read ends the batch like one that the map refuses.
+        let read = keys.iter().try_for_each(|&key| {
+            // SAFETY: the header's rule for texts.
+            texts.push(unsafe { text(key, "keys") }?);
+            Ok(())
+        });
+        end_batch(pool.remove_many(&texts, put.own), texts.len(), written)?;
+        read
+    })
+}
+
+/// Reports how many of the `count` items of a batch are done.
+fn end_batch(
+    result: Result<(), BatchError>,
+    count: usize,
+    written: Option<&mut usize>,
+) -> Result<(), Failure> {
+    if let Some(written) = written {
+        *written = result.as_ref().map_or_else(|batch| batch.written, |()| count);
+    }
+    Ok(result.map_err(|batch| batch.error)?)
 }
 
 fn put_of(kind: i32, ttl_ms: i64) -> Result<Put, Failure> {

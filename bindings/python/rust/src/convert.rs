@@ -1,9 +1,9 @@
 //! Converts values to and from tuples, `str`, `bytes` and numbers. The Python half builds its dataclasses from them.
 
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use gossip_core::{Joined, Member, Node, NodeName, State, Target, Versions};
+use gossip_core::{Joined, MapEntry, Member, Node, NodeName, State, Target, Versions};
 use pyo3::exceptions::{PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedStr;
@@ -158,4 +158,13 @@ pub(crate) fn address<'py>(py: Python<'py>, addr: SocketAddr) -> PyResult<Bound<
         SocketAddr::V4(_) => (host, addr.port()).into_pyobject(py),
         SocketAddr::V6(v6) => (host, addr.port(), v6.flowinfo(), v6.scope_id()).into_pyobject(py),
     }
+}
+
+/// The name of the member that wrote an entry of the map.
+pub(crate) fn writer<'py>(py: Python<'py>, entry: &MapEntry) -> Bound<'py, PyString> {
+    name(py, &NodeName::from(entry.writer()))
+}
+
+pub(crate) fn unix_time(time: SystemTime) -> f64 {
+    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs_f64()
 }

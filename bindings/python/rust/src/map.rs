@@ -1,23 +1,22 @@
 //! `_core.MapView`: a snapshot of the shared map.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use gossip_core::{MapEntry, MapView as CoreMapView, NodeName, Put, Time};
+use gossip_core::{MapEntry, MapView as CoreMapView, Put};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedStr;
-use pyo3::types::{PyBytes, PyDict, PyString};
+use pyo3::types::{PyDict, PyString};
 
-use crate::convert;
+use crate::convert::writer;
+use crate::map_record::EntryRecords;
 use crate::payload::Payload;
 
 /// A snapshot. `owner`, the name of this node, selects its own entries, and `None` the shared entries.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct MapView(pub(crate) CoreMapView);
 
-/// Key, value, writer, whether it is an own entry, Unix time of the write, expiry by the node's clock, and the size of
-/// the whole value.
-pub(crate) type EntryRow<'py> =
-    (Bound<'py, PyString>, Bound<'py, PyBytes>, Bound<'py, PyString>, bool, f64, Option<f64>, usize);
+/// An iterator copies at most so many keys at a time.
+const PAGE_MAX: usize = 1024;
 
 /// Key, value, and the time to live in seconds.
 pub(crate) type NewEntry<'py> = (PyBackedStr, Payload<'py>, Option<f64>);
@@ -32,16 +31,22 @@ impl MapView {
         self.find(key, owner).is_some()
     }
 
-    fn entry<'py>(&self, py: Python<'py>, key: &str, owner: Option<&[u8]>) -> Option<EntryRow<'py>> {
-        self.find(key, owner).map(|entry| row(py, entry, None))
+    fn entry<'py>(
+        &self,
+        key: &str,
+        owner: Option<&[u8]>,
+        mut records: EntryRecords<'py>,
+    ) -> PyResult<Option<Bound<'py, PyAny>>> {
+        self.find(key, owner).map(|entry| records.make(entry)).transpose()
     }
 
     fn len(&self, owner: Option<&[u8]>) -> usize {
         if owner.is_none() { self.0.shared_len() } else { self.0.local_len() }
     }
 
-    fn keys(&self, owner: Option<&[u8]>) -> Vec<&str> {
-        self.of(owner).map(MapEntry::key).collect()
+    /// The keys, in lists that begin short, so that the first key costs little in a map of any size.
+    fn key_pages(&self, owner: Option<&[u8]>) -> KeyPages {
+        KeyPages { view: self.0.clone(), next: self.of(owner).next().cloned(), length: 1 }
     }
 
     fn items<'py>(&self, py: Python<'py>, owner: Option<&[u8]>) -> PyResult<Bound<'py, PyDict>> {
@@ -56,22 +61,14 @@ impl MapView {
         Ok(values)
     }
 
-    /// A page of the shared and own entries, with at most `max_value` bytes of each value.
+    /// The first of the shared and own entries.
     fn entries<'py>(
         &self,
-        py: Python<'py>,
         prefix: &str,
-        start: usize,
         limit: Option<usize>,
-        max_value: Option<usize>,
-    ) -> Vec<EntryRow<'py>> {
-        let page = self.0.entries(prefix).skip(start).take(limit.unwrap_or(usize::MAX));
-        page.map(|entry| row(py, entry, max_value)).collect()
-    }
-
-    /// The rows of `entries`, one at a time.
-    fn cursor(&self, prefix: String, max_value: Option<usize>) -> MapCursor {
-        MapCursor { view: self.0.clone(), prefix, max_value, last: None }
+        mut records: EntryRecords<'py>,
+    ) -> PyResult<Vec<Bound<'py, PyAny>>> {
+        self.0.entries(prefix).take(limit.unwrap_or(usize::MAX)).map(|entry| records.make(entry)).collect()
     }
 
     fn count(&self, prefix: &str) -> usize {
@@ -93,54 +90,30 @@ impl MapView {
     }
 }
 
-/// An iterator over the entries of a snapshot.
+/// An iterator over lists of keys.
 #[pyclass(module = "gossip._core")]
-pub(crate) struct MapCursor {
+pub(crate) struct KeyPages {
     view: CoreMapView,
-    prefix: String,
-    max_value: Option<usize>,
-    last: Option<MapEntry>,
+    next: Option<MapEntry>,
+    length: usize,
 }
 
 #[pymethods]
-impl MapCursor {
+impl KeyPages {
     fn __iter__(this: PyRef<'_, Self>) -> PyRef<'_, Self> {
         this
     }
 
-    fn __next__<'py>(&mut self, py: Python<'py>) -> Option<EntryRow<'py>> {
-        let next = match &self.last {
-            Some(last) => self.view.entries_after(&self.prefix, last).next().cloned(),
-            None => self.view.entries(&self.prefix).next().cloned(),
-        };
-        Some(row(py, self.last.insert(next?), self.max_value))
+    fn __next__<'py>(&mut self, py: Python<'py>) -> Option<Vec<Bound<'py, PyString>>> {
+        let mut rest = self.view.same_kind_from(&self.next.take()?);
+        let page = rest.by_ref().take(self.length).map(|entry| PyString::new(py, entry.key())).collect();
+        self.next = rest.next().cloned();
+        self.length = PAGE_MAX.min(self.length * 8);
+        Some(page)
     }
 }
 
 /// The options of a write. A time to live that is too long to represent never expires.
 pub(crate) fn options(own: bool, ttl: Option<f64>) -> Put {
     Put { own, ttl: ttl.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()) }
-}
-
-pub(crate) fn writer<'py>(py: Python<'py>, entry: &MapEntry) -> Bound<'py, PyString> {
-    convert::name(py, &NodeName::from(entry.writer()))
-}
-
-pub(crate) fn unix_time(time: SystemTime) -> f64 {
-    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs_f64()
-}
-
-pub(crate) fn row<'py>(py: Python<'py>, entry: &MapEntry, max_value: Option<usize>) -> EntryRow<'py> {
-    let value = entry.value();
-    let shown = PyBytes::new(py, max_value.and_then(|max| value.get(..max)).unwrap_or(value));
-    let expires = entry.expires().map(|at| at.since(Time::ZERO).as_secs_f64());
-    (
-        PyString::new(py, entry.key()),
-        shown,
-        writer(py, entry),
-        entry.is_own(),
-        unix_time(entry.written_at()),
-        expires,
-        value.len(),
-    )
 }

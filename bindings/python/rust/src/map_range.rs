@@ -1,53 +1,46 @@
 //! `_core.MapRange`: finds the entries of a prefix that have changed, so that a watch converts only those.
 
-use std::ptr;
-
-use gossip_core::MapEntry;
+use gossip_core::pool::api::map::range::{MapRange as CoreMapRange, Splice};
 use pyo3::prelude::*;
 
-use crate::map::{EntryRow, MapView, row};
+use crate::map::MapView;
+use crate::map_record::EntryRecords;
 
-/// The entries of a prefix at one moment. A whole snapshot would also keep the old values of all other keys alive.
+/// The entries of a prefix at one moment.
 #[pyclass(frozen, module = "gossip._core")]
+#[derive(Default)]
 pub(crate) struct MapRange {
     revision: Option<u64>,
-    entries: Vec<MapEntry>,
+    range: CoreMapRange,
 }
 
-/// A part of the new list: the old entries from a start to an end, followed by new rows.
-type Part<'py> = (usize, usize, Vec<EntryRow<'py>>);
+/// The start and the end of a part of the old list, and the records that replace it.
+type Replacement<'py> = (usize, usize, Vec<Bound<'py, PyAny>>);
 
 #[pymethods]
 impl MapRange {
     #[new]
     fn new() -> Self {
-        Self { revision: None, entries: Vec::new() }
+        Self::default()
     }
 
-    /// The range in another snapshot of the same map, and its parts. `None` if the map hasn't changed.
-    fn updated<'py>(&self, py: Python<'py>, view: &MapView, prefix: &str) -> Option<(Self, Vec<Part<'py>>)> {
+    /// The range in another snapshot of the same map, and its differences in order. `None` if the map hasn't changed.
+    fn updated<'py>(
+        &self,
+        view: &MapView,
+        prefix: &str,
+        mut records: EntryRecords<'py>,
+    ) -> PyResult<Option<(Self, Vec<Replacement<'py>>)>> {
         let revision = Some(view.0.revision());
         if revision == self.revision {
-            return None;
+            return Ok(None);
         }
-        let mut entries = Vec::with_capacity(self.entries.len() + 1);
-        entries.extend(view.0.entries(prefix).cloned());
-        let mut old = self.entries.iter().enumerate().peekable();
-        let mut parts: Vec<Part<'py>> = Vec::new();
-        for entry in &entries {
-            while old.next_if(|(_, known)| !is_same(known, entry) && *known <= entry).is_some() {}
-            match (old.next_if(|(_, known)| is_same(known, entry)), parts.last_mut()) {
-                (Some((index, _)), Some((_, end, rows))) if *end == index && rows.is_empty() => *end += 1,
-                (Some((index, _)), _) => parts.push((index, index + 1, Vec::new())),
-                (None, Some((_, _, rows))) => rows.push(row(py, entry, None)),
-                (None, None) => parts.push((0, 0, vec![row(py, entry, None)])),
-            }
+        let range = CoreMapRange::new(&view.0, prefix);
+        let mut replacements = Vec::new();
+        for Splice { removed, added } in range.splices_since(&self.range) {
+            let added = added.into_iter().map(|entry| records.make(entry)).collect::<PyResult<_>>()?;
+            replacements.push((removed.start, removed.end, added));
         }
-        Some((Self { revision, entries }, parts))
+        Ok(Some((Self { revision, range }, replacements)))
     }
-}
-
-/// An entry is one immutable allocation, which snapshots share. `==` would compare only the keys.
-fn is_same(a: &MapEntry, b: &MapEntry) -> bool {
-    ptr::eq(a.value(), b.value())
 }

@@ -6,7 +6,7 @@ use gossip_core::{MapChange, Member, Notice, Question, Time, UserMessage};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString, PyTuple};
 
-use crate::{convert, errors, kinds, map};
+use crate::{convert, errors, kinds};
 
 /// The name of a hook, and the fields of its event.
 pub(crate) type Hook<'py> = (Bound<'py, PyString>, Bound<'py, PyTuple>);
@@ -48,7 +48,7 @@ pub(crate) fn hook<'py>(
         }
         Notice::Entry(change @ (MapChange::Written(entry) | MapChange::Removed(entry))) => {
             let value = matches!(change, MapChange::Written(_)).then(|| entry.value());
-            (entry.key(), value, map::writer(py, entry), entry.is_own()).into_pyobject(py)
+            (entry.key(), value, convert::writer(py, entry), entry.is_own()).into_pyobject(py)
         }
         Notice::Overflow { dropped } => (*dropped,).into_pyobject(py),
         _ => Ok(PyTuple::empty(py)),

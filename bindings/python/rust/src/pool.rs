@@ -12,6 +12,7 @@ use gossip_core::{
 };
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
+use pyo3::pybacked::PyBackedStr;
 use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
 use crate::convert::{self, Peer};
@@ -30,7 +31,7 @@ use crate::stats;
 use crate::tables::aes_key;
 use crate::wait;
 
-/// `put_many` copies about this many bytes at a time, because the map may have no room for the rest.
+/// `put_many` reads about this many bytes at a time. It copies mutable buffers, and the map may have no room for the rest.
 const BATCH_BYTES: usize = 4 << 20;
 
 /// A snapshot of the members, for comparison with a later one.
@@ -152,7 +153,7 @@ impl Pool {
         own: bool,
         ttl: Option<f64>,
     ) -> PyResult<()> {
-        let (pool, value) = (self.pool.get()?, value.copy(Limit::MAP_VALUE)?);
+        let (pool, value) = (self.pool.get()?, value.read(Limit::MAP_VALUE)?);
         wait::detached(py, || pool.put(key, &value, map::options(own, ttl)))
     }
 
@@ -164,20 +165,20 @@ impl Pool {
         own: bool,
     ) -> PyResult<(usize, Option<PyErr>)> {
         let pool = self.pool.get()?;
-        let (mut entries, mut written) = (entries.into_iter(), 0);
+        let (mut entries, mut written) = (entries.iter(), 0);
         loop {
-            let (mut copies, mut size, mut refusal) = (Vec::new(), 0, None);
+            let (mut read, mut size, mut refusal) = (Vec::new(), 0, None);
             while size < BATCH_BYTES
                 && refusal.is_none()
                 && let Some((key, value, ttl)) = entries.next()
             {
                 size += value.len();
-                match value.copy(Limit::MAP_VALUE) {
-                    Ok(value) => copies.push((key, value, map::options(own, ttl))),
+                match value.read(Limit::MAP_VALUE) {
+                    Ok(value) => read.push((key, value, map::options(own, *ttl))),
                     Err(error) => refusal = Some(error),
                 }
             }
-            let part: Vec<_> = copies.iter().map(|(key, value, put)| (&**key, &value[..], *put)).collect();
+            let part: Vec<_> = read.iter().map(|(key, value, put)| (&***key, &value[..], *put)).collect();
             if let Err(batch) = wait::detached(py, || Ok::<_, Error>(pool.put_many(&part)))? {
                 return Ok((written + batch.written, Some(errors::to_python(batch.error))));
             }
@@ -191,6 +192,21 @@ impl Pool {
     fn remove(&self, py: Python<'_>, key: &str, own: bool) -> PyResult<bool> {
         let pool = self.pool.get()?;
         wait::detached(py, || pool.remove(key, own))
+    }
+
+    /// Returns how many keys are done, and the exception of the next one if it has failed.
+    fn remove_many(
+        &self,
+        py: Python<'_>,
+        keys: Vec<PyBackedStr>,
+        own: bool,
+    ) -> PyResult<(usize, Option<PyErr>)> {
+        let pool = self.pool.get()?;
+        let keys: Vec<&str> = keys.iter().map(|key| &**key).collect();
+        Ok(match wait::detached(py, || Ok::<_, Error>(pool.remove_many(&keys, own)))? {
+            Ok(()) => (keys.len(), None),
+            Err(batch) => (batch.written, Some(errors::to_python(batch.error))),
+        })
     }
 
     fn recent_deletion_bytes(&self, py: Python<'_>, keys: Vec<String>) -> PyResult<usize> {
@@ -266,7 +282,7 @@ impl Pool {
         let received = Duration::try_from_secs_f64(received)
             .map_err(|_| PyValueError::new_err(format!("received is {received}, must be 0 or more")))?;
         let time = self.pool.get()?.wall_clock(Time::ZERO + received);
-        Ok(map::unix_time(time))
+        Ok(convert::unix_time(time))
     }
 
     fn explain<'py>(&self, py: Python<'py>, name: Payload<'_>) -> PyResult<Bound<'py, PyDict>> {

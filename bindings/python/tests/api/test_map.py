@@ -7,6 +7,7 @@ import pickle
 import time
 from collections.abc import Iterator
 from random import Random
+from types import MappingProxyType
 from typing import Any
 
 import gossip
@@ -127,8 +128,6 @@ def test_a_join_brings_the_entries_with_writer_and_time(make_node: MakeNode) -> 
     assert (load.key, load.writer, load.own, load.expires_at) == ("web/load", "a", True, None)
     assert (port.written_at, port.expires_at) == pytest.approx((time.time(), time.time() + 1e6), abs=2 * DEADLINE)
     assert b.map.entries(limit=1) == [load] and a.map.entry("web/port") == port
-    total, [(cut, size)] = b.map._preview("", 1, 1, 2)
-    assert (total, cut.value, size) == (3, b"80", 4)
 
 
 def test_a_coroutine_hook_receives_changes() -> None:
@@ -170,3 +169,46 @@ def test_a_batch_stops_at_the_entry_that_fails(pair: Pair, key: str, size: int, 
     first.map.own.put_many([("k", b"1"), ("k", b"2")], ttl=3600)
     second.wait_for(lambda pool: len(pool.map) == 601 and [*pool.map.each("k").values()] == [b"2"], timeout=DEADLINE)
     assert second.map.entries("k")[0].expires_at is not None
+
+
+@pytest.mark.parametrize("own", [False, True])
+def test_a_batch_of_deletions_stops_at_the_key_that_fails(pair: Pair, own: bool) -> None:
+    first, second = pair
+    tested, other = (first.map.own, first.map) if own else (first.map, first.map.own)
+    keys = [str(number) for number in range(600)]
+    tested.update(dict.fromkeys(keys, b""), later=b"", last=b"tea")
+    other["1"] = b""
+
+    with pytest.raises(ValueError, match="empty") as raised:
+        tested.remove_many(iter([*keys, "missing", "", "later"]))
+
+    assert vars(raised.value)["written"] == 601 and list(tested) == ["last", "later"]
+    mistakes: list[Any] = ["later", ["later", b"last"]]
+    for mistake in mistakes:
+        with pytest.raises(TypeError, match="key"):
+            tested.remove_many(mistake)
+    assert [tested.popitem(), tested.popitem()] == [("last", b"tea"), ("later", b"")]
+    with pytest.raises(KeyError, match="empty"):
+        tested.popitem()
+    second.wait_for(lambda pool: [entry.key for entry in pool.map.entries()] == ["1"], timeout=DEADLINE)
+
+
+def test_update_writes_the_entries_before_one_of_a_wrong_type(pair: Pair) -> None:
+    shared = pair[0].map
+    with pytest.raises(TypeError, match="encode"):
+        shared.update(MappingProxyType({"a": bytearray(b"1"), "b": "text", "c": b""}))
+    shared.own.update(shared)
+    assert shared.copy() == shared.own.copy() == {"a": b"1"}
+
+
+def test_an_asynchronous_pool_deletes_a_batch() -> None:
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            shared = node.register_pool(CONFIG).map
+            shared.update(a=b"", b=b"", c=b"")
+            states = shared.watch(prefix="")
+            assert len(await anext(states)) == 3
+            shared.remove_many(["a", "c"])
+            assert [entry.key for entry in await anext(states)] == ["b"]
+
+    asyncio.run(main())

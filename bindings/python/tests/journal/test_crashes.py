@@ -37,6 +37,14 @@ def test_a_batch_returns_when_the_journal_has_all_its_parts(host: Host) -> None:
     assert len(host.restored()) == 2001
 
 
+def test_a_batch_of_deletions_returns_when_the_journal_has_all_its_parts(host: Host) -> None:
+    worker = host.resting_saver()
+    worker("pool.map.put_many([(str(n), b'x') for n in range(2000)])")
+    worker.die_after("pool.map.remove_many(map(str, range(1, 2000)))")
+
+    assert sorted(host.restored()) == ["0", "saved"]
+
+
 def test_a_worker_learns_from_the_journals_when_a_neighbour_dies(host: Host) -> None:
     survivor, neighbour = host.resting_saver(), host.start(map_save_interval=3600)
     # The writer has never met the survivor, so only its journal has the entry.

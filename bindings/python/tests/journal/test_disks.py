@@ -58,7 +58,14 @@ def test_a_clock_that_goes_back_loses_no_journal(host: Host, bad_disk: tuple[str
     assert sorted(host.restored()) == ["after", "before", "between", "saved"]
 
 
-@pytest.mark.parametrize("write", ["pool.map.put('first', b'1')", "pool.map.update({str(n): b'' for n in range(999)})"])
+@pytest.mark.parametrize(
+    "write",
+    [
+        "pool.map.put('first', b'1')",
+        "pool.map.update({str(n): b'' for n in range(999)})",
+        "pool.map.remove_many(map(str, range(999)))",
+    ],
+)
 def test_a_lone_host_with_a_full_disk_confirms_no_write(host: Host, bad_disk: tuple[str, ...], write: str) -> None:
     worker = host.start(bad_disk)
     worker.put("token")
@@ -69,6 +76,7 @@ def test_a_lone_host_with_a_full_disk_confirms_no_write(host: Host, bad_disk: tu
     refusal = worker("error_of(lambda: pool.map.pop('token'))")
 
     assert refusal.startswith("OSError") and "No space left" in refusal and str(host.file) in refusal
+    assert worker("error_of(pool.map.clear)").startswith("OSError")
     assert worker("'token' in pool.map") and worker("error_of(lambda: pool.map.own.put('load', b'1'))") is None
     host.trouble("full").unlink()
     eventually(lambda: worker("error_of(lambda: pool.map.put('later', b'1'))") is None)

@@ -218,6 +218,7 @@ LEDGER = {
     # The shared map.
     "pool_put": "SharedMap.put",
     "pool_put_many": "SharedMap.put_many",
+    "pool_remove_many": "SharedMap.remove_many",
     "pool_get": "SharedMap.get",
     "pool_entries": "SharedMap.entries",
     "pool_each": "SharedMap.each",

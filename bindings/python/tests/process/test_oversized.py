@@ -31,6 +31,7 @@ OTHERS = [
     "pool.add_seeds([text])", "pool.doctor(text)", "pool.dial(text)", "gossip.dial(text)", "pool.explain(text)",
     "pool.forget(text)", "pool.disable_tcp_pings_for([text])", "pool.speak_label(text)",
     "pool.broadcast(b'', name=text)", "pool.call('big', b'')", "pool.map.put_many(many)",
+    "pool.map.remove_many([text])",
 ]
 big, text = bytes(SIZE), "x" * SIZE
 many = dict.fromkeys(map(str, range(100)), bytes(1 << 20))

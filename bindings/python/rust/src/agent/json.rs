@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::map;
+use crate::convert;
 
 /// The last second of the year 9999, as a Unix time. A writer's clock can say anything.
 const LATEST: f64 = 253_402_300_799.0;
@@ -59,7 +59,7 @@ impl Json {
     /// Appends a time in UTC, with milliseconds.
     pub(super) fn time(&mut self, time: SystemTime) -> &mut Self {
         // Rounded to microseconds first, as Python's `datetime` does with the float in a `MapEntry`.
-        let seconds = map::unix_time(time).min(LATEST);
+        let seconds = convert::unix_time(time).min(LATEST);
         let micros = (seconds.fract() * 1e6).round_ties_even();
         let since_epoch = Duration::from_secs(seconds as u64) + Duration::from_micros(micros as u64);
         self.raw("\"").plain(humantime::format_rfc3339_millis(SystemTime::UNIX_EPOCH + since_epoch)).raw("\"")

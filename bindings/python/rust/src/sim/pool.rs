@@ -16,6 +16,7 @@ use gossip_core::{
     Step, Target, Time,
 };
 use pyo3::prelude::*;
+use pyo3::pybacked::PyBackedStr;
 use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
 use crate::convert::{self, Address, Peer};
@@ -264,13 +265,11 @@ impl SimulatedPool {
     }
 
     fn put_many(&self, entries: Vec<map::NewEntry<'_>>, own: bool) -> (usize, Option<PyErr>) {
-        let count = entries.len();
-        for (written, (key, value, ttl)) in entries.into_iter().enumerate() {
-            if let Err(error) = self.put(&key, value, own, ttl) {
-                return (written, Some(error));
-            }
-        }
-        (count, None)
+        each_in_turn(entries, |(key, value, ttl)| self.put(&key, value, own, ttl))
+    }
+
+    fn remove_many(&self, keys: Vec<PyBackedStr>, own: bool) -> (usize, Option<PyErr>) {
+        each_in_turn(keys, |key| self.remove(&key, own).map(drop))
     }
 
     fn remove(&self, key: &str, own: bool) -> PyResult<bool> {
@@ -307,7 +306,7 @@ impl SimulatedPool {
     fn wall_clock(&self, received: f64) -> PyResult<f64> {
         self.world.read(|sim| {
             let ago = sim.world.now().since(Time::ZERO).as_secs_f64() - received;
-            Ok(map::unix_time(sim.world.clock(sim.running(self.host)?)) - ago)
+            Ok(convert::unix_time(sim.world.clock(sim.running(self.host)?)) - ago)
         })?
     }
 
@@ -433,4 +432,11 @@ impl SimulatedPool {
             self.world.on_running_host(self.host, |sim, id| sim.world.relabel(id, step, label.into()))?;
         result.map_err(|reason| errors::new("ConfigError", ("label", None::<&str>, reason)))
     }
+}
+
+/// Returns how many items of a batch are done, and the exception of the next one if it has failed.
+fn each_in_turn<T>(items: Vec<T>, write: impl Fn(T) -> PyResult<()>) -> (usize, Option<PyErr>) {
+    let mut written = 0;
+    let result = items.into_iter().try_for_each(|item| write(item).map(|()| written += 1));
+    (written, result.err())
 }

@@ -16,6 +16,7 @@ from ..errors import ForkedError
 
 __all__ = ["MapChanges", "MapWatch", "Watched"]
 
+T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 QUEUE_SIZE = 4096
@@ -27,23 +28,37 @@ _NO_STATE: Any = object()
 class Watched(Wakeups):
     """What the watches of one key or prefix share."""
 
-    def __init__(self) -> None:
+    def __init__(self, in_filter: _core.KeyWatch) -> None:
         super().__init__()
+        self._in_filter = in_filter
         # Replaced as a whole, so that threads and signal handlers need no lock.
         self._latest: tuple[_core.MapRange, list[Any]] = _core.MapRange(), []
 
-    def entries(self, view: _core.MapView, prefix: str, convert: Callable[[tuple[Any, ...]], T_co]) -> list[T_co]:
-        """Converts only the entries that have changed since the last call. The caller must not change the list."""
+    def entries(self, view: _core.MapView, prefix: str, records: tuple[type[T], type, _core.Pool]) -> list[T]:
+        """Converts only the entries that have changed since the last call. The caller must not change the list.
+
+        The changes come from comparing two snapshots. Events only wake a watch, because they lag behind the map.
+        """
         known, old = self._latest
-        if (update := known.updated(view, prefix)) is None:
+        if (update := known.updated(view, prefix, records)) is None:
             return old
-        known, parts = update
-        entries: list[T_co] = []
-        for start, end, rows in parts:
-            entries += old[start:end]
-            entries += map(convert, rows)
+        known, splices = update
+        entries = _spliced(old, splices) if splices else old
         self._latest = known, entries
         return entries
+
+
+def _spliced(old: list[T], splices: list[tuple[int, int, list[T]]]) -> list[T]:
+    """Replaces parts of a copy in a single step, because each step would move the rest of the list."""
+    first = last = splices[0][0]
+    middle: list[T] = []
+    for start, end, added in splices:
+        middle += old[last:start]
+        middle += added
+        last = end
+    entries = old.copy()
+    entries[first:last] = middle
+    return entries
 
 
 class MapChanges:
@@ -56,7 +71,9 @@ class MapChanges:
         self.is_ready: Callable[[], bool] = is_ready
         self.on_end: Callable[[], None] = on_end
         """Raises an exception if the pool has ended because of a failure."""
-        self._queue = _core.Events(QUEUE_SIZE)
+        self._filter = _core.KeyFilter()
+        self._queue = self._filter.queue(QUEUE_SIZE)
+        self._prefix_lengths: tuple[int, ...] = ()
         self._watched: weakref.WeakValueDictionary[tuple[str, bool], Watched] = weakref.WeakValueDictionary()
         # Reentrant, because a signal handler may begin a watch.
         self._lock = threading.RLock()
@@ -74,7 +91,11 @@ class MapChanges:
     def wakeups(self, text: str, is_prefix: bool) -> Watched:
         """Follows a key or a prefix for as long as the result is kept."""
         with self._lock:
-            return self._watched.setdefault((text, is_prefix), Watched())
+            if watched := self._watched.get((text, is_prefix)):
+                return watched
+            if is_prefix and len(text) not in self._prefix_lengths:
+                self._prefix_lengths += (len(text),)
+            return self._watched.setdefault((text, is_prefix), Watched(self._filter.watch(text, is_prefix)))
 
     def wait(self, wakeups: Wakeups, seen: int) -> None:
         """Blocks until the next wake-up after `seen`."""
@@ -91,7 +112,7 @@ class MapChanges:
         for key in dict.fromkeys(fields[0] if fields else None for _, _, fields, _ in events):
             if key is None:
                 return self.wake_all()
-            prefixes = [(key[:length], True) for length in range(len(key) + 1)]
+            prefixes = [(key[:length], True) for length in self._prefix_lengths if length <= len(key)]
             for place in [(key, False), *prefixes]:
                 if wakeups := self._watched.get(place):
                     wakeups.wake()

@@ -32,10 +32,5 @@ def owners(key: str | Buffer, members: Iterable[Member], count: int | None = Non
     if count is not None and count < 0:
         raise ValueError(f"count must not be negative, but is {count}")
     candidates = list(members)
-    names = []
-    for member in candidates:
-        if not isinstance(member, Member):
-            raise TypeError(f"members must contain Member objects, not {type(member).__name__}")
-        names.append(name_of(member.name))
-    length = len(names) if count is None else min(count, len(names))
-    return [candidates[index] for index in _core.owners(encoded, names, length)]
+    length = len(candidates) if count is None else min(count, len(candidates))
+    return _core.owners(encoded, candidates, length, Member, name_of)

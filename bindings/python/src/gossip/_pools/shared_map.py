@@ -1,15 +1,16 @@
 """The shared map of a pool."""
 
 import weakref
-from collections.abc import Callable, ItemsView, Iterable, Iterator, Mapping, MutableMapping, ValuesView
+from collections.abc import Callable, Collection, ItemsView, Iterable, Iterator, Mapping, MutableMapping, ValuesView
 from contextlib import suppress
 from functools import partial
+from itertools import chain
 from typing import Any, TypeVar, cast, final, overload
 
 from .. import _core
 from .._base.record import record
 from .._values.address import Seconds, count, name_of, seconds
-from .._values.types import Buffer
+from .._values.types import Buffer, mutable_twin
 from ..errors import ForkedError, GossipError, NotStartedError
 from .map_watch import MapChanges, MapWatch, Watched
 
@@ -39,16 +40,22 @@ class MapEntry:
     """The Unix time at which the entry expires by this node's clock, or `None`. Not used by `==`."""
 
 
+_MutableEntry = mutable_twin(MapEntry)
+
+
 class BaseMap(MutableMapping[str, bytes]):
     """The methods for shared entries and for this node's own entries.
 
-    Entries can disappear between two calls, so `items`, `values`, `pop` and `clear` read only once.
+    Entries can disappear between two calls, so `items`, `values`, `pop`, `popitem` and `clear` read only once.
+    An iterator has the keys of the moment at which it was created.
     """
 
     _is_own = False
 
     def __init__(self, pool: _core.Pool) -> None:
         self._pool = pool
+        # The compiled module needs these to build a `MapEntry`.
+        self._records = MapEntry, _MutableEntry, pool
 
     def put(self, key: str, value: Buffer, *, ttl: Seconds | None = None) -> None:
         """Writes an entry, which expires after `ttl` seconds if that is given.
@@ -77,32 +84,44 @@ class BaseMap(MutableMapping[str, bytes]):
         lifetime = None if ttl is None else seconds(ttl, "ttl")
         self._put_each([(_checked(key), value, lifetime) for key, value in pairs])
 
+    def remove_many(self, keys: Iterable[str]) -> None:
+        """Deletes entries in order, as `pop(key, None)` does, but with less work for each.
+
+        It isn't a transaction. Readers may see a part of the batch. If the map refuses a key, the earlier ones stay
+        deleted, and the exception's attribute `written` is their number, including those that had no entry.
+        """
+        if isinstance(keys, str | bytes):
+            raise TypeError("keys must be a list, such as ['theme'], not a single key")
+        _end_batch(*self._pool.remove_many([_checked(key) for key in keys], self._is_own))
+
     def update(self, other: Any = (), /, **more: bytes) -> None:
-        """Like `dict.update`. It writes a `dict` or a `list` with `put_many`, and an iterator as its entries arrive."""
-        if isinstance(other, (dict, list, tuple)):
-            given: Any = cast("Any", other)
-            other = [(key, value) for key, value in (given.items() if hasattr(given, "items") else given)]
-            # With a wrong type among them, the earlier entries are still written, one at a time.
-            if all(isinstance(key, str) and isinstance(value, bytes) for key, value in other):
-                self.put_many(other)
-                other = ()
-        super().update(other, **more)
+        """Like `dict.update`. It writes a mapping or a list as one batch, and an iterator as its entries arrive."""
+        if isinstance(other, dict | BaseMap):
+            self._update_from(cast("Mapping[str, bytes]", other).items())
+        elif hasattr(other, "keys"):
+            self._update_from((key, other[key]) for key in other.keys())
+        elif isinstance(other, Collection):
+            self._update_from(cast("Collection[tuple[str, bytes]]", other))
+        else:
+            super().update(other)
+        if more:
+            self._update_from(more.items())
+
+    def _update_from(self, pairs: Iterable[tuple[Any, Any]]) -> None:
+        entries: list[tuple[Any, Any, float | None]] = [(key, value, None) for key, value in pairs]
+        if all(isinstance(key, str) and isinstance(value, bytes) for key, value, _ in entries):
+            return self._put_each(entries)
+        # With a wrong type among them, the earlier entries are still written.
+        for key, value, _ in entries:
+            self.put(key, value)
 
     def _put_each(self, entries: list[tuple[str, Buffer, float | None]]) -> None:
         """Like `put_many`, with a time to live for each entry."""
-        written, error = self._pool.put_many(entries, self._is_own)
-        if error is not None:
-            vars(error)["written"] = written
-            try:
-                raise error
-            finally:
-                # The traceback refers to this frame, which would keep the pool alive in a cycle.
-                del error
+        _end_batch(*self._pool.put_many(entries, self._is_own))
 
     def entry(self, key: str, /) -> MapEntry | None:
         """Returns an entry with its writer and times, or `None`."""
-        row = self._pool.map().entry(_checked(key), self._owner())
-        return None if row is None else self._entry(row)
+        return self._pool.map().entry(_checked(key), self._owner(), self._records)
 
     def copy(self) -> dict[str, bytes]:
         """Returns a snapshot, sorted by key. Unlike `dict(map)`, this is safe while entries disappear."""
@@ -131,10 +150,18 @@ class BaseMap(MutableMapping[str, bytes]):
         self._pool.remove(key, self._is_own)
         return value
 
+    def popitem(self) -> tuple[str, bytes]:
+        """Deletes the entry with the lowest key, and returns its key and value. Like `pop`, this isn't atomic."""
+        view, owner = self._pool.map(), self._owner()
+        key = next(_keys(view, owner), None)
+        if key is None or (value := view.get(key, owner)) is None:
+            raise KeyError("the map is empty")
+        self._pool.remove(key, self._is_own)
+        return key, value
+
     def clear(self) -> None:
-        """Deletes all entries of this mapping that the node has received so far."""
-        for key in self:
-            self._pool.remove(key, self._is_own)
+        """Deletes all entries of this mapping that the node has received so far, with `remove_many`."""
+        self.remove_many(self)
 
     def __getitem__(self, key: str) -> bytes:
         if (value := self._pool.map().get(_checked(key), self._owner())) is None:
@@ -152,7 +179,7 @@ class BaseMap(MutableMapping[str, bytes]):
         return isinstance(key, str) and self._pool.map().contains(key, self._owner())
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._pool.map().keys(self._owner()))
+        return _keys(self._pool.map(), self._owner())
 
     def __len__(self) -> int:
         return self._pool.map().len(self._owner())
@@ -175,18 +202,6 @@ class BaseMap(MutableMapping[str, bytes]):
         except NotStartedError:
             # The map is still empty.
             return b""
-
-    def _entry(self, row: tuple[Any, ...]) -> MapEntry:
-        key, value, writer, own, written_at, expires, _ = row
-        expires_at = None if expires is None else self._pool.wall_clock(expires)
-        return MapEntry(
-            key=key,
-            value=value,
-            writer=writer,
-            own=own,
-            written_at=written_at,
-            expires_at=expires_at,
-        )
 
 
 @final
@@ -239,8 +254,8 @@ class SharedMap(BaseMap):
 
     def entries(self, prefix: str = "", limit: int | None = None) -> list[MapEntry]:
         """Returns the shared and own entries whose keys start with `prefix`, sorted by key and member."""
-        rows = self._pool.map().entries(_checked(prefix), 0, None if limit is None else count(limit, "limit"), None)
-        return [self._entry(row) for row in rows]
+        most = None if limit is None else count(limit, "limit")
+        return self._pool.map().entries(_checked(prefix), most, self._records)
 
     @overload
     def watch(self, key: str) -> MapWatch[bytes | None]: ...
@@ -279,16 +294,23 @@ class SharedMap(BaseMap):
         self._followed = weakref.ref(changes)
         return changes
 
-    def _preview(self, prefix: str, start: int, limit: int, max_value: int) -> tuple[int, list[tuple[MapEntry, int]]]:
-        """For the dashboard: the number of matches, and a page of entries with truncated values and their full sizes."""
-        view = self._pool.map()
-        return view.count(prefix), [
-            (self._entry(row), row[-1]) for row in view.entries(prefix, start, limit, max_value)
-        ]
-
 
 def _watched_entries(prefix: str, pool: _core.Pool, watched: Watched) -> list[MapEntry]:
-    return watched.entries(pool.map(), prefix, SharedMap(pool)._entry)
+    return watched.entries(pool.map(), prefix, SharedMap(pool)._records)
+
+
+def _keys(view: _core.MapView, owner: bytes | None) -> Iterator[str]:
+    return chain.from_iterable(view.key_pages(owner))
+
+
+def _end_batch(written: int, error: Exception | None) -> None:
+    if error is not None:
+        vars(error)["written"] = written
+        try:
+            raise error
+        finally:
+            # The traceback refers to this frame and its callers, which would keep the pool alive in a cycle.
+            del error
 
 
 def _checked(key: str) -> str:

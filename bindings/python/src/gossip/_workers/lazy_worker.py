@@ -28,6 +28,7 @@ _NEED_READINESS = {
     "put",
     "put_many",
     "remove",
+    "remove_many",
     "servers",
 }
 _ABOUT_THE_LEAVE = {"leave_confirmed", "leave_kept_map"}
