@@ -4,6 +4,7 @@
     programs.py [PAGE...]     by default, the README and all pages of the manual
 
 `<!-- tested: program NAME.c -->` marks a program, and `<!-- played -->` a console block; `session.py` describes its lines.
+`<!-- tested: excerpt of NAME.c -->` marks some lines of a program in examples/guides.
 A scene consists of programs and the console blocks after them. Each scene has a pool and a folder of its own.
 """
 
@@ -22,7 +23,7 @@ from rig.paths import ROOT, TARGET
 from session import Program, Session
 from terminal import allow_ctrl_c
 
-BLOCK = re.compile(r"<!-- (?:tested: program (\S+)|played) -->\n```\w+\n(.*?)```", re.DOTALL)
+BLOCK = re.compile(r"<!-- (?:tested: (program|excerpt of) (\S+)|played) -->\n```\w+\n(.*?)```", re.DOTALL)
 BLOCK_OF_C = re.compile(r"^([^\n]*)\n```c\n(.*?)```", re.DOTALL | re.MULTILINE)
 # The output of the programs goes to a pipe, but they are written for a terminal.
 LINE_BUFFERED = """#include <stdio.h>
@@ -41,6 +42,16 @@ def build(source: Path, text: str, flags: list[str]) -> tuple[str, Program]:
     return f"./{source.stem}", Program([str(program)], "SIGINT" in text)
 
 
+def whole_program(page: Path, name: str, excerpt: str) -> str:
+    """Fails unless the program has the lines of the excerpt, in the same order."""
+    text = (page.parent / "../examples/guides" / name).read_text(encoding="utf-8")
+    remaining = (line.strip() for line in text.splitlines())
+    for line in map(str.strip, excerpt.splitlines()):
+        if line not in ("", "/* ... */", "/* In main: */"):
+            assert line in remaining, f"{name} lacks this line, or has it earlier: {line}"
+    return text
+
+
 def check(page: Path, flags: list[str]) -> int:
     """Returns the number of programs."""
     text = page.read_text(encoding="utf-8")
@@ -50,11 +61,12 @@ def check(page: Path, flags: list[str]) -> int:
     scenes = [""]
     # Some systems run no programs from /tmp.
     with tempfile.TemporaryDirectory(dir=TARGET) as folder:
-        for name, block in BLOCK.findall(text):
+        for kind, name, block in BLOCK.findall(text):
             if not name:
                 scenes[-1] += block
                 continue
-            typed, program = build(Path(folder, name), block, flags)
+            source = block if kind == "program" else whole_program(page, name, block)
+            typed, program = build(Path(folder, name), source, flags)
             assert typed not in programs, f"two programs are named {name}"
             programs[typed] = program
             scenes.append("")

@@ -108,7 +108,8 @@ def blocks(page: Path) -> list[str]:
 
 PAGES = [
     PACKAGE / "README.md",
-    ROOT / "docs" / "own-node.md",
+    ROOT / "docs" / "callbacks.md",
+    ROOT / "docs" / "plain-node.md",
     ROOT / "docs" / "python.md",
 ]
 
