@@ -9,8 +9,10 @@ from lab import (
     MAP,
     Host,
     Lab,
+    assert_waiting,
     kill,
     ready,
+    shorten_ready_timeout,
     stop,
     use_key_files,
 )
@@ -51,6 +53,32 @@ def reload(lab: Lab, *hosts: Host) -> None:
 
 def keys(host: Host) -> list[str]:
     return (host.folder / "keys").read_text().split()
+
+
+def test_the_host_that_stopped_last_never_returns(lab: Lab) -> None:
+    """The steps of docs/outages.md."""
+    lab.size = 1
+    *remaining, gone = lab.make(GOSSIP_MAP_FILE="shop.map")
+    use_key_files(lab)
+    ready(lab.start(*remaining, gone), {})[0].do("put flag on")
+    lab.expect_one_pool(map=MAP)
+    for host in (*remaining, gone):
+        stop(host.workers)
+    gone.namespace.cut_off()
+
+    shorten_ready_timeout(lab)
+    waiting = lab.start(*remaining)
+    assert_waiting(waiting)
+    advice = shell(remaining[0], "gossip members --app shop")
+    assert f"waits for the seeds at {gone.address}" in advice and "remove them from the seeds" in advice, advice
+    kill(waiting)
+
+    for host in remaining:
+        host.variables["GOSSIP_SEEDS"] = ",".join(each.address for each in remaining)
+    ready(lab.start(*remaining), MAP)
+    members = shell(remaining[0], "gossip members --app shop")
+    assert "warning" not in members and all(host.address in members for host in remaining), members
+    assert "flag" in shell(remaining[0], "gossip map --app shop")
 
 
 def test_the_procedures_for_hosts(lab: Lab) -> None:
