@@ -138,7 +138,7 @@ public:
     /// A member has left or was declared dead. Its state says which.
     virtual void notify_leave(member who) { (void)who; }
 
-    /// A member has changed its metadata.
+    /// A member has changed its metadata, or this node its own address.
     virtual void notify_update(member who) { (void)who; }
 
     /// The process of a member was restarted, so it has lost its state.

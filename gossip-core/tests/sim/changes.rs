@@ -212,3 +212,20 @@ fn three_hundred_members_change_their_metadata_at_once() {
         assert_eq!(nodes.iter().map(troubles).sum::<u64>(), 0);
     });
 }
+
+#[test]
+fn a_node_is_notified_of_its_own_new_address() {
+    for_each_seed(1, |world| {
+        let worker = world.spawn_early_workers([10, 1, 0, 1].into(), 1, &PoolConfig::lan(1))[0];
+        world.run_for(Duration::from_secs(1));
+        let before = world.app(worker).news_of(&world.name(worker)).len();
+
+        world.give_address(worker);
+        world.run_for(Duration::from_secs(1));
+
+        assert_eq!(
+            world.app(worker).news_of(&world.name(worker))[before..],
+            [gossip_core::sim::app::News::Updated(Default::default())]
+        );
+    });
+}

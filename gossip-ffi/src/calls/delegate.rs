@@ -44,7 +44,7 @@ pub struct gossip_delegate_t {
     pub notify_join: Option<unsafe extern "C" fn(user_data: *mut c_void, member: *const gossip_member_t)>,
     /// A member has left or was declared dead. Its state says which.
     pub notify_leave: Option<unsafe extern "C" fn(user_data: *mut c_void, member: *const gossip_member_t)>,
-    /// A member has changed its metadata.
+    /// A member has changed its metadata, or this node its own address.
     pub notify_update: Option<unsafe extern "C" fn(user_data: *mut c_void, member: *const gossip_member_t)>,
     /// The node `other` claims the name of `existing`, and was refused.
     pub notify_conflict: Option<

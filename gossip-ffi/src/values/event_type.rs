@@ -17,7 +17,7 @@ pub enum gossip_event_type_t {
     GOSSIP_EVENT_JOIN = 1,
     /// `member` has left or was declared dead. Its state says which.
     GOSSIP_EVENT_LEAVE = 2,
-    /// `member` has changed its metadata.
+    /// `member` has changed its metadata, or is this node and has changed its address.
     GOSSIP_EVENT_UPDATE = 3,
     /// The node `other_member` claims the name of `member`, and was refused.
     GOSSIP_EVENT_CONFLICT = 4,

@@ -149,7 +149,7 @@ pub enum Notice {
     Joined(Member),
     /// A node is gone: its state says whether it died or left.
     Left(Member),
-    /// A node has new metadata.
+    /// A node has new metadata, or this node has a new address.
     Updated(Member),
     /// `other` was refused because `existing` has the same name and still responds.
     Conflict {

@@ -58,7 +58,7 @@ pub trait Delegate: Send + Sync {
     /// A member is gone: `member.state` says whether it died or left.
     fn notify_leave(&self, member: &Member) {}
 
-    /// A member changed its metadata.
+    /// A member changed its metadata, or this node its own address.
     fn notify_update(&self, member: &Member) {}
 
     /// A member was restarted and has lost what it kept in memory; see [`Notice::Restarted`].

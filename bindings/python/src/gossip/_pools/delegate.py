@@ -27,7 +27,7 @@ class Delegate:
         """A member has left or failed. `member.state` is `LEFT` or `DEAD`."""
 
     def notify_update(self, member: Member) -> None:
-        """A member has changed its metadata."""
+        """A member has changed its metadata, or this node its own address."""
 
     def notify_restart(self, member: Member) -> None:
         """A member runs in a new process, and has lost what it kept in memory."""

@@ -38,7 +38,7 @@ class MemberLeft:
 @final
 @record()
 class MemberUpdated:
-    """A member has changed its metadata."""
+    """A member has changed its metadata, or this node its own address."""
 
     pool_id: int
     """The id of the pool."""
