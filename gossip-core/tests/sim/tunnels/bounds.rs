@@ -1,8 +1,10 @@
 //! Tunnels stay within their descriptors and their memory, and count what they drop.
 
 use std::cell::Cell;
+use std::time::Duration;
 
 use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 
 use super::{MINUTE, NOTICED, SECOND, block_all, pool_without_udp, spread_metadata, stats, sum};
 use crate::for_each_seed;
@@ -85,5 +87,32 @@ fn nothing_remains_of_a_member_that_has_left() {
         world.run_for(MINUTE);
         assert_eq!((before.tunnels_outbound, before.tunnels_inbound, before.tunnel_bytes), (0, 0, 0));
         assert_eq!(stats(world, nodes[0]).packets_sent, before.packets_sent);
+    });
+}
+
+#[test]
+fn a_burst_on_a_slow_link_keeps_its_tunnel() {
+    for_each_seed(2, |world| {
+        let config = PoolConfig { enable_compression: false, ..PoolConfig::lan(1) };
+        let (nodes, _firewall) = pool_without_udp(world, 2, &config);
+        world.set_send_buffer(4 << 10);
+        let (sender, mut free_at) = (nodes[0], world.now());
+        // 500 kbit/s, so the burst takes 1.6 s. That is longer than the time for a confirmation.
+        let _slow = world.rule(move |packet: &Packet<'_>| {
+            if packet.from != sender || packet.carrier != Carrier::Stream {
+                return PacketFate::Pass;
+            }
+            free_at = free_at.max(packet.sent) + Duration::from_micros(16 * packet.bytes.len() as u64);
+            PacketFate::Deliver(free_at.since(packet.sent))
+        });
+        let before = stats(world, sender);
+
+        (0..100).for_each(|_| world.send(sender, nodes[1], &[7; 1000]).unwrap());
+        world.run_for(4 * SECOND);
+
+        let after = stats(world, sender);
+        assert_eq!(world.app(nodes[1]).messages.len(), 100);
+        assert_eq!(after.tunnels_opened, before.tunnels_opened);
+        assert_eq!(after.tunnel_datagrams_dropped, before.tunnel_datagrams_dropped);
     });
 }

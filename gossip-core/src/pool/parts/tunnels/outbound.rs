@@ -24,7 +24,7 @@ use crate::wire::link::{Batch, Head, Hello, LinkRecord, TUNNEL_INSTANCE};
 /// How many times `probe_timeout` a tunnel may take to open. With `lan`, TCP can repeat one lost SYN in that time.
 pub(super) const OPENING_TIMEOUTS: u32 = 4;
 
-/// How many times `probe_timeout` the receiver may take to confirm datagrams.
+/// How many times `probe_timeout` the receiver may be silent while datagrams are unconfirmed.
 const CONFIRMING_TIMEOUTS: u32 = 2;
 
 /// The limit on the bytes of one tunnel that are waiting or unconfirmed. It is about the size of a UDP socket's buffer.
@@ -196,7 +196,6 @@ impl Outbound {
     /// The receiver has got `count` datagrams on this connection.
     pub(super) fn on_confirmed(&mut self, context: &Context, addr: SocketAddr, count: u64) {
         let Some(tunnel) = self.tunnels.get_mut(&addr) else { return };
-        let before = tunnel.confirmed;
         while tunnel.confirmed < count
             && let Some(size) = tunnel.unconfirmed.pop_front()
         {
@@ -204,11 +203,8 @@ impl Outbound {
             tunnel.bytes -= size;
             self.bytes -= size;
         }
-        if tunnel.unconfirmed.is_empty() {
-            tunnel.busy_since = None;
-        } else if tunnel.confirmed > before {
-            tunnel.busy_since = Some(context.now());
-        }
+        // A frame that confirms nothing new says that a long frame is still arriving, as on a slow link.
+        tunnel.busy_since = if tunnel.unconfirmed.is_empty() { None } else { Some(context.now()) };
         self.changed.insert(addr);
     }
 
