@@ -26,6 +26,7 @@ pub mod inbound;
 pub mod inherited;
 pub(crate) mod key_socket;
 mod loops;
+mod own_listeners;
 mod peer_user;
 pub mod port;
 pub mod port_routes;

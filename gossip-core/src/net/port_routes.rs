@@ -152,9 +152,7 @@ impl PortRoutes {
             return Err(NetError::Closed);
         }
         edit(&mut table)?;
-        let serves_program = table.serves_program();
         self.table.store(Arc::new(table));
-        self.seed_role.set_has_queues(serves_program);
         Ok(())
     }
 

@@ -3,7 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
+
+use crate::net::own_listeners::{ListenerKey, OwnListeners};
 
 /// The seed port is in use, and its holder has no doors for this application.
 #[derive(Debug, Clone, Copy)]
@@ -18,7 +21,7 @@ pub(crate) struct UnknownHolder {
 pub(crate) struct SeedRole {
     /// A checksum of the label of the first pool, or 0 without one.
     application: AtomicU32,
-    has_queues: AtomicBool,
+    listeners: Mutex<OwnListeners>,
     is_agent: AtomicBool,
     has_joined: AtomicBool,
     changes: Notify,
@@ -60,9 +63,18 @@ impl SeedRole {
             .send_if_modified(|old| std::mem::replace(old, holder).is_some() != holder.is_some());
     }
 
-    /// Whether the program has a listener or the packet receiver.
-    pub(super) fn set_has_queues(&self, has_queues: bool) {
-        self.set(&self.has_queues, has_queues);
+    pub(super) fn on_opened(&self, key: ListenerKey) {
+        self.listeners().on_opened(key);
+        self.changes.notify_one();
+    }
+
+    pub(super) fn on_closed(&self, key: ListenerKey) {
+        self.listeners().on_closed(key);
+        self.changes.notify_one();
+    }
+
+    pub(super) fn listeners(&self) -> MutexGuard<'_, OwnListeners> {
+        self.listeners.lock()
     }
 
     pub(super) fn application(&self) -> Option<u32> {
@@ -70,7 +82,7 @@ impl SeedRole {
     }
 
     pub(super) fn serves_clients(&self) -> bool {
-        self.has_queues.load(Relaxed) && !self.is_agent.load(Relaxed)
+        !self.listeners().is_empty() && !self.is_agent.load(Relaxed)
     }
 
     /// A worker asks only after its join. It may need the holder for that, and one with the wrong key never gets so far.

@@ -202,3 +202,65 @@ fn the_next_worker_has_the_port_within_50_ms() {
         });
     }
 }
+
+/// A worker with one listener for clients, and one for probes.
+fn server_with_probes(host: &Host) -> (Gossip, Listener, Listener) {
+    let (node, _) = worker(host, &[]);
+    let (clients, probes) = (node.listen_prefix(b"*").unwrap(), node.listen_prefix(b"GET /").unwrap());
+    node.start().unwrap();
+    (node, clients, probes)
+}
+
+#[test]
+fn a_holder_that_has_closed_a_listener_gives_way_to_a_worker_that_has_it() {
+    // The neighbour starts before the drain, or during it.
+    for is_late in [false, true] {
+        let host = Host::new();
+        let (holder, closed, _probes) = server_with_probes(&host);
+        let (_bystander, _other) = server(&host);
+        let early = (!is_late).then(|| server_with_probes(&host));
+        eventually("the others ask", || tickets(&host, "ask") == if is_late { 1 } else { 2 });
+
+        closed.close();
+        let (neighbour, clients, _probes) = early.unwrap_or_else(|| server_with_probes(&host));
+
+        eventually("the holder has given way", || !holder.holds_seed_port());
+        eventually("the neighbour has the port", || neighbour.holds_seed_port());
+        let _client = request(seed_port(&host), b"*1");
+        clients.accept(Some(PATIENCE)).unwrap();
+    }
+}
+
+#[test]
+fn a_holder_keeps_the_port_if_no_worker_has_the_listener_that_it_has_closed() {
+    let host = Host::new();
+    let (holder, clients, probes) = server_with_probes(&host);
+    let (_neighbour, _other) = server(&host);
+    eventually("the neighbour asks", || tickets(&host, "ask") == 1);
+
+    probes.close();
+
+    for _ in 0..20 {
+        let _client = request(seed_port(&host), b"*1");
+        clients.accept(Some(PATIENCE)).unwrap();
+    }
+    assert!(holder.holds_seed_port() && tickets(&host, "ask") == 1);
+}
+
+#[test]
+fn two_workers_that_have_closed_different_listeners_do_not_hand_the_port_to_and_fro() {
+    let host = Host::new();
+    let (_first, closed, _probes) = server_with_probes(&host);
+    let (second, clients, probes) = server_with_probes(&host);
+    eventually("the second asks", || tickets(&host, "ask") == 1);
+
+    probes.close();
+    closed.close();
+
+    eventually("the second has the port", || second.holds_seed_port() && tickets(&host, "ask") == 1);
+    for _ in 0..20 {
+        let _client = request(seed_port(&host), b"*1");
+        clients.accept(Some(PATIENCE)).unwrap();
+    }
+    assert!(second.holds_seed_port());
+}

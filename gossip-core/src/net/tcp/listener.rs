@@ -15,6 +15,7 @@ use crate::base::config_error::ConfigError;
 use crate::mux::listener::ListenerName;
 use crate::net::error::{NetError, WaitError};
 use crate::net::inbound::Accepted;
+use crate::net::own_listeners::ListenerKey;
 use crate::net::port_routes::PortRoutes;
 use crate::net::tcp::backlog;
 use crate::net::wait::monitor::Taker;
@@ -70,6 +71,7 @@ impl Listener {
         port_routes.change(|table| {
             table.routes.add_listener(name.clone())?;
             table.listeners.insert(name.clone(), Arc::clone(&queue));
+            port_routes.seed_role.on_opened(ListenerKey::of(&name));
             if table.has_stopped_accepting {
                 queue.end();
             }
@@ -172,6 +174,7 @@ impl ListenerRegistration {
             if table.listeners.get(&self.name).is_some_and(|holder| Arc::ptr_eq(holder, &self.queue)) {
                 table.routes.remove_listener(&self.name);
                 table.listeners.remove(&self.name);
+                self.port_routes.seed_role.on_closed(ListenerKey::of(&self.name));
             }
         });
         self.queue.close();

@@ -14,6 +14,7 @@ use crate::base::ids::PoolId;
 use crate::mux::foreign::{is_dns, is_quic};
 use crate::net::error::{NetError, WaitError};
 use crate::net::inbound::Datagram;
+use crate::net::own_listeners::ListenerKey;
 use crate::net::port_routes::{PacketInbox, PortRoutes};
 use crate::net::udp::UdpSender;
 use crate::net::udp::buffers::Buffers;
@@ -57,6 +58,7 @@ impl Packets {
         port_routes.change(|table| {
             table.routes.add_packet_receiver()?;
             table.packets = Some(Arc::clone(&inbox));
+            port_routes.seed_role.on_opened(ListenerKey::PACKETS);
             Ok(())
         })?;
         let asked = Mutex::default();
@@ -179,6 +181,7 @@ impl PacketReceiver {
             if table.packets.as_ref().is_some_and(|holder| Arc::ptr_eq(holder, &self.inbox)) {
                 table.routes.remove_packet_receiver();
                 table.packets = None;
+                self.port_routes.seed_role.on_closed(ListenerKey::PACKETS);
             }
         });
         self.inbox.queue.close();

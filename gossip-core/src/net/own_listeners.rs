@@ -1,0 +1,59 @@
+//! Which listeners a worker's program has, and which it has closed. The packet receiver counts as one.
+
+use std::collections::{HashSet, VecDeque};
+
+use crate::mux::listener::ListenerName;
+
+/// So many closed listeners are remembered. A program that drains closes only a few.
+pub(super) const CLOSED_MAX: usize = 16;
+
+/// A checksum that stands for a listener in the messages between workers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct ListenerKey(pub(super) [u8; 4]);
+
+impl ListenerKey {
+    pub(super) const PACKETS: Self = Self([0xff; 4]);
+
+    pub(super) fn of(name: &ListenerName) -> Self {
+        Self(crc32fast::hash(&name.opening()).to_be_bytes())
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct OwnListeners {
+    open: HashSet<ListenerKey>,
+    /// The latest come last.
+    closed: VecDeque<ListenerKey>,
+    /// The worker has given the seed port away because of a closed listener, and has opened none since.
+    pub(super) has_given_way: bool,
+}
+
+impl OwnListeners {
+    pub(super) fn on_opened(&mut self, key: ListenerKey) {
+        self.open.insert(key);
+        self.closed.retain(|closed| *closed != key);
+        self.has_given_way = false;
+    }
+
+    pub(super) fn on_closed(&mut self, key: ListenerKey) {
+        self.open.remove(&key);
+        if self.closed.len() == CLOSED_MAX {
+            self.closed.pop_front();
+        }
+        self.closed.push_back(key);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    pub(super) fn closed(&self) -> Vec<ListenerKey> {
+        self.closed.iter().copied().collect()
+    }
+
+    /// Whether this worker wants the seed port from a holder that has closed this listener. Two workers that have closed
+    /// different listeners would otherwise hand it to and fro.
+    pub(super) fn stands_in_for(&self, key: ListenerKey) -> bool {
+        self.open.contains(&key) && !self.has_given_way
+    }
+}
