@@ -208,3 +208,20 @@ fn a_path_in_a_variable_has_neither_a_comment_nor_quotes() {
         assert_gives(&[], &[(variable, "/Ada's files/C#/a")], &[(key, "/Ada's files/C#/a")]);
     }
 }
+
+#[test]
+fn other_settings_override_the_preset_wherever_it_stands() {
+    let expected = [("probe_interval_ms", "5000"), ("tcp_timeout_ms", "7000"), ("map_size", "67108864")];
+    assert_gives(&[("preset", " WAN\n"), ("tcp_timeout", "7s")], &[], &expected);
+    assert_gives(&[("tcp_timeout", "7s"), ("preset", "wan")], &[], &expected);
+
+    assert!(read(&[("preset", "fast")], &[]).unwrap_err().contains("lan, wan or local"));
+}
+
+#[test]
+fn the_log_level_is_a_setting_of_the_node() {
+    assert_gives(&[("log_level", "Warning ")], &[], &[("log_level", "warn")]);
+    assert_gives(&[("log_level", "")], &[], &[("log_level", "")]);
+
+    assert!(read(&[("log_level", "loud")], &[]).unwrap_err().contains("must be off, error"));
+}

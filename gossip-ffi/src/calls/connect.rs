@@ -20,8 +20,6 @@ use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::calls::pool_config::gossip_pool_config_t;
 use crate::calls::queue::{Attachment, gossip_queue_t};
 
-const OWN_KEYS: [&str; 2] = [connect::OWN_KEYS[0], "log_level"];
-
 /// Connects this process to the other processes of the application `name`, and waits until it is
 /// ready. Any number of processes can call this with the same arguments. Each becomes a *worker*,
 /// and together they form one pool. docs/lifecycle.md lists the defaults and the environment
@@ -30,7 +28,7 @@ const OWN_KEYS: [&str; 2] = [connect::OWN_KEYS[0], "log_level"];
 /// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
 /// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`
 ///
-/// The settings are those of `gossip_open`, except `id` and `preset`. There is one more: `keys`, for
+/// The settings are those of `gossip_open`, except `id`. There is one more: `keys`, for
 /// encryption keys in base64. A setting overrides its environment variable. Without seeds, the
 /// worker listens only on loopback. With seeds on the network, it needs an encryption key, unless
 /// you set `allow_unencrypted`. Without either, it admits only processes of the same user.
@@ -63,9 +61,8 @@ pub unsafe extern "C-unwind" fn gossip_connect(
         // SAFETY: the header's rule for texts.
         let name = unsafe { text(name, "name") }?;
         // SAFETY: the header requires NULL, or a list that ends with NULL.
-        let given = unsafe { Settings::read(settings, &OWN_KEYS) }?;
-        let log_level = given.log_level()?;
-        let settings = ConnectSettings::read(name, &given.without_log_level(), std::env::vars_os())?;
+        let given = unsafe { Settings::read(settings, &connect::OWN_KEYS) }?;
+        let settings = ConnectSettings::read(name, &given.pairs(), std::env::vars_os())?;
         let queue = queue.map(|queue| Attachment::new(queue, 0, 0)).transpose()?;
         let name_setting = |failure: Failure| match failure.status {
             GOSSIP_ERR_ADDR_IN_USE => failure.in_setting("worker_ports"),
@@ -79,7 +76,7 @@ pub unsafe extern "C-unwind" fn gossip_connect(
         let node = settings.new_node().map_err(|error| name_setting(error.into()))?;
         // The shutdown can't fail: the node has no callbacks, and no time limit.
         let close = |_: &Failure| drop(node.shutdown(FOREVER));
-        let pool = start(&node, settings.pool, log_level, queue).inspect_err(close)?;
+        let pool = start(&node, settings.pool, queue).inspect_err(close)?;
         // Ctrl-C must work during the wait.
         drop(blocked);
         let ready = await_worker(&pool, Timeout(timeout_ms).duration());
@@ -95,7 +92,7 @@ pub unsafe extern "C-unwind" fn gossip_connect(
 
 /// Returns the configurations that `gossip_connect` would use, so that you can create the node
 /// yourself. It applies the same defaults, environment variables and checks, but opens nothing.
-/// `settings` are those of `gossip_connect`, except `log_level`.
+/// `settings` are those of `gossip_connect`.
 ///
 /// Pass `config` to `gossip_new`, and `pool_config` to `gossip_register_pool`. Before you call
 /// `gossip_start`, you can add a log, a delegate, listeners and more pools. `gossip_start` logs any
@@ -120,7 +117,7 @@ pub unsafe extern "C-unwind" fn gossip_connect_config(
         let name = unsafe { text(name, "name") }?;
         // SAFETY: the header requires NULL, or a list that ends with NULL.
         let given = unsafe { Settings::read(settings, &connect::OWN_KEYS) }?;
-        let settings = ConnectSettings::read(name, &given.without_log_level(), std::env::vars_os())?;
+        let settings = ConnectSettings::read(name, &given.pairs(), std::env::vars_os())?;
         let of_node = gossip_config_t { config: settings.node, warnings: settings.warnings };
         let of_pool = gossip_pool_config_t::from(settings.pool);
         config.write(Box::into_raw(Box::new(of_node)));

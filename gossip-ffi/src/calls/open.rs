@@ -6,10 +6,8 @@ use std::time::Duration;
 
 use gossip_core::config_keys::{self as keys, Kind, Warnings, trim};
 use gossip_core::runtime::connect::clean;
-use gossip_core::runtime::log::stderr_sink;
 use gossip_core::{
-    CONFIG_KEYS, CommandError, Config, ConfigError, Error, EventKind, Gossip, LogLevel, POOL_KEYS, Pool,
-    PoolConfig,
+    CONFIG_KEYS, CommandError, Config, ConfigError, Error, EventKind, Gossip, POOL_KEYS, Pool, PoolConfig,
 };
 
 use crate::boundary::entry::cancellable;
@@ -28,7 +26,7 @@ use crate::values::event_type::{DEFAULT_TYPES, kinds_of};
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The keys that only `gossip_open` has.
-const OWN_KEYS: [&str; 3] = ["id", "preset", "log_level"];
+const OWN_KEYS: [&str; 2] = ["id", "preset"];
 
 /// The settings of `gossip_open` or `gossip_connect`.
 pub(super) struct Settings<'a>(Vec<Setting<'a>>);
@@ -114,24 +112,13 @@ impl<'a> Settings<'a> {
         let id = self.get("id").unwrap_or("1");
         let id =
             keys::parse_count(id, 0, 255).map_err(|rule| ConfigError::new("id", format!("{id:?}"), rule))?;
-        let preset = self.get("preset").unwrap_or("lan");
-        let mut config = match keys::word(preset).as_str() {
-            "lan" => PoolConfig::lan(id),
-            "wan" => PoolConfig::wan(id),
-            "local" => PoolConfig::local(id),
-            _ => return Err(ConfigError::new("preset", format!("{preset:?}"), "must be lan, wan or local")),
-        };
+        let mut config = PoolConfig::preset(self.get("preset").unwrap_or("lan"), id)?;
         config.ready_timeout = READY_TIMEOUT;
         self.apply(POOL_KEYS, config)
     }
 
-    pub(super) fn without_log_level(&self) -> Vec<(&str, &str)> {
-        let others = self.0.iter().filter(|setting| setting.name != "log_level");
-        others.map(|setting| (setting.key.as_str(), setting.value)).collect()
-    }
-
-    pub(super) fn log_level(&self) -> Result<Option<LogLevel>, ConfigError> {
-        self.get("log_level").map(str::parse).transpose()
+    pub(super) fn pairs(&self) -> Vec<(&str, &str)> {
+        self.0.iter().map(|setting| (setting.key.as_str(), setting.value)).collect()
     }
 }
 
@@ -172,15 +159,7 @@ fn name_pool_setting(error: Error) -> Failure {
     }
 }
 
-pub(super) fn start(
-    node: &Gossip,
-    config: PoolConfig,
-    log_level: Option<LogLevel>,
-    queue: Option<Attachment>,
-) -> Result<Pool, Failure> {
-    if let Some(level) = log_level {
-        node.set_log(level, Some(stderr_sink()))?;
-    }
+pub(super) fn start(node: &Gossip, config: PoolConfig, queue: Option<Attachment>) -> Result<Pool, Failure> {
     let wants = kinds_of(DEFAULT_TYPES).without(EventKind::Pinged).with(EventKind::Servers);
     let delegate = queue.map(|queue| queue.delegate(wants)).transpose()?;
     let pool = node.register_pool(config, delegate).map_err(name_pool_setting)?;
@@ -195,8 +174,7 @@ pub(super) fn start(
 /// pool needs a key or `allow_unencrypted`.
 ///
 /// The function accepts the keys of `gossip_config_set` and `gossip_pool_config_set`, each once, and
-/// three more: `id` (1 by default), `preset` (`lan`, `wan` or `local`), and `log_level` for standard
-/// error (`warn` by default). Here
+/// two more: `id` (1 by default), and `preset` (`lan`, `wan` or `local`). Here
 /// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
 /// metadata and labels. A NULL value and an empty `key_file` are errors, so an unset variable can't
 /// turn encryption off.
@@ -228,7 +206,6 @@ pub unsafe extern "C-unwind" fn gossip_open(
         let settings = unsafe { Settings::read(settings, &OWN_KEYS) }?;
         let (node_config, node_warnings) = settings.node()?;
         let (pool_config, pool_warnings) = settings.pool()?;
-        let log_level = settings.log_level()?;
         let queue = queue.map(|queue| Attachment::new(queue, 0, 0)).transpose()?;
 
         remember_mask();
@@ -237,8 +214,7 @@ pub unsafe extern "C-unwind" fn gossip_open(
         node.warn_about_settings(None, node_warnings);
         node.warn_about_settings(Some(pool_config.id), pool_warnings);
         // The shutdown can't fail: the node has no callbacks, and no time limit.
-        let pool =
-            start(&node, pool_config, log_level, queue).inspect_err(|_| drop(node.shutdown(FOREVER)))?;
+        let pool = start(&node, pool_config, queue).inspect_err(|_| drop(node.shutdown(FOREVER)))?;
 
         let gossip = Shared::new(node);
         pool_out.write(Box::into_raw(Box::new(gossip_pool_t::new(gossip.sibling(pool)))));

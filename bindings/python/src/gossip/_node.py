@@ -95,7 +95,8 @@ class Gossip(BaseNode, EventSource):
 
         lifecycle.opened(self)
         try:
-            follow(self)
+            if not self._config.log_level.strip():
+                follow(self)
         except RuntimeError:
             # There is no thread for the log. A second attempt needs the port.
             self.shutdown()

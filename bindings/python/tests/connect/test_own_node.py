@@ -80,3 +80,20 @@ def test_a_second_pool_follows_the_rotation_of_a_script_that_lacks_it(host: Host
         host.set(GOSSIP_KEY=base64.b64encode(new).decode())
     for pool in worker(host, 2):
         assert pool.wait_ready(DEADLINE) is gossip.Readiness.JOINED and list(pool.keyring.keys()) == [new]
+
+
+def test_a_preset_gives_way_to_the_other_settings(host: Host) -> None:
+    _, shop = gossip.connect_config("shop", tcp_timeout=7, preset="wan")
+
+    assert (shop.probe_interval, shop.tcp_timeout) == (5, 7)
+    with pytest.raises(gossip.ConfigError, match="lan, wan or local"):
+        gossip.connect_config("shop", preset="fast")
+
+
+def test_log_level_writes_to_standard_error(host: Host, capfd: pytest.CaptureFixture[str]) -> None:
+    config, shop = gossip.connect_config("shop", log_level="debug")
+
+    with gossip.connect("shop"), gossip.Gossip(config) as node:
+        node.register_pool(shop).wait_for(2, timeout=DEADLINE)
+
+    assert "gossip: debug" in capfd.readouterr().err

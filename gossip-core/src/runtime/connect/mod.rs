@@ -21,8 +21,8 @@ pub use stop::{StopRule, why_writes_may_be_lost};
 /// Makes this process a worker of the application `name`, and waits until it is ready. Any number of processes can do
 /// that with the same arguments. `docs/lifecycle.md` lists the defaults and the environment variables.
 ///
-/// `settings` are keys of [`Config`](crate::Config) and [`PoolConfig`](crate::PoolConfig) with their values as text, or
-/// `keys` in base64. They override the environment.
+/// `settings` are keys of [`Config`](crate::Config) and [`PoolConfig`](crate::PoolConfig) with their values as text,
+/// `keys` in base64, or `preset`. They override the environment.
 ///
 /// After `timeout`, it fails with [`Error::NotReady`], which names the cause. With a timeout of zero it doesn't wait;
 /// call [`Pool::wait_ready`] then, because until then the map may be outdated. After an error nothing stays open.

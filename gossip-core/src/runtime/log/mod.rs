@@ -75,15 +75,6 @@ pub(crate) struct Log {
 /// A function that receives log records, one at a time, on a thread of the node.
 pub type LogSink = Arc<dyn Fn(&Record) + Send + Sync>;
 
-/// The sink that writes to stderr. `set_log` without a sink writes only warnings and errors there.
-#[doc(hidden)]
-pub fn stderr_sink() -> LogSink {
-    Arc::clone(&STDERR)
-}
-
-static STDERR: LazyLock<LogSink> =
-    LazyLock::new(|| Arc::new(|record: &Record| write_to_stderr(&record.to_string())));
-
 /// Carries records from the threads that log to the sink.
 struct Outlet {
     place: CallbackOwner,
@@ -139,12 +130,16 @@ impl Log {
         }
     }
 
+    /// Applies the setting `log_level`. The fallback needs no thread, and loses no queued records when the process exits.
+    pub(crate) fn use_stderr(&self, level: LogLevel) {
+        self.is_default.store(false, Relaxed);
+        self.scope.set_fallback(fallback(level));
+    }
+
     /// Logs to `sink` from now on; without one, to the program's subscriber.
     pub(crate) fn set(&self, level: LogLevel, mut sink: Option<LogSink>) -> Result<(), Error> {
         // The lock is released before an old or refused sink is dropped, which runs application code.
         let mut collector = lock(&self.collector);
-        // Like the fallback, it needs no thread, and loses no queued records when the process exits.
-        let is_stderr = sink.take_if(|sink| Arc::ptr_eq(sink, &STDERR)).is_some();
         let has_sink = sink.is_some();
         self.put(if has_sink { level } else { LogLevel::Off }, &mut sink)?;
         self.is_default.store(false, Relaxed);
@@ -157,7 +152,7 @@ impl Log {
             }
         } else {
             self.forget(collector.take());
-            self.scope.set_fallback(fallback(if is_stderr { level } else { level.min(LogLevel::Warn) }));
+            self.scope.set_fallback(fallback(level.min(LogLevel::Warn)));
         }
         Ok(())
     }

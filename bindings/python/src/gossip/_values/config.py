@@ -205,6 +205,8 @@ class Config:
     It binds the lowest free port of the range, adds its process id and a random suffix to its name, and joins the other
     workers of its host. It also listens on `bind_port` whenever that is free. `"0"` means any free port.
     """
+    log_level: str = ""
+    """A level such as `debug`. The node then writes its log up to that level to standard error, instead of to `logging`."""
 
     def __post_init__(self) -> None:
         # A program may convert a value of its own to the type of the default.

@@ -28,6 +28,7 @@ class ConfigChanges(TypedDict, total=False):
     packet_queue: int
     udp_recv_buffer: int
     worker_ports: str
+    log_level: str
     leave_timeout: Seconds
 
 
@@ -101,3 +102,5 @@ class PoolChanges(PresetChanges, total=False):
 
 class ConnectSettings(ConfigChanges, PresetChanges, total=False):
     """The keywords of `connect`."""
+
+    preset: str

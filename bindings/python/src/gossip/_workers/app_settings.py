@@ -10,7 +10,7 @@ from typing import Any
 from .. import _core
 from .._base.log_records import get_logger, log
 from .._process.node_logs import print_warnings
-from .._values.config import CONFIG_KEYS, POOL_KEYS, Config, PoolConfig
+from .._values.config import CONFIG_KEYS, POOL_KEYS, Config, Key, PoolConfig
 
 __all__ = [
     "ISOLATED",
@@ -40,7 +40,7 @@ LEAVE_TIMEOUT = 3.5
 logger = get_logger("gossip.connect")
 print_warnings(logger)
 
-_KEYS = {key.name: key for key in [*POOL_KEYS, *CONFIG_KEYS]}
+_KEYS = {key.name: key for key in [*POOL_KEYS, *CONFIG_KEYS, Key("preset", "text", "", "", "lan")]}
 
 _DEPLOYMENT = "seeds keys key_file min_hosts min_members worker_ports advertise_addr cidrs_allowed".split()
 """The settings that an isolated test ignores."""

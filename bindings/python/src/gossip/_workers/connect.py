@@ -35,8 +35,8 @@ def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool"
     It opens nothing. Each process opens its own node when it first uses the pool, and finds the others on its host.
     Set `map_file` to keep the map while no process runs. For several hosts, also set `seeds` and `key_file`.
 
-    The settings are the fields of `Config` and `PoolConfig`. They override variables such as `GOSSIP_SEEDS`,
-    `GOSSIP_KEY_FILE`, `GOSSIP_MAP_FILE` and `GOSSIP_MIN_HOSTS`, which are read when the node opens.
+    The settings are the fields of `Config` and `PoolConfig`, and `preset`, which is `lan`, `wan` or `local`. They override
+    variables such as `GOSSIP_SEEDS`, `GOSSIP_KEY_FILE` and `GOSSIP_MAP_FILE`, which are read when the node opens.
 
         >>> import gossip
         >>> pool = gossip.connect("shop", map_file="shop.map")

@@ -57,7 +57,9 @@ ENVIRONMENT = {
 }
 
 PRESETS = {"lan": PoolConfig.lan, "wan": PoolConfig.wan, "local": PoolConfig.local}
-NODE_KEYS = {key.name: key for key in CONFIG_KEYS} | {"leave_timeout": Key("leave_timeout", "duration", "", "", "5000")}
+# The agent has a `log_level` of its own, which covers its node.
+NODE_KEYS = {key.name: key for key in CONFIG_KEYS if key.name != "log_level"}
+NODE_KEYS["leave_timeout"] = Key("leave_timeout", "duration", "", "", "5000")
 KEYS_OF_POOLS = {key.name: key for key in POOL_KEYS if key.name != "key_file"}
 MORE_OF_POOLS = ("id", "preset", "seeds", "key_file")
 AGENT_KEYS = (
