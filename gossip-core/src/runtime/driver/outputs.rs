@@ -29,10 +29,19 @@ impl Driver {
         }
     }
 
+    /// The address to which this node sends what is meant for `to`.
+    fn route(&self, to: SocketAddr) -> SocketAddr {
+        match &self.shared.resources.hairpin {
+            Some(hairpin) if self.address.is_behind_nat() => hairpin.route(to),
+            _ => to,
+        }
+    }
+
     fn transmit(&mut self, now: Time, to: SocketAddr) {
         if self.is_other_host(now, to.ip()) {
             return self.core.machine.refuse_other_host(now, to);
         }
+        let (meant, to) = (to, self.route(to));
         let source = match self.reply_route {
             // A response is sent from the address at which the request arrived.
             Some((peer, asked)) if peer == to => Some(asked),
@@ -47,7 +56,7 @@ impl Driver {
             return trace!(%to, bytes = self.datagram.len(), "datagram sent");
         };
         trace!(%to, %error, "datagram not sent");
-        self.core.machine.handle_unsent(to, || {
+        self.core.machine.handle_unsent(meant, || {
             let os_error = error.io_error().and_then(std::io::Error::raw_os_error);
             Broken { text: error.to_string(), os_error }
         });
@@ -129,6 +138,7 @@ impl Driver {
         }
         let timeout = self.shared.config.tuning().stream_timeout;
         let wire = Arc::clone(self.core.machine.wire_of(id, to));
-        self.streams.connect(id, Exchange::outbound(now, wire, nonces(), opening, deadline, timeout), to);
+        let exchange = Exchange::outbound(now, wire, nonces(), opening, deadline, timeout);
+        self.streams.connect(id, exchange, self.route(to));
     }
 }

@@ -211,6 +211,11 @@ impl OwnAddress {
         }
     }
 
+    /// Whether no check has found the advertised address on this host.
+    pub(crate) fn is_behind_nat(&self) -> bool {
+        self.is_here.is_none()
+    }
+
     /// The source address for a datagram to `to`, if the system would choose a different one.
     pub(crate) fn source(&mut self, to: SocketAddr) -> Option<IpAddr> {
         self.source.as_mut()?.towards(to)
