@@ -119,6 +119,15 @@ groups:
         annotations:
           summary: 'A member answers {{ $labels.instance }} only over TCP'
           description: Open the ports for UDP too. The log names the member.
+      # An idle pool opens few connections, so this rule looks further back. It waits longer than that, so that one short
+      # fault doesn't raise it.
+      - alert: GossipTcpBlocked
+        expr: sum without (worker) (rate(gossip_pool_tcp_failures_total[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A member answers {{ $labels.instance }} only over UDP'
+          description: The two exchange no calls, publications or large values. Open the ports for TCP too, and check the MTU. The log names the member.
       - alert: GossipNameConflict
         expr: sum without (worker) (rate(gossip_pool_conflicts_total[3m])) > 0
         for: 10m

@@ -718,7 +718,7 @@ typedef enum {
     GOSSIP_EVENT_JOIN = 1,
     /// `member` has left or was declared dead. Its state says which.
     GOSSIP_EVENT_LEAVE = 2,
-    /// `member` has changed its metadata.
+    /// `member` has changed its metadata, or is this node and has changed its address.
     GOSSIP_EVENT_UPDATE = 3,
     /// The node `other_member` claims the name of `member`, and was refused.
     GOSSIP_EVENT_CONFLICT = 4,
@@ -1001,7 +1001,7 @@ typedef struct gossip_delegate_t {
     void (*notify_join)(void *user_data, const gossip_member_t *member);
     /// A member has left or was declared dead. Its state says which.
     void (*notify_leave)(void *user_data, const gossip_member_t *member);
-    /// A member has changed its metadata.
+    /// A member has changed its metadata, or this node its own address.
     void (*notify_update)(void *user_data, const gossip_member_t *member);
     /// The node `other` claims the name of `existing`, and was refused.
     void (*notify_conflict)(void *user_data,
@@ -1440,7 +1440,7 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 /// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
 /// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`
 ///
-/// The settings are those of `gossip_open`, except `id` and `preset`. There is one more: `keys`, for
+/// The settings are those of `gossip_open`, except `id`. There is one more: `keys`, for
 /// encryption keys in base64. A setting overrides its environment variable. Without seeds, the
 /// worker listens only on loopback. With seeds on the network, it needs an encryption key, unless
 /// you set `allow_unencrypted`. Without either, it admits only processes of the same user.
@@ -1469,7 +1469,7 @@ gossip_status_t gossip_connect(const char *name,
 
 /// Returns the configurations that `gossip_connect` would use, so that you can create the node
 /// yourself. It applies the same defaults, environment variables and checks, but opens nothing.
-/// `settings` are those of `gossip_connect`, except `log_level`.
+/// `settings` are those of `gossip_connect`.
 ///
 /// Pass `config` to `gossip_new`, and `pool_config` to `gossip_register_pool`. Before you call
 /// `gossip_start`, you can add a log, a delegate, listeners and more pools. `gossip_start` logs any
@@ -1523,8 +1523,7 @@ GOSSIP_API const gossip_t *gossip_pool_node(const gossip_pool_t *pool);
 /// pool needs a key or `allow_unencrypted`.
 ///
 /// The function accepts the keys of `gossip_config_set` and `gossip_pool_config_set`, each once, and
-/// three more: `id` (1 by default), `preset` (`lan`, `wan` or `local`), and `log_level` for standard
-/// error (`warn` by default). Here
+/// two more: `id` (1 by default), and `preset` (`lan`, `wan` or `local`). Here
 /// `ready_timeout_ms` is 30000 by default. White space around keys and values is ignored, except in
 /// metadata and labels. A NULL value and an empty `key_file` are errors, so an unset variable can't
 /// turn encryption off.
@@ -2640,7 +2639,7 @@ gossip_status_t gossip_pool_publish_async(const gossip_pool_t *pool,
 ///
 /// After this call has returned, the subscription receives every new publication. If it misses one,
 /// it receives GOSSIP_EVENT_PUBLICATIONS_LOST instead. There is one exception: a publisher that
-/// ends while it can't reach this node can lose publications without that event. If several
+/// ends before it has reached this node over TCP or UDP can lose publications without that event. If several
 /// subscriptions share a queue, each publisher's publications are in order across all of them.
 ///
 /// The limits of `gossip_queue_new` don't apply to publications. Instead, each subscription holds

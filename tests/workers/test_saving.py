@@ -88,7 +88,7 @@ def test_scripts_and_generations_that_never_meet(lab: Lab) -> None:
     lab.expect_one_pool()
     stop(old)
     # The generated key ends with the last old worker. A new one that has come too late for it may still get an old one's datagram.
-    lab.assert_quiet("reason=no_key")
+    lab.assert_quiet()
 
 
 def test_eight_workers_write_as_much_as_one(lab: Lab) -> None:

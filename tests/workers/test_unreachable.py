@@ -1,5 +1,6 @@
 """A worker runs, but its advertised address can't be reached. The log, `gossip members` and the doctor must say so."""
 
+import os
 import re
 import sys
 
@@ -218,3 +219,38 @@ def test_a_member_is_reached_only_through_a_container_on_both_networks(lab: Lab)
     await_warning(worker, f"{first.address}:7947", SETTING)
     text = worker.do(f"doctor {first.address}:7947")["text"]
     assert re.search(rf"failed +address .*{first.address}:7947.*{SETTING}", text), text
+
+
+@pytest.mark.parametrize("bind", ["", "172.17.0.2"], ids=["any address", "one address"])
+def test_workers_behind_nat_without_hairpinning_reach_each_other(lab: Lab, bind: str) -> None:
+    hosts = lab.make(2, GOSSIP_BIND=bind)
+    for host in hosts:
+        publish_ports(host, "172.17.0.2")
+        rule = "chain on { type filter hook forward priority 0; iifname docker0 oifname docker0 drop; }"
+        run("nsenter", f"--net=/run/netns/{host.namespace.name}-host", "nft", f"table ip wall {{ {rule}; }}")
+        host.variables[SETTING] = host.address
+    workers = ready([host.worker() for host in hosts for _ in range(2)], {})
+    lab.expect_one_pool()
+
+    assert workers[0].do("work 1")["calls"] == [""] * 8
+
+    lab.expect(last=1, gaps=0)
+    assert not any(WARNING in worker.log() for worker in workers)
+
+
+def test_a_host_that_loses_only_tcp_is_reported(lab: Lab) -> None:
+    lab.settings += ["tcp_timeout_ms", "2000"]
+    here, there = lab.make(2)
+    writer, reader = ready([here.worker(), there.worker()], {})
+    lab.expect_one_pool()
+    there.run(
+        "nft", "table ip wall { chain in { type filter hook input priority -1; iifname eth0 ip protocol tcp drop; }; }"
+    )
+
+    writer.do(f"put blocked {os.urandom(1900).hex()}")
+    writer.do("work 1")
+
+    warning = "a member answers over udp but not over tcp"
+    eventually(lambda: warning in writer.log() or warning in reader.log(), "a log names the cause")
+    eventually(lambda: reader.state()["gaps"], "the subscriber learns of its loss")
+    assert there.address in members_warnings(here, "answers over UDP but not over TCP")

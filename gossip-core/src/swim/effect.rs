@@ -53,6 +53,15 @@ pub enum Body {
         /// The receiver's name.
         node: NodeName,
     },
+    /// A ping with the report of a publisher's log, without broadcasts.
+    LogReport {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+        /// The encoded report.
+        report: Bytes,
+    },
     /// A ping of the doctor or of a sweep, without broadcasts. `full`: as large as a datagram of this pool can be.
     Check {
         /// The sequence number, which the ack repeats.
@@ -194,7 +203,7 @@ pub enum Effect {
     Joined(Member),
     /// The member died or left.
     Left(Member),
-    /// The member has new metadata.
+    /// The member has new metadata, or this node has a new address.
     Updated(Member),
     /// Another process has replaced the member before it was declared dead.
     Restarted(Member),

@@ -24,6 +24,7 @@ mod run;
 mod scenarios;
 mod shapes;
 mod stories;
+mod without_tcp;
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 

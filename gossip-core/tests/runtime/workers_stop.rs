@@ -59,7 +59,9 @@ fn a_worker_without_shared_entries_stops_quietly() {
 
     drop(worker);
 
-    assert!(!log.lock().unwrap().contains("map"));
+    // Cargo sets an empty `GOSSIP_MAP_FILE`, which causes a warning of its own.
+    let log = log.lock().unwrap();
+    assert!(!log.contains("of the map") && !log.contains("leave"), "{log}");
 }
 
 #[test]

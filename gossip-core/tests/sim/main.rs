@@ -45,6 +45,7 @@ mod sites;
 mod slow;
 mod takeover;
 mod tunnels;
+mod without_tcp;
 mod workers;
 
 use std::cell::Cell;

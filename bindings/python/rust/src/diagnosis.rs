@@ -50,6 +50,7 @@ pub(crate) fn explanation<'py>(py: Python<'py>, of: &Explanation) -> PyResult<Bo
     fields.set_item("is_isolated", of.is_isolated)?;
     fields.set_item("observer", convert::name(py, &of.observer))?;
     fields.set_item("calls_fail", of.calls_fail)?;
+    fields.set_item("tcp_fails", of.tcp_fails)?;
     fields.set_item("text", of.to_string())?;
     Ok(fields)
 }

@@ -32,6 +32,7 @@ FAULTS = {
     "GossipUnhealthy": [{"health_score": f"1x{MINUTES}"}],
     "GossipSuspected": [{"refutations": RISING}],
     "GossipUdpBlocked": [{"saved_by_stream": RISING}],
+    "GossipTcpBlocked": [{"tcp_failures": RISING}],
     "GossipNameConflict": [{"conflicts": RISING}],
     "GossipRefusing": [{"no_key": RISING}],
     "GossipDropping": [{'"inbox_full"': RISING}, {"no_buffer": RISING}],

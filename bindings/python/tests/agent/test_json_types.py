@@ -35,7 +35,7 @@ RECORD = {
     "protocol": [int],
 }
 GONE = {**RECORD, "since": TIME}
-LIVE = {**RECORD, "since": (TIME, NoneType), "rtt_ms": FLOAT_OR_NULL, "udp_blocked": bool}
+LIVE = {**RECORD, "since": (TIME, NoneType), "rtt_ms": FLOAT_OR_NULL, "udp_blocked": bool, "tcp_blocked": bool}
 NUMBERS = {
     "hosts_missing": [str],
     "lost": [GONE],
@@ -46,6 +46,7 @@ NUMBERS = {
     "first_contact": TEXT_OR_NULL,
     "not_ready": TEXT_OR_NULL,
     "udp_blocked": [str],
+    "tcp_blocked": [str],
     "declared_dead": int,
     "stats": COUNTERS,
 }

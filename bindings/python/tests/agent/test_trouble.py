@@ -75,14 +75,18 @@ def test_a_member_that_another_node_forgets_is_listed_as_left(agent: StartAgent,
     a.event("leave", name="c", state="left")
 
 
-def test_a_firewall_is_shown_as_blocked_udp_or_as_isolation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_firewall_is_shown_as_a_blocked_protocol_or_as_isolation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     if not shutil.which("nft") or subprocess.run(["unshare", "--net", "true"], check=False).returncode:
         pytest.skip("needs nftables and a network namespace")
+    # The exchanges of state are the only connections here.
+    pool = f"{PATIENT},push_pull_interval=0.5,tcp_timeout=1"
     with ExitStack() as stack:
 
         def start(name: str, enter: list[str], *more: str) -> AgentProcess:
             monkeypatch.setattr(cli, "COMMAND", [*enter, *COMMAND])
-            arguments = ["--name", name, "--bind", "127.0.0.1:0", "--pool", PATIENT, *more]
+            arguments = ["--name", name, "--bind", "127.0.0.1:0", "--pool", pool, *more]
             return stack.enter_context(closing(AgentProcess(tmp_path, *arguments)))
 
         def firewall(rule: str) -> None:
@@ -101,6 +105,11 @@ def test_a_firewall_is_shown_as_blocked_udp_or_as_isolation(tmp_path: Path, monk
         firewall(f"udp dport {b.endpoint[1]} drop")
         eventually(lambda: b_has("alive +UDP blocked"))
         assert json.loads(a.tell("members", "--name", "^b$", "--json").stdout)["rtt_ms"] is None
+        firewall("accept")
+        eventually(lambda: b_has(r"alive +[\d.]+ ms"))
+
+        firewall(f"tcp dport {b.endpoint[1]} drop")
+        eventually(lambda: b_has("alive +TCP blocked"))
         firewall("accept")
         eventually(lambda: b_has(r"alive +[\d.]+ ms"))
 

@@ -356,11 +356,16 @@ def test_a_node_that_was_declared_dead_says_so(served: Served, watch: Any) -> No
     page.locator("#about", has_text="declared dead once").wait_for()
 
 
-def test_blocked_udp_replaces_the_round_trip(served: Served, watch: Any) -> None:
+def test_a_blocked_protocol_replaces_the_round_trip(served: Served, watch: Any) -> None:
     page = watch(served)
     served.call(lambda: served.view.pool(1).udp_blocked.add("a"))
     page.row("a", "alive").get_by_text("UDP blocked").wait_for()
     served.call(served.view.pool(1).udp_blocked.clear)
+    page.has(0, "td.rtt .warn")
+
+    served.call(lambda: served.view.pool(1).tcp_blocked.add("a"))
+    page.row("a", "alive").get_by_text("TCP blocked").wait_for()
+    served.call(served.view.pool(1).tcp_blocked.clear)
     page.has(0, "td.rtt .warn")
 
 

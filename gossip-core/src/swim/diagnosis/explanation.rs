@@ -57,6 +57,8 @@ pub struct Explanation {
     pub calls: Vec<String>,
     /// Whether those calls keep failing.
     pub calls_fail: bool,
+    /// Whether this node's connections to the member keep failing, although the member responds over UDP.
+    pub tcp_fails: bool,
 }
 
 /// A probe that a member acknowledged directly.
@@ -208,7 +210,9 @@ impl fmt::Display for Explanation {
             writeln!(f, "{}", Line(sentence))?;
         }
         let calls = if self.calls_fail { "calls keep failing, see gossip topics; " } else { "" };
-        write!(f, "conclusion: {calls}{}", self.conclusion())
+        let tcp =
+            if self.tcp_fails { "tcp to it keeps failing, check the firewalls and the mtu; " } else { "" };
+        write!(f, "conclusion: {tcp}{calls}{}", self.conclusion())
     }
 }
 

@@ -86,6 +86,7 @@ impl Swim {
             observer: self.name.clone(),
             calls: Vec::new(),
             calls_fail: false,
+            tcp_fails: false,
         })
     }
 }

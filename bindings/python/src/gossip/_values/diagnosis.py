@@ -118,6 +118,8 @@ class Explanation:
     """A readable summary that ends with a conclusion."""
     calls_fail: bool = False
     """Whether this node's calls to the member keep failing. For this node: any of its calls, or one of its topics."""
+    tcp_fails: bool = False
+    """Whether this node's connections to the member keep failing, although the member responds over UDP."""
 
     def __str__(self) -> str:
         return self.text

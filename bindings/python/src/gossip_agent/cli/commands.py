@@ -107,19 +107,25 @@ def show(rows: list[dict[str, Any]]) -> None:
 
 def style_of(row: dict[str, Any]) -> str:
     """The colour of a member's row."""
-    return "warn" if row.get("udp_blocked") else STATES.get(row["state"], "plain")
+    return "warn" if _blockage(row) else STATES.get(row["state"], "plain")
+
+
+def _blockage(row: dict[str, Any]) -> str:
+    if row.get("udp_blocked"):
+        return "UDP blocked"
+    return "TCP blocked" if row.get("tcp_blocked") else ""
 
 
 def in_order(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     """Sorts members by state, unhealthy members first. The sort is stable."""
     ranks = {state: rank for rank, state in enumerate(STATES)}
-    return sorted(rows, key=lambda row: (ranks.get(row["state"], 0), not row.get("udp_blocked")))
+    return sorted(rows, key=lambda row: (ranks.get(row["state"], 0), not _blockage(row)))
 
 
 def cells_of(row: dict[str, Any]) -> list[str]:
     """A member's row."""
     rtt = row.get("rtt_ms")
-    shown = "UDP blocked" if row.get("udp_blocked") else "" if rtt is None else f"{rtt:.2f} ms"
+    shown = _blockage(row) or ("" if rtt is None else f"{rtt:.2f} ms")
     return [str(row["pool"]), row["name"], row["endpoint"], row["state"], shown, row["meta"]]
 
 

@@ -32,8 +32,8 @@ EVENTS = {
     "serving": "name, address, pools, dashboard, control. An agent that had to wait has become ready, and the plain "
     "output says ready",
     "join, update, restart, suspect, refuted": "name, endpoint, state, meta, meta_base64, incarnation, protocol, since, "
-    "rtt_ms, udp_blocked. Suspicions shorter than 0.1 s may be missed",
-    "fail, leave": "the same, without rtt_ms and udp_blocked",
+    "rtt_ms, udp_blocked, tcp_blocked. Suspicions shorter than 0.1 s may be missed",
+    "fail, leave": "the same, without rtt_ms, udp_blocked and tcp_blocked",
     "conflict": "name, endpoint, other",
     "isolated, declared_dead": "no further fields",
     "healed": "returned, missing",

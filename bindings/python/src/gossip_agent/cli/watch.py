@@ -102,9 +102,10 @@ class State:
             if member := self.members.get((event["pool"], event["name"])):
                 member["rtt_ms"] = event["smooth_ms"]
         elif kind == "numbers":
-            blocked = {(int(id), name) for id, each in event["pools"].items() for name in each.get("udp_blocked", ())}
-            for key, member in self.members.items():
-                member["udp_blocked"] = key in blocked
+            for field in ("udp_blocked", "tcp_blocked"):
+                blocked = {(int(id), name) for id, each in event["pools"].items() for name in each.get(field, ())}
+                for key, member in self.members.items():
+                    member[field] = key in blocked
         elif self._shows(event):
             self.events.append(event)
             if kind in ("join", "update", "restart", "suspect", "refuted", "leave", "fail"):

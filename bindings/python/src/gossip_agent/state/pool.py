@@ -50,6 +50,7 @@ class PoolView:
         self.probes_fail = False
         self.verifies_outgoing = pool.config.gossip_verify_outgoing
         self.udp_blocked: set[str] = set()
+        self.tcp_blocked: set[str] = set()
         self.declared_dead = 0
         self.survey = Survey(pool)
         self.is_ready = False
@@ -75,6 +76,7 @@ class PoolView:
         self.suspects.discard(member.name)
         self.shown_suspects.pop(member.name, None)
         self.udp_blocked.discard(member.name)
+        self.tcp_blocked.discard(member.name)
         # If the member is back and suspected again, that event follows its join.
         self.last_scanned = None
         # The latest come last.
@@ -124,7 +126,15 @@ class PoolView:
             "since": since if state is member.state else None,
             "rtt_ms": round(median(trips) * 1000, 3) if trips else None,
             "udp_blocked": member.name in self.udp_blocked,
+            "tcp_blocked": member.name in self.tcp_blocked,
         }
+
+    def note_tcp(self, why: Explanation) -> None:
+        """Marks a member that responds over UDP, while the connections to it keep failing."""
+        if why.tcp_fails and why.member.name in self.since:
+            self.tcp_blocked.add(why.member.name)
+        else:
+            self.tcp_blocked.discard(why.member.name)
 
     async def check_udp(self, member: Member, path: PathState) -> None:
         """Marks a member that responds only over TCP or through other members, and drops its old round trips."""
@@ -213,6 +223,7 @@ class PoolView:
             "first_contact": self._first_contact,
             "not_ready": why_not_ready(self.pool),
             "udp_blocked": sorted(self.udp_blocked),
+            "tcp_blocked": sorted(self.tcp_blocked),
             "declared_dead": self.declared_dead,
             "stats": {
                 **stats.counters,

@@ -124,7 +124,7 @@ class View(EventBus):
                 self.publish("numbers", pools=pools, port=dict(self.node.stats().counters))
 
     async def review(self, id: int) -> None:
-        """Goes round the members of a pool to find changes without an event: blocked UDP, and `gossip forget`."""
+        """Goes round the members of a pool to find changes without an event: blocked UDP or TCP, and `gossip forget`."""
         view = self._pools[id]
         pending: list[str] = []
         pending_dead: list[str] = []
@@ -142,6 +142,7 @@ class View(EventBus):
                     # An isolated node holds back its suspicions, so its members may all look alive.
                     view.probes_fail = why.is_isolated and len(view.pool) > 2
                     if name not in dead:
+                        view.note_tcp(why)
                         await view.check_udp(why.member, why.path)
                     elif why.member.state is not MemberState.LEFT:
                         view.deaths.note(why)

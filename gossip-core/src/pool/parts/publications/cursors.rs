@@ -14,6 +14,7 @@ use crate::pool::parts::publications::calls::{Attempts, Calls, Purpose};
 use crate::pool::parts::publications::deferral::Deferral;
 use crate::pool::parts::publications::distance::Distance;
 use crate::pool::parts::publications::log::{Entry, KEPT_FOR, Log, Receiver, SentBatch};
+use crate::pool::parts::publications::log_reports::LogReports;
 use crate::pool::parts::publications::questions::ask_if_listed;
 use crate::swim::node::State;
 use crate::wire::publications::{Acknowledgement, Hint};
@@ -60,6 +61,7 @@ struct Cursor {
     has_goodbye: bool,
     not_awaited_until: Time,
     attempts: Attempts,
+    reports: LogReports,
 }
 
 impl Cursor {
@@ -220,6 +222,7 @@ impl Cursors {
             if let Some(deferral) = &mut cursor.deferral {
                 deferral.follow(log, cursor.next);
             }
+            due = due.min(cursor.reports.advance(context, name, log, cursor.next));
             if let Some(batch) = cursor.attempts.open {
                 due = due.min(cursor.ask(context, calls, name, batch));
                 continue;
@@ -246,6 +249,7 @@ impl Cursors {
             let (data, sent) = log.batch(context, cursor.next, receiver, cursor.distance.batch_size(limits));
             cursor.distance.on_batch(sent.at, sent.size, sent.end < log.end);
             (cursor.sent, cursor.question_due, cursor.answered) = (sent, sent.at + ASKED_AFTER, None);
+            cursor.reports.on_batch(sent.at);
             let purpose = Purpose::Batch(name.clone());
             cursor.attempts.open = Some(calls.begin(context, purpose, vec![name.clone()], data));
             due = due.min(cursor.question_due);
@@ -272,6 +276,7 @@ impl Cursors {
             return cursor.attempts.on_failure(now);
         };
         cursor.responded = now;
+        cursor.reports.on_response();
         if was_held {
             cursor.excused_until = now;
         } else {
@@ -292,6 +297,10 @@ impl Cursors {
     pub(super) fn on_answer(&mut self, now: Time, member: &NodeName, batch: TaskId, is_answered: bool) {
         if let Some(cursor) = self.with_batch(member, batch) {
             (cursor.answered, cursor.question_due) = (is_answered.then_some(now), now + ASKED_AFTER);
+            if is_answered {
+                // The batch is there, and waits for a reader.
+                cursor.reports.on_response();
+            }
         }
     }
 

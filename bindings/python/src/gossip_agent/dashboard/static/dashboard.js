@@ -102,9 +102,10 @@ function takeNumbers(event) {
     // The curves start from this when the user switches to the pool.
     shown.history = [...shown.history.slice(1 - SECONDS), [event.time, news.stats.packets_received, news.stats.packets_sent]];
     shown.publication_history = [...(shown.publication_history ?? []).slice(1 - SECONDS), [event.time, news.stats.publications_received ?? 0, news.stats.publications_sent ?? 0]];
-    const blocked = new Set(news.udp_blocked);
+    const [blocked, withoutTcp] = [new Set(news.udp_blocked), new Set(news.tcp_blocked)];
     for (const member of shown.members.values()) {
       member.udp_blocked = blocked.has(member.name);
+      member.tcp_blocked = withoutTcp.has(member.name);
       if (member.udp_blocked) member.rtt_ms = null;
     }
   }

@@ -1,5 +1,6 @@
 // The details of one member: its record, why it is in its state, and what the doctor finds.
 
+import { blockage } from "./members.js";
 import { request } from "./request.js";
 import { $, agentOption, el, say, shellWord, trip, visible, visibleLines } from "./text.js";
 
@@ -65,7 +66,7 @@ export class Details {
       state: member.state + (member.name === own ? ", this node" : "") + (isStale ? ", when the agent last answered" : ""),
       since: member.since ? new Date(this.local(member.since)).toLocaleString() + (isOlder ? " or earlier" : "") : "not known",
       address: member.endpoint,
-      "round trip": member.udp_blocked ? "UDP blocked" : member.rtt_ms > 0 ? trip(member.rtt_ms) : "not measured",
+      "round trip": blockage(member) || (member.rtt_ms > 0 ? trip(member.rtt_ms) : "not measured"),
       metadata: member.meta || "none",
       incarnation: member.incarnation,
       protocol: `uses ${member.protocol[2]}, supports ${member.protocol[0]} to ${member.protocol[1]}`,

@@ -26,7 +26,10 @@ export function isOlder(member, pool) {
   return member.state === "alive" && !(Date.parse(member.since) > Date.parse(pool.first_contact) + JOINING);
 }
 
-export const isTroubled = (member, now) => member.udp_blocked || member.state === "suspect" || (member.state === "dead" && isNews(member, now));
+/** Which protocol doesn't reach the member, or an empty text. */
+export const blockage = (member) => (member.udp_blocked ? "UDP blocked" : member.tcp_blocked ? "TCP blocked" : "");
+
+export const isTroubled = (member, now) => blockage(member) !== "" || member.state === "suspect" || (member.state === "dead" && isNews(member, now));
 
 /** A filter for members: the state `only`, if given, and all of the words. */
 export function matcher(only, words) {
@@ -35,7 +38,7 @@ export function matcher(only, words) {
     if (only && member.state !== only) return false;
     if (!wanted.length) return true;
     const { name, endpoint, meta, state } = member;
-    const text = `${name} ${visible(name)} ${endpoint} ${meta} ${state} ${state === "dead" ? FAILED : ""} ${member.udp_blocked ? "udp blocked" : ""}`.toLowerCase();
+    const text = `${name} ${visible(name)} ${endpoint} ${meta} ${state} ${state === "dead" ? FAILED : ""} ${blockage(member)}`.toLowerCase();
     return wanted.every((word) => text.includes(word));
   };
 }
@@ -74,7 +77,7 @@ export class Table {
     const sign = this.sort.down ? -1 : 1;
     const place = (member) => {
       if (this.sort.by === "state") return 0;
-      if (member.udp_blocked) return ORDER.suspect;
+      if (blockage(member)) return ORDER.suspect;
       return member.state === "dead" && !isNews(member, now) ? ORDER.left : ORDER[member.state];
     };
     members.sort((a, b) => place(a) - place(b) || sign * (compare(value(a), value(b)) || compare(a.name, b.name)));
@@ -110,8 +113,8 @@ function fill(row, member, pool, now, longest) {
   }
   who.querySelector(".you").hidden = member.name !== pool.own;
   say(who.querySelector(".address"), visible(member.endpoint));
-  rtt.firstChild.className = member.udp_blocked ? "warn" : "";
-  say(rtt.firstChild, member.udp_blocked ? "UDP blocked" : member.rtt_ms > 0 ? trip(member.rtt_ms) : "–");
+  rtt.firstChild.className = blockage(member) ? "warn" : "";
+  say(rtt.firstChild, blockage(member) || (member.rtt_ms > 0 ? trip(member.rtt_ms) : "–"));
   rtt.lastChild.hidden = !(member.rtt_ms > 0);
   rtt.lastChild.firstChild.style.width = `${Math.max(3, (100 * (member.rtt_ms ?? 0)) / longest)}%`;
   say(meta.firstChild, visible(member.meta));
