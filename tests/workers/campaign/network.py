@@ -22,6 +22,16 @@ UDP_FILTER = """
         }
     }
 """
+TCP_FILTER = """
+    table inet tcp_filter
+    delete table inet tcp_filter
+    table inet tcp_filter {
+        chain arriving {
+            type filter hook input priority -10
+            iif != lo meta l4proto tcp %s
+        }
+    }
+"""
 
 
 class Lan(Network):
@@ -46,6 +56,7 @@ class Interface:
         # It reaches only the hosts that aren't isolated.
         self.is_isolated = False
         self.loss = 0
+        self.lacks_tcp = False
         self.healed = LONG_AGO
         # What happens to arriving datagrams. Tunnels make up for them, so the host stays healthy.
         self.udp_verdict = "accept"
@@ -55,6 +66,8 @@ class Interface:
         if self is other:
             return True
         if self.is_isolated and other.is_isolated:
+            return False
+        if self.lacks_tcp or other.lacks_tcp:
             return False
         return all(it.has_power and not it.is_cut and it.loss <= LIGHT_LOSS for it in (self, other))
 
@@ -73,8 +86,17 @@ class Interface:
         if self.has_power:
             self.namespace.run("nft", UDP_FILTER % verdict)
 
+    def drop_tcp(self) -> None:
+        self.namespace.run("nft", TCP_FILTER % "drop")
+        self.lacks_tcp = True
+
+    def allow_tcp(self) -> None:
+        self.namespace.run("nft", TCP_FILTER % "accept")
+        self.lacks_tcp, self.healed = False, now()
+
     def power_off(self) -> None:
         self.namespace.power_off()
+        self.lacks_tcp = False
         self.has_power, self.is_cut, self.is_isolated, self.loss = False, False, False, 0
 
     def take_new_address(self) -> None:

@@ -125,6 +125,20 @@ def _with_firewalls(seed: int, hosts: int, steps: list[str]) -> tuple[list[str],
     return [], steps[:begin] + closing + rest
 
 
+def _with_partial_faults(seed: int, hosts: int, steps: list[str]) -> list[str]:
+    """In a quarter of the seeds each, a host loses only TCP for a while, or stalls and recovers before another one fails.
+
+    The choices don't change the rest of the seed.
+    """
+    rng = Random(f"partial faults {seed}")
+    host, other = rng.randrange(hosts), rng.randrange(hosts)
+    without_tcp = [f"drop_tcp {host}", f"wait {rng.choice([5, 25, 45])}", f"repair {host}"]
+    recovering = [f"stall {host}", "wait 12", f"power_cut {other}", "wait 25", f"repair {other}"]
+    fault = rng.choice([without_tcp, recovering, [], []])
+    place = rng.randrange(len(steps) + 1)
+    return steps[:place] + fault + steps[place:]
+
+
 def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     """Odd seeds have coinciding steps. `hosts` overrides the seed's choice."""
     rng = Random(seed)
@@ -139,6 +153,8 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     plan = list(make_steps(rng, hosts, steps))
     # The last release has no tunnels.
     preparation, plan = ([], plan) if is_mixed else _with_firewalls(seed, hosts, plan)
+    if steps > SHORT_PLAN:
+        plan = _with_partial_faults(seed, hosts, plan)
     # The last release lets a host serve alone by default, and keeps no note that a file is behind.
     is_explicit = is_mixed or Random(f"min_hosts {seed}").random() < 0.1
     if steps > SHORT_PLAN and not is_mixed:
@@ -210,5 +226,6 @@ WRITTEN = [
         preparation="drop_udp 0; drop_udp 1; reject_udp 2",
         plan="deploy 0; rest 70; kill 1; rest 70; rotate 2; wait 4; allow_udp 0; overlap 2; rest 70",
     ),
+    Deployment("without-tcp", seed=0, plan="drop_tcp 2; expect_tcp_warning 2"),
     Deployment("deleted-journals", seed=0, plan="wait 1", hosts=1, ballast=LARGE_MAP, deletes_journals=True),
 ]

@@ -32,6 +32,7 @@ class Play:
         self._checks = Checks(self._cluster)
         self._waits = Waits(self._cluster)
         self._counts: Counter[str] = Counter()
+        self._warnings: set[str] = set()
 
     def run(self) -> Result:
         self._execute(self._deployment.preparation)
@@ -55,9 +56,14 @@ class Play:
                 worker.ready = line.at
             elif line.what == "subscribed":
                 worker.subscribed = line.at
+            elif line.what == "warning":
+                self._warnings.add(line.details.partition("|")[0])
             self._checks.on_line(worker, line)
             self._waits.on_line(worker, line)
             self._operator.on_line(line)
+
+    def has_warned(self, text: str) -> bool:
+        return any(text in warning for warning in self._warnings)
 
     def wait(self, seconds: float, condition: Callable[[], bool] = lambda: False) -> bool:
         """Lets the service run until the condition is met, or the time is over."""

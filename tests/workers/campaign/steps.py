@@ -11,11 +11,16 @@ from .servers import Cluster, Host, Worker, kill
 from .traffic import Traffic
 from .waits import READY_WITHIN
 
+# Three connections time out in a row, each after `tcp_timeout`. The rest is for a busy machine.
+TCP_REPORTED_WITHIN = 120
+
 
 class Clock(Protocol):
     def wait(self, seconds: float, condition: Callable[[], bool] = ...) -> bool: ...
 
     def read_timeline(self) -> None: ...
+
+    def has_warned(self, text: str) -> bool: ...
 
 
 class Steps:
@@ -88,6 +93,12 @@ class Steps:
         for worker in host.workers:
             worker.freeze_for(seconds)
 
+    def stall(self, host: Host) -> None:
+        """The host's workers pause once for long and twice briefly, and then run normally."""
+        for seconds in (8, 1.3, 1.3):
+            self.freeze_all(host, seconds)
+            self._clock.wait(seconds + 2)
+
     def cron(self, host: Host) -> None:
         """A script writes one entry."""
         if host.interface.has_power:
@@ -155,6 +166,11 @@ class Steps:
     def allow_udp(self, host: Host) -> None:
         host.interface.filter_udp("accept")
 
+    def drop_tcp(self, host: Host) -> None:
+        """The host's firewall drops all arriving segments, while datagrams still pass."""
+        if host.interface.has_power:
+            host.interface.drop_tcp()
+
     def move(self, host: Host) -> None:
         """The host will boot with another address."""
         self.power_cut(host)
@@ -186,12 +202,19 @@ class Steps:
         if self._clock.wait(READY_WITHIN, lambda: host.has_ready_worker):
             self._cluster.timeline.fault("a host that may be outdated serves alone", host.name)
 
+    def expect_tcp_warning(self, host: Host) -> None:
+        """For written plans: a worker must warn that this host has lost TCP."""
+        if not self._clock.wait(TCP_REPORTED_WITHIN, lambda: self._clock.has_warned("not over tcp")):
+            self._cluster.timeline.fault("nobody warns of a host without TCP", host.name)
+
     def repair(self, host: Host) -> None:
         """Ends the host's faults, and every `cut_link`."""
         if not host.interface.has_power:
             host.interface.boot()
         if host.interface.loss:
             host.interface.lose(0)
+        if host.interface.lacks_tcp:
+            host.interface.allow_tcp()
         for other in self._cluster.hosts:
             if other.interface.is_isolated or other is host and host.interface.is_cut:
                 other.interface.reconnect()
