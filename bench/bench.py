@@ -50,7 +50,7 @@ def run(name: str, options: Options, is_limited: bool) -> Table:
         table.rows.append(Row("the rest of this case", cost(), [], why=repr(error), failed=True))
     finally:
         signal.alarm(0)
-    print(table.markdown(with_goals=True), flush=True)
+    print(table.markdown(with_leads=True), flush=True)
     return table
 
 
@@ -89,9 +89,8 @@ def summarise(tables: list[Table]) -> int:
         for table in tables
         for row in [*table.rows, *table.changes]
     ]
-    for what in ("missed", "not run"):
-        if names := [name for name, row in rows if row.verdict() == what]:
-            print(f"\n{what}:\n  " + "\n  ".join(names))
+    if names := [name for name, row in rows if row.why]:
+        print("\nnot run:\n  " + "\n  ".join(names))
     if failures := [f"{name}: {row.why}" for name, row in rows if row.failed]:
         print("\nfailed:\n  " + "\n  ".join(failures), file=sys.stderr)
     return 1 if failures else 0

@@ -70,7 +70,7 @@ def bench_import() -> None:
         rounds = [[run(imports, cache) for imports in compared] for _ in range(1 + ROUNDS)]
     # The first round compiles.
     own, beside, shared = (median(row) for row in zip(*rounds[1:], strict=True))
-    text = f"goal < 30; {shared:.2f} for the standard library; import asyncio {beside:.2f}"
+    text = f"{shared:.2f} for the standard library; import asyncio {beside:.2f}"
     line("import gossip", own, "ms", text)
 
 
@@ -115,7 +115,7 @@ def bench_messages() -> None:
                 f"messages over the network, {name}",
                 rate,
                 "1/s",
-                f"dropped {messages.dropped}, goal 150,000 in batches",
+                f"dropped {messages.dropped}",
             )
 
         other.bind(("127.0.0.1", 0))
@@ -156,7 +156,7 @@ def bench_queue() -> None:
             results["for"].append((perf_counter() - begun) / left * many)
             fed.drain()
             taken.drain()
-        line("messages out of a full queue, drain(256)", many / median(results["drain"]), "1/s", "goal 200,000")
+        line("messages out of a full queue, drain(256)", many / median(results["drain"]), "1/s")
         line("messages out of a full queue, for", many / median(results["for"]), "1/s")
 
 
@@ -234,7 +234,7 @@ def bench_members() -> None:
         for what, before in (
             ("all of them new", forget), ("one of them changed", change), ("none of them changed", lambda: None),
         ):  # fmt: skip
-            line(f"members() of {MEMBERS}, {what}", timed(pool.members, 50, before) * 1e3, "ms", "goal < 1")
+            line(f"members() of {MEMBERS}, {what}", timed(pool.members, 50, before) * 1e3, "ms")
         call = ("notify_join", 1, (pool._core.local_node(),), None)
         line("an event made a dataclass", timed(lambda: [event(call) for _ in range(1000)]) * 1e3, "us")
 

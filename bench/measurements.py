@@ -27,11 +27,13 @@ MEASUREMENTS = {
     "capacity": Measurement("traffic and memory of large pools; gigabytes, and most of an hour", module("capacity")),
     "core": Measurement("microbenchmarks of the core", [CARGO, "bench", "--locked", "-p", "gossip-bench-core"]),
     "faults": Measurement("real processes on hosts with faults; needs root", module("faults")),
+    "fleet": Measurement("starts, leaves and updates of real workers; needs root", module("fleet")),
     "lifeguard": Measurement("the experiments of the Lifeguard paper, simulated", module("lifeguard")),
     "overload": Measurement("simulated healthy loads and overloads of one topic", module("overload"), DEBUG_BUILD),
     "python": Measurement("the Python package alone", module("binding"), RELEASE_MODULE),
     "relay": Measurement("simulated broadcasts; [MEMBERS,... [LOSS,...]], of which 3000 take 10 GB", module("relay")),
     "scale": Measurement("a simulated pool of thousands; [MEMBERS]", module("scale")),
+    "stacks": Measurement("the stack that threads use", module("stacks")),
     "tunnels": Measurement("simulated pools without UDP", module("tunnels")),
 }
 

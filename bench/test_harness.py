@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import re
 import shutil
 import signal
 import socket
@@ -34,7 +33,7 @@ from harness.members import Cluster, wait
 from harness.peers import FORMER, GO
 from harness.programs import BENCH, Broken, Missing, compile_c, former_library
 from harness.runs import Command, Figures, interleaved, lines, serving, with_best
-from harness.tables import Goal, Row, Table, ratio, value
+from harness.tables import Row, Table
 from harness.units import cost, duration, number, rate
 from publish_peer import Member, nothing
 from rig import namespaces
@@ -295,7 +294,7 @@ class TestNamespaces:
 
 class TestDifferences:
     def row(self, own: Sequence[float], theirs: Sequence[float]) -> Row:
-        return Row("time", duration(), list(own), "peer", list(theirs), ratio(1), limit=20)
+        return Row("time", duration(), list(own), "peer", list(theirs), limit=20)
 
     def test_a_difference_needs_samples_that_show_it(self) -> None:
         for own, theirs, expected in (
@@ -320,10 +319,6 @@ class TestDifferences:
             for row in (self.row([1, 1, 1], late), self.row(late, [1, 1, 1])):
                 assert (row.middle(late), row.comparison()) == ("did not finish in 20 s", "")
         assert self.row([], []).spread([2, 3, 20]) == "3 s (n = 3, 1 unfinished)"
-        assert self.row([20] * 3, [20] * 3).verdict() == "missed"
-
-    def test_too_few_samples_can_miss_a_goal_but_not_meet_it(self) -> None:
-        assert [self.row([own], [2]).verdict() for own in (1, 3)] == ["not shown", "missed"]
 
 
 class TestTables:
@@ -335,14 +330,15 @@ class TestTables:
         )
         self.table = Table("case", "about")
 
-    def verdict(self, peer: str, goal: Goal | None, own: str = "gossip") -> str:
-        self.table.add("rate", rate(), self.samples, "x", peer, goal, own)
-        return self.table.rows[-1].verdict()
+    def add(self, peer: str, own: str = "gossip") -> Row:
+        self.table.add("rate", rate(), self.samples, "x", peer, own=own)
+        return self.table.rows[-1]
 
     def test_the_difference_is_that_of_the_medians(self) -> None:
-        self.verdict("Go", ratio(2))
-        row = "| rate | 20 /s (n = 3, −20 +50 %) | Go | 10 /s (n = 3, −50 +50 %) | 2 × faster | at least 2 × faster | met |"
-        assert row in self.table.markdown(with_goals=True)
+        self.add("Go")
+        row = "| rate | 20 /s (n = 3, −20 +50 %) | Go | 10 /s (n = 3, −50 +50 %) | 2 × faster |"
+        assert self.table.markdown().endswith(row)
+        assert self.table.markdown(with_leads=True).endswith(f"{row} 2.00 (1.07 to 6.00) |")
 
     def test_a_factor_is_never_below_one(self) -> None:
         words = [unit.compare(each) for unit in (duration(), rate(), cost()) for each in (0.25, 1.2)]
@@ -350,27 +346,12 @@ class TestTables:
         assert words == expected
         assert cost().compare(1.001) == "the same"
 
-    def test_goals_follow_the_direction_of_their_unit(self) -> None:
-        assert [self.verdict("Go", ratio(each)) for each in (2, 2.1)] == ["met", "missed"]
-        assert [self.verdict("", value(each)) for each in (20, 21)] == ["met", "missed"]
-        for goal in (ratio(2), ratio(1.9), value(20), value(19)):
-            self.table.add("time", duration(), self.samples, "x", "Go", goal)
-        assert [row.verdict() for row in self.table.rows[-4:]] == ["met", "missed", "met", "missed"]
-        assert "| 2 × slower | at most 1.9 × slower | missed |" in self.table.markdown(with_goals=True)
-        assert self.verdict("Go", None) == ""
-
     def test_a_missing_peer_is_a_row_that_says_why(self) -> None:
-        assert self.verdict("foca", ratio(2)) == "not run"
-        assert "| not run: foca: no Go toolchain |" in self.table.markdown()
-        assert not self.table.rows[-1].failed
+        assert not self.add("foca").failed
+        assert "| rate | 20 /s (n = 3, −20 +50 %) | foca | | not run: foca: no Go toolchain |" in self.table.markdown()
 
     def test_a_missing_result_of_this_library_is_a_failure(self) -> None:
-        assert self.verdict("Go", ratio(2), own="foca") == "not run"
-        assert self.table.rows[-1].failed
-
-    def test_a_goal_that_needs_no_peer_is_judged_without(self) -> None:
-        assert self.verdict("foca", value(20)) == "met"
-        assert "foca: no Go toolchain" in self.table.markdown()
+        assert self.add("Go", own="foca").failed
 
     def test_numbers_have_three_digits(self) -> None:
         shown = [number(each) for each in (0.0, 0.00123, 0.126, 1.234, 12.0, 123.4, 1234567.0)]
@@ -429,7 +410,7 @@ class TestDocuments:
         table = Table("case", "about", notes=["a note"])
         for figure, key, rounds in (("win", "a", 5), ("loss", "b", 5), ("hasty", "a", 4)):
             samples = interleaved({name: figures[name].copy for name in figures}, rounds)
-            table.add(figure, duration(), samples, key, GO, ratio(1), settings="timeout 4 s", limit=20)
+            table.add(figure, duration(), samples, key, GO, settings="timeout 4 s", limit=20)
             table.headline(readme="" if figure == "loss" else "C")
         table.add("detail", duration(), samples, "b", GO)
         self.printed = table.markdown()
@@ -487,10 +468,8 @@ class TestDocuments:
                 assert sentence in page([self.result])
                 assert page([self.result]).count("† |") == daggers * times
 
-    def test_pages_have_the_losses_but_no_goals(self) -> None:
+    def test_pages_have_the_losses(self) -> None:
         assert "| 3 × slower |\n" in document.everything([self.result])
-        for page in (document.readme, self.manual, document.everything):
-            assert not re.search("goal|missed|no slower", page([self.result]))
 
     def test_each_case_names_its_commit_and_day(self) -> None:
         later = store.Result(

@@ -9,7 +9,7 @@ static inline void die(const char *what)
     exit(1);
 }
 
-static double seconds_on(clockid_t clock)
+static inline double seconds_on(clockid_t clock)
 {
     struct timespec now;
     clock_gettime(clock, &now);

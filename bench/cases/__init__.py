@@ -7,8 +7,11 @@ from harness.case import Options
 from harness.tables import Table
 
 from .broadcast import broadcast
+from .channel_layers import build_channels, channels
+from .command import command
 from .crash import crash, outage
 from .dial import dial
+from .headers import headers
 from .idle import idle
 from .join import join
 from .map_join import map_join
@@ -20,9 +23,13 @@ from .messages import messages
 from .port import build_port, port
 from .process import process
 from .publish import build_publish, publish
+from .push_pull import push_pull
+from .python_map import python_map
+from .python_requests import build_python_requests, python_requests
 from .requests import build_requests, requests
 from .rooms import build_rooms, rooms
 from .shared_map import shared_map
+from .stores import build_stores
 from .subscriptions import subscriptions
 from .workers import workers
 
@@ -32,21 +39,27 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "idle": (idle, 60),
     "memory": (memory, 45),
     "join": (join, 80),
+    "pushpull": (push_pull, 20),
     "broadcast": (broadcast, 30),
     "map": (shared_map, 45),
     "mapwrite": (map_write, 120),
     "mapread": (map_read, 15),
     "mapjoin": (map_join, 70),
     "mapredis": (map_redis, 150),
+    "pymap": (python_map, 80),
+    "command": (command, 60),
     "workers": (workers, 20),
     "dial": (dial, 2),
     "port": (port, 30),
     "requests": (requests, 30),
+    "headers": (headers, 20),
+    "pyrequests": (python_requests, 50),
     "subscriptions": (subscriptions, 120),
     # Late, because these leave thousands of sockets in TIME_WAIT.
     "messages": (messages, 30),
     "publish": (publish, 280),
     "rooms": (rooms, 200),
+    "channels": (channels, 150),
     # The longest comes last, so that a run that is stopped early has all others.
     "outage": (outage, 190),
 }
@@ -78,5 +91,10 @@ OWN_BUILDS: dict[str, Callable[[], None]] = {
     "workers": build_plain,
     "publish": build_publish,
     "rooms": build_rooms,
+    "headers": build_plain,
+    "pyrequests": build_python_requests,
+    "pymap": build_stores,
+    "command": build_stores,
+    "channels": build_channels,
 }
 """The cases that need neither bench/rust nor the other cases' peers, and the function that builds their programs."""

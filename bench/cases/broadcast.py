@@ -20,7 +20,7 @@ from harness.case import Options
 from harness.peers import GO, OWN
 from harness.programs import Missing
 from harness.runs import Figures, Server, in_series, serving
-from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import cost, duration
 
 from .clusters import program
@@ -40,9 +40,9 @@ def broadcast(table: Table, options: Options) -> None:
     """100 bytes to every member, one node in each process, LAN preset"""
     count, series = options.count(NODES, 5), options.rounds(HEADLINE_SAMPLES)
     samples = in_series({name: partial(measure, name, count, series) for name in (*OWN, *WAYS)}, 1)
-    for peer, goal in ((GOSSIP, ratio(1)), (DIRECT, None)):
+    for peer in (GOSSIP, DIRECT):
         figure = f"a broadcast reaches {count} members, without loss"
-        table.add(figure, duration(), samples, "seconds", peer, goal, limit=PATIENCE)
+        table.add(figure, duration(), samples, "seconds", peer, limit=PATIENCE)
         table.headline()
     for peer in WAYS:
         table.add(

@@ -29,6 +29,8 @@ class Chat:
     has_one_room: bool = False
     size: int = 100
     """The bytes of a publication. Only the programs in C can change it."""
+    subscriptions: int = 1
+    """How many a member has in each of its rooms. Only the workers of Channels can have several."""
 
     def rooms(self) -> list[set[int]]:
         """The members of each room. Every member is in the same number of rooms."""
@@ -83,7 +85,7 @@ def measure(
             member.send(f"{start} {borders[-1] - start}")
         readings = [read_at(border, [*members, *servers]) for border in borders]
         sent = sum(int(member.receive()["sent"]) for member in members)
-        deliveries = collect(members, sent * len(chat.rooms()[0]))
+        deliveries = collect(members, sent * len(chat.rooms()[0]) * chat.subscriptions)
     if timing.is_trial:
         # A busy machine may make all deliveries outside the window.
         return [sample_of(chat, readings[0], readings[-1], deliveries)]
@@ -102,7 +104,7 @@ def start_members(stack: ExitStack, chat: Chat, program: Command, servers: Seque
     rooms = chat.rooms()
     members: list[Server] = []
     for number in range(chat.members):
-        wanted = ",".join(str(room) for room, present in enumerate(rooms) if number in present)
+        wanted = ",".join([str(room) for room, present in enumerate(rooms) if number in present] * chat.subscriptions)
         address = [first.address for first in [*servers, *members][:1]]
         plan = map(str, (number, chat.members, chat.rate, len(rooms)))
         command: Command = ["env", f"BENCH_SIZE={chat.size}", *program, *plan, wanted, *address]

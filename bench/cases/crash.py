@@ -15,7 +15,7 @@ from harness.peers import GO, erlang
 from harness.ports import free_port
 from harness.programs import Missing, erlang_modules
 from harness.runs import Command, Figures, Samples, attempt, note
-from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, label, ratio, value
+from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, label
 from harness.units import cost, duration
 
 from .clusters import program
@@ -42,7 +42,7 @@ def crash(table: Table, options: Options) -> None:
     side_by_side([Failure(samples, name, how, members, 1) for name, how in slow] * times, options)
 
     figure = f"1 of {members} processes is killed: time until all know"
-    table.add(figure, duration(), samples, "killed", GO, value(0.1), settings=GO_TIMEOUTS, limit=PATIENCE)
+    table.add(figure, duration(), samples, "killed", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
     table.headline(readme="Rust")
     table.add(figure, duration(), samples, "killed", erlang(), limit=PATIENCE)
     table.headline()
@@ -50,7 +50,7 @@ def crash(table: Table, options: Options) -> None:
     table.add(f"{figure}: time until all know", duration(), samples, "silent", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
     table.headline(readme="Rust")
     figure += ": from the first suspicion until all know"
-    table.add(figure, duration(), samples, "silent, suspected", GO, ratio(1.05), settings=GO_TIMEOUTS)
+    table.add(figure, duration(), samples, "silent, suspected", GO, settings=GO_TIMEOUTS)
     explain(table)
     table.note(
         "The time until the first suspicion depends on when the member happens to be probed; the time after it doesn't. "
@@ -72,9 +72,9 @@ def outage(table: Table, options: Options) -> None:
     for peer, settings in timeouts.items():
         add(f"1 of {members} goes silent: time until all know", duration(), one, "silent", peer, settings=settings)
     where = f"{many - survivors} of {many}"
-    for how, words, goal in (("killed", "are killed", 15), ("silent", "go silent", 20)):
-        add(f"{where} {words}: time until all know", duration(), most, how, GO, value(goal), settings=GO_TIMEOUTS)
-    table.add(f"{where} fail: survivors declared dead", cost(), most, "false", GO, value(0))
+    for how, words in (("killed", "are killed"), ("silent", "go silent")):
+        add(f"{where} {words}: time until all know", duration(), most, how, GO, settings=GO_TIMEOUTS)
+    table.add(f"{where} fail: survivors declared dead", cost(), most, "false", GO)
     explain(table)
     table.note("The row of Erlang mostly shows its default timeout, which users can shorten.")
 

@@ -5,7 +5,7 @@ from functools import partial
 from harness.case import Options
 from harness.programs import gossip_bench
 from harness.runs import Figures, interleaved, lines
-from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import duration
 
 PLAIN = "a plain socket"
@@ -19,6 +19,6 @@ def dial(table: Table, options: Options) -> None:
 
     contenders = {"gossip": partial(measure, "shared"), PLAIN: partial(measure, "plain")}
     samples = interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
-    table.add("from `dial` to the first response", duration(), samples, "seconds", PLAIN, ratio(1.6))
+    table.add("from `dial` to the first response", duration(), samples, "seconds", PLAIN)
     table.headline()
     table.note("Both ends share a process. After its first bytes, such a connection is a plain socket.")

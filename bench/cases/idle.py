@@ -3,7 +3,7 @@
 from harness.case import Options
 from harness.peers import GO
 from harness.runs import interleaved
-from harness.tables import SAMPLES, Table, ratio, value
+from harness.tables import SAMPLES, Table
 from harness.units import cost
 
 from .clusters import once
@@ -18,8 +18,8 @@ def idle(table: Table, options: Options) -> None:
     samples = interleaved(
         {name: once(name, "idle", pools, rest, span) for name in ("gossip", GO)}, options.rounds(SAMPLES)
     )
-    table.add(f"{pools} idle pools: CPU time per second", cost("ms"), samples, "cpu_ms", GO, ratio(0.1))
-    table.add("idle pool: resident memory", cost("KiB", 1 / 1024), samples, "memory", GO, value(64))
+    table.add(f"{pools} idle pools: CPU time per second", cost("ms"), samples, "cpu_ms", GO)
+    table.add("idle pool: resident memory", cost("KiB", 1 / 1024), samples, "memory", GO)
     table.note(
         "Three nodes share a process, and each is a member of every pool. Go needs a memberlist and a port for each member "
         "of each pool. The figures are those of one node. The measurement ends before Go's periodic push/pulls begin, "

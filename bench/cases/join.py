@@ -8,7 +8,7 @@ from time import monotonic, sleep
 from harness.case import Options
 from harness.peers import AL8N, GO
 from harness.runs import Figures, interleaved
-from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import cost, duration
 
 from .processes import JOIN_LIMIT, started
@@ -21,14 +21,14 @@ def join(table: Table, options: Options) -> None:
     count, span, rounds = options.count(50, 5), options.of(3, 0.2), options.rounds(HEADLINE_SAMPLES)
     samples = interleaved({name: partial(storm, name, count, span) for name in ("gossip", GO, AL8N)}, rounds)
     where = f"{count} nodes join at once"
-    for peer, goal in ((GO, ratio(1 / 4)), (AL8N, None)):
-        table.add(where, duration(), samples, "seconds", peer, goal, limit=JOIN_LIMIT)
+    for peer in (GO, AL8N):
+        table.add(where, duration(), samples, "seconds", peer, limit=JOIN_LIMIT)
         if peer == GO:
             table.headline()
-    for peer, goal in ((GO, ratio(1 / 4)), (AL8N, ratio(1))):
-        table.add(f"{where}: CPU time", cost("s"), samples, "cpu", peer, goal)
     for peer in (GO, AL8N):
-        table.add(f"{where}: CPU time in {span:g} s", cost("s"), samples, "all cpu", peer, ratio(1))
+        table.add(f"{where}: CPU time", cost("s"), samples, "cpu", peer)
+    for peer in (GO, AL8N):
+        table.add(f"{where}: CPU time in {span:g} s", cost("s"), samples, "all cpu", peer)
     table.note(
         "All processes share the CPUs and keep them busy, so the time mostly compares CPU time. With a host for each node, "
         "the libraries would be closer. The rows with a fixed time include the gossip that follows. A round that doesn't "

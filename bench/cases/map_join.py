@@ -5,7 +5,7 @@ from functools import partial
 from harness.case import Options
 from harness.peers import OWN
 from harness.runs import TIMEOUT, Figures, interleaved, lines, serving
-from harness.tables import SAMPLES, Table, ratio
+from harness.tables import SAMPLES, Table
 from harness.units import cost, duration
 
 from .shared_map import every, program
@@ -23,10 +23,10 @@ def map_join(table: Table, options: Options) -> None:
     contenders = {name: partial(join, name, entries) for name in OWN} | {peer: partial(join, interval, entries)}
     samples = interleaved(contenders, options.rounds(SAMPLES))
     where = f"map: join with {entries:,} entries"
-    table.add(where, duration(), samples, "seconds", peer, ratio(1))
+    table.add(where, duration(), samples, "seconds", peer)
     table.add(f"{where}: CPU time of the new member", cost("s"), samples, "cpu", peer)
     table.add(f"{where}: CPU time of the seed", cost("s"), samples, "seed", peer)
-    table.add("map: resident memory per entry", cost("bytes"), samples, "memory", peer, ratio(1))
+    table.add("map: resident memory per entry", cost("bytes"), samples, "memory", peer)
     table.note(
         "chitchat transfers at most 64 KiB per exchange, so its interval is shortened while that helps. "
         "It has no `catchup_callback`. Memory is the growth of the joining process, including keys and values."

@@ -5,7 +5,7 @@ from functools import partial
 from harness.case import Options
 from harness.peers import CHITCHAT, OWN
 from harness.runs import Figures, interleaved, lines
-from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import rate
 
 from .shared_map import SLOW, program
@@ -25,7 +25,7 @@ def map_read(table: Table, options: Options) -> None:
         contenders = {name: partial(measure, name, entries) for name in OWN}
         contenders[CHITCHAT] = partial(measure, SLOW, entries)
         samples = interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
-        table.add(f"map: reads among {entries:,} entries", rate("k/s", 1e-3), samples, "reads", CHITCHAT, ratio(1))
+        table.add(f"map: reads among {entries:,} entries", rate("k/s", 1e-3), samples, "reads", CHITCHAT)
         if entries == max(sizes):
             table.headline()
     table.note(

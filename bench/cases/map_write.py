@@ -5,7 +5,7 @@ from functools import partial
 from harness.case import Options
 from harness.peers import OWN
 from harness.runs import Figures, interleaved, lines, with_best
-from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table
 from harness.units import cost, rate
 
 from .shared_map import every, program
@@ -36,12 +36,12 @@ def map_write(table: Table, options: Options) -> None:
             options.rounds(HEADLINE_SAMPLES if writers > 1 else SAMPLES),
         )
         figure = f"map: {entries:,} writes by {writers} of {members} members"
-        table.add(figure, rate(), samples, "writes", peer, ratio(1))
+        table.add(figure, rate(), samples, "writes", peer)
         if writers > 1:
             table.headline()
         table.add(f"{figure}: CPU time for each", cost("µs"), samples, "cpu_us", peer)
         if writers > 1:
-            table.add(f"{figure}, in batches of {BATCH}", rate(), samples, "writes", peer, ratio(2), BATCHED)
+            table.add(f"{figure}, in batches of {BATCH}", rate(), samples, "writes", peer, own=BATCHED)
     for usual in BATCHED_ENTRIES:
         count = options.count(usual, usual // 50)
         samples = interleaved(

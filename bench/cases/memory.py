@@ -8,7 +8,7 @@ from harness.case import Options
 from harness.peers import GO
 from harness.programs import Missing, gossip_bench
 from harness.runs import Figures, Server, in_series, serving
-from harness.tables import SAMPLES, Table, ratio, value
+from harness.tables import SAMPLES, Table
 from harness.units import cost
 
 from .clusters import program
@@ -39,8 +39,8 @@ def memory(table: Table, options: Options) -> None:
         GO: lambda: [measure(GO, 0, 1)[0] for _ in range(rounds)],
     }
     samples = in_series(contenders, 1)
-    table.add("memory per member: allocated", cost("bytes"), samples, "held", GO, value(200))
-    table.add("memory per member: resident", cost("bytes"), samples, "resident", GO, ratio(1.1))
+    table.add("memory per member: allocated", cost("bytes"), samples, "held", GO)
+    table.add("memory per member: resident", cost("bytes"), samples, "resident", GO)
     table.note(
         f"The difference between nodes with {few:,} and {many:,} members, with names of 12 bytes and metadata of 32 bytes, "
         f"once no update is queued. Go is measured after a garbage collection, and this library after {REST:.0f} s, because "

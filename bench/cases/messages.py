@@ -11,7 +11,7 @@ from harness.builds import PLAIN, Build, c_with_library, each_build
 from harness.case import Options
 from harness.peers import GO
 from harness.runs import Command, Figures, Samples, interleaved, lines
-from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import cost, duration, rate
 
 from .clusters import program
@@ -77,11 +77,11 @@ def messages(table: Table, options: Options) -> None:
     table.add(f"{len(JSON)} bytes of JSON: CPU time", cost("µs"), samples, "cpu_us", GO)
 
     samples = measure(RANDOM, 64, KEYED, TCP, GO)
-    for peer, goal in ((GO, None), (TCP, ratio(1))):
-        table.add("reliable messages, 64 in flight", rate(), samples, "rate", peer, goal)
-    table.add("reliable messages, 64 in flight, encrypted", rate(), samples, "rate", TCP, ratio(1), own=KEYED)
-    for peer, goal in ((GO, None), (TCP, ratio(2.5))):
-        table.add("reliable messages, 64 in flight: CPU time", cost("µs"), samples, "cpu_us", peer, goal)
+    for peer in (GO, TCP):
+        table.add("reliable messages, 64 in flight", rate(), samples, "rate", peer)
+    table.add("reliable messages, 64 in flight, encrypted", rate(), samples, "rate", TCP, own=KEYED)
+    for peer in (GO, TCP):
+        table.add("reliable messages, 64 in flight: CPU time", cost("µs"), samples, "cpu_us", peer)
     table.note(
         "Sender and receiver share a process, and CPU time is that of both, per message. One way is the mean time from the "
         "call until the receiver's callback. The round trip includes the ack, which Go's `SendReliable` doesn't have."

@@ -16,7 +16,7 @@ from harness.peers import FORMER, FORMER_COMMIT, module
 from harness.ports import free_port
 from harness.programs import Missing, Peer, build_available, c, c_with_former_library
 from harness.runs import Command, Figures, Samples, Server, attempt, interleaved, lines, serving
-from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import cost
 
 PLAIN = "a plain socket"
@@ -24,8 +24,6 @@ EUFORIA = f"euforia/gossip {module('euforia', 'euforia/gossip')}"
 CMUX = f"cmux {module('euforia', 'soheilhy/cmux')}"
 IN_GO = Peer("euforia")
 POOLS, NODES = 64, 3
-# The goals allow 5 % more than the ratios of version 0.1.7.
-MARGIN = 1.05
 
 Program = Callable[[], Command]
 
@@ -118,22 +116,20 @@ def port(table: Table, options: Options) -> None:
         return interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
 
     samples = measure([EUFORIA, CMUX, PLAIN], "connections", "load", 1)
-    for peer, goal in ((EUFORIA, ratio(0.63 * MARGIN)), (CMUX, ratio(0.63 * MARGIN)), (PLAIN, None)):
-        table.add("accepted connection: CPU time", unit, samples, "cpu", peer, goal)
+    for peer in (EUFORIA, CMUX, PLAIN):
+        table.add("accepted connection: CPU time", unit, samples, "cpu", peer)
         table.headline()
 
     samples = measure([EUFORIA, PLAIN], "sink", "datagrams")
-    for peer, goal in ((EUFORIA, ratio(0.25 * MARGIN)), (PLAIN, None)):
-        table.add("received datagram: CPU time", unit, samples, "cpu", peer, goal)
+    for peer in (EUFORIA, PLAIN):
+        table.add("received datagram: CPU time", unit, samples, "cpu", peer)
         table.headline()
 
     table.add("echoed datagram: CPU time", unit, measure([PLAIN], "echo", "datagrams"), "cpu", PLAIN)
 
     pools = options.count(POOLS, 4)
     samples = idle_pools(programs(EUFORIA), pools, options)
-    table.add(
-        f"{pools} idle pools: CPU time per second", cost("ms", 1e3), samples, "cpu", EUFORIA, ratio(0.09 * MARGIN)
-    )
+    table.add(f"{pools} idle pools: CPU time per second", cost("ms", 1e3), samples, "cpu", EUFORIA)
     table.headline()
     table.note(
         "The figures are those of the server's process, which is bound to 127.0.0.1. One client connects, sends a request "

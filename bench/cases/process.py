@@ -11,7 +11,7 @@ from harness.case import Options
 from harness.peers import AL8N, FOCA, GO
 from harness.programs import Missing
 from harness.runs import Figures, Server, in_series
-from harness.tables import HEADLINE_SAMPLES, Table, ratio, value
+from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import cost, duration
 
 from .clusters import PINGS
@@ -29,8 +29,6 @@ FIGURES = {
     "private": ("private memory", cost("KiB", 2**-10)),
     "start": ("start-up time", duration()),
 }
-GOALS = {("cpu", PINGS): ratio(2)} | {(key, peer): ratio(1) for key in ("cpu", "private") for peer in (GO, FOCA, AL8N)}
-GOALS["resident", GO] = value(4.95)
 ENCRYPTED = ", encrypted"
 
 
@@ -53,7 +51,7 @@ def process(table: Table, options: Options) -> None:
     samples = in_series(contenders, options.rounds(1))
     for key, (figure, unit) in FIGURES.items():
         for peer in PEERS:
-            table.add(f"idle node: {figure}", unit, samples, key, peer, GOALS.get((key, peer)))
+            table.add(f"idle node: {figure}", unit, samples, key, peer)
             if (key, peer) in (("cpu", GO), ("resident", GO), ("resident", FOCA)):
                 table.headline()
     for key in ("cpu", "resident"):

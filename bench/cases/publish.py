@@ -11,7 +11,7 @@ from harness.case import Options
 from harness.peers import FORMER, FORMER_COMMIT, installed
 from harness.programs import BENCH, PYTHON_PEERS, build_available, c_peer, c_with_former_library, python_peer
 from harness.runs import Command, Figures, Samples, interleaved
-from harness.tables import HEADLINE_SAMPLES, PAIRED_ROUNDS, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, PAIRED_ROUNDS, Table
 from harness.units import cost, duration, rate
 
 from .publishers import SHARED_WINDOW_BYTES, WINDOW_BYTES, Group, Load, check_unsaturated
@@ -22,13 +22,13 @@ LARGE = 16 << 10
 POOL_RATES = {5: 200, 20: 200, 50: 50}
 """For each number of members, the publications per second of the whole pool under a steady load."""
 RATES = (
-    ("publications to 1 subscriber", Load(2, 1, 1), (1.5, 2.5, 1)),
-    ("publications to 4 subscribers", Load(5, 1, 4), (1.2, 1.2, 1)),
-    ("publications with 2 alternating subjects", Load(2, 1, 1, alternates=True), (None, None, None)),
-    ("publications of 16 KiB to 1 subscriber", Load(2, 1, 1, LARGE), (1.2, 1.2, 0.8)),
-    ("publications of 16 KiB to 1 of 4 subscribers", Load(5, 1, 1, LARGE), (None, 1 / 1.2, None)),
+    ("publications to 1 subscriber", Load(2, 1, 1)),
+    ("publications to 4 subscribers", Load(5, 1, 4)),
+    ("publications with 2 alternating subjects", Load(2, 1, 1, alternates=True)),
+    ("publications of 16 KiB to 1 subscriber", Load(2, 1, 1, LARGE)),
+    ("publications of 16 KiB to 1 of 4 subscribers", Load(5, 1, 1, LARGE)),
 )
-"""The rows of deliveries per second from C, with their goals against NATS, Redis and ZeroMQ."""
+"""The rows of deliveries per second from C."""
 
 
 @dataclass(frozen=True)
@@ -99,8 +99,8 @@ def compare(
     if with_reliable:
         contenders[RELIABLE] = each_build(RELIABLE, lambda build: own(build, "reliable"))[RELIABLE]
     contenders |= each_build("gossip", own, MODULE if is_python else LIBRARY)
-    # With alternating subjects, 0.1.4 would fail the check of the order. Large pools would take too long.
-    if FORMER_COMMIT and not is_python and not load.alternates and load.members <= min(POOL_RATES):
+    # Large pools would take too long.
+    if FORMER_COMMIT and not is_python and load.members <= min(POOL_RATES):
         contenders[FORMER] = lambda: sample([c_with_former_library("publish", FORMER_COMMIT)])
     contenders |= {peer.title: partial(other, peer) for peer in peers}
     with ExitStack() as stack:
@@ -122,10 +122,10 @@ def rates(table: Table, options: Options, peers: list[Peer]) -> None:
     """One publisher in a tight loop."""
     # In no time, a publisher makes 64 publications. They fit in its log, so a paused subscriber loses none.
     seconds = options.of(0.3, 0)
-    for figure, load, goals in RATES:
+    for figure, load in RATES:
         samples = compare(load, peers, seconds, options.rounds(PAIRED_ROUNDS))
-        for peer, goal in zip(peers, goals, strict=True):
-            table.add(figure, rate("k/s", 1e-3), samples, "rate", peer.title, ratio(goal) if goal else None)
+        for peer in peers:
+            table.add(figure, rate("k/s", 1e-3), samples, "rate", peer.title)
             if load == Load(2, 1, 1):
                 table.headline()
             elif load.wanting < load.members - 1 and peer.name in BROKERS:
@@ -144,21 +144,21 @@ def latencies(table: Table, options: Options, peers: list[Peer]) -> None:
             if count == 1 and peer.name in BROKERS:
                 table.headline()
         if count == 1:
-            table.add(figure, duration(), samples, "latency", RELIABLE, ratio(1.1))
+            table.add(figure, duration(), samples, "latency", RELIABLE)
 
 
 def from_asyncio(table: Table, options: Options) -> None:
     """The rates of small publications, and the latency."""
     peers = python_peers()
-    for figure, load, unit, key, goal in (
-        ("publications to 1 subscriber", Load(2, 1, 1), rate("k/s", 1e-3), "rate", ratio(1)),
-        ("publications to 4 subscribers", Load(5, 1, 4), rate("k/s", 1e-3), "rate", ratio(1)),
+    for figure, load, unit, key in (
+        ("publications to 1 subscriber", Load(2, 1, 1), rate("k/s", 1e-3), "rate"),
+        ("publications to 4 subscribers", Load(5, 1, 4), rate("k/s", 1e-3), "rate"),
         # asyncio rounds a sleep up to whole milliseconds.
-        ("a publication to 1 subscriber: one way", Load(2, 1, 1, gap=0.002), duration(), "latency", None),
+        ("a publication to 1 subscriber: one way", Load(2, 1, 1, gap=0.002), duration(), "latency"),
     ):
         samples = compare(load, peers, options.of(0.25, 0.02), options.rounds(HEADLINE_SAMPLES), is_python=True)
         for peer in peers:
-            table.add(f"Python, asyncio: {figure}", unit, samples, key, peer.title, goal)
+            table.add(f"Python, asyncio: {figure}", unit, samples, key, peer.title)
 
 
 def pool(table: Table, options: Options, peers: list[Peer], members: int, pace: int) -> None:

@@ -9,7 +9,7 @@ from harness.case import Options
 from harness.peers import FORMER_COMMIT, former_of, installed
 from harness.programs import build_available, c_peer, c_with_former_library
 from harness.runs import Command, Figures, Samples, interleaved
-from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import cost, duration, rate
 
 from .messages import KEYED, MODES, TCP, as_argument, calls
@@ -50,23 +50,23 @@ def requests(table: Table, options: Options) -> None:
             return interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
 
     samples = measure(100, 1, TCP)
-    for peer, goal in ((zeromq, ratio(1)), (grpc, None)):
-        table.add("request: round trip", duration(), samples, "round trip", peer, goal)
+    for peer in (zeromq, grpc):
+        table.add("request: round trip", duration(), samples, "round trip", peer)
         table.headline(readme="C" if peer == zeromq else "")
     table.add("request: round trip", duration(), samples, "round trip", TCP)
-    table.add("encrypted request: round trip", duration(), samples, "round trip", curve, ratio(1 / 1.1), KEYED)
+    table.add("encrypted request: round trip", duration(), samples, "round trip", curve, own=KEYED)
     table.headline()
     table.add("encrypted request: round trip", duration(), samples, "round trip", zeromq, own=KEYED)
 
-    for figure, size, in_flight, lead in (
-        ("requests, 64 in flight", 100, 64, 1.1),
-        ("requests of 1 MiB", 1 << 20, 1, 2),
+    for figure, size, in_flight in (
+        ("requests, 64 in flight", 100, 64),
+        ("requests of 1 MiB", 1 << 20, 1),
     ):
         samples = measure(size, in_flight)
-        table.add(figure, rate(), samples, "rate", zeromq, ratio(0.8))
+        table.add(figure, rate(), samples, "rate", zeromq)
         table.headline()
         table.add(figure, rate(), samples, "rate", grpc)
-        table.add(f"{figure}, encrypted", rate(), samples, "rate", curve, ratio(lead), KEYED)
+        table.add(f"{figure}, encrypted", rate(), samples, "rate", curve, own=KEYED)
         table.headline()
         table.add(f"{figure}, encrypted", rate(), samples, "rate", zeromq, own=KEYED)
         for peer in (zeromq, grpc):

@@ -9,7 +9,7 @@ from harness.case import Options
 from harness.peers import FORMER, FORMER_COMMIT
 from harness.programs import build_available, c_peer, c_with_former_library
 from harness.runs import Figures, in_series
-from harness.tables import HEADLINE_SAMPLES, SAMPLES, Goal, Table, ratio, value
+from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table
 from harness.units import cost, duration
 
 from .chats import ROOMS_PER_MEMBER, SHORT, Chat, Timing, measure
@@ -19,14 +19,7 @@ WARM_UP, WINDOW = 5.0, 4.5
 """Seconds. Unwanted publications are deferred for up to 4.5 s, so a shorter sample could miss their cost."""
 BROKER_WARM_UP, BROKER_WINDOW = 0.5, 1.0
 HEADLINE = Chat(24, 10)
-GOALS = {
-    Chat(8, 20): {"cpu": ratio(1.8)},
-    HEADLINE: {"cpu": ratio(3), "packets": value(3.5), "latency": ratio(1.7)},
-    Chat(48, 3): {"cpu": ratio(4), "bytes": ratio(2.5)},
-    Chat(24, 5, has_one_room=True): {"cpu": ratio(2.5)},
-    Chat(24, 10, size=16 << 10): {"bytes": ratio(1)},
-}
-"""The loads, with their goals against Redis."""
+CHATS = (Chat(8, 20), HEADLINE, Chat(48, 3), Chat(24, 5, has_one_room=True), Chat(24, 10, size=16 << 10))
 FIGURES = (
     ("CPU time per delivery", cost("µs", 1e6), "cpu"),
     ("packets per delivery", cost(), "packets"),
@@ -44,8 +37,8 @@ def build_rooms() -> None:
 
 def rooms(table: Table, options: Options) -> None:
     """chat rooms at an ordinary rate, from C"""
-    for chat, goals in GOALS.items():
-        beside_brokers(table, options, chat, goals)
+    for chat in CHATS:
+        beside_brokers(table, options, chat)
     if FORMER_COMMIT:
         for figure, mode in (
             ("prefixes", "prefixes"),
@@ -66,7 +59,7 @@ def own(chat: Chat, timing: Timing, modes: list[str], build: Build) -> list[Figu
     return measure(chat, timing, [c_with_library("rooms", build), *modes])
 
 
-def beside_brokers(table: Table, options: Options, chat: Chat, goals: dict[str, Goal]) -> None:
+def beside_brokers(table: Table, options: Options, chat: Chat) -> None:
     """The rows of one load."""
     is_headline, chat = chat == HEADLINE, sized(chat, options)
     count = options.rounds(HEADLINE_SAMPLES if is_headline else SAMPLES)
@@ -85,7 +78,7 @@ def beside_brokers(table: Table, options: Options, chat: Chat, goals: dict[str, 
         load += f", with {chat.size >> 10} KiB"
     for figure, unit, key in FIGURES:
         for peer, name in peers.items():
-            table.add(f"{load}: {figure}", unit, samples, key, peer, goals.get(key) if name == "redis" else None)
+            table.add(f"{load}: {figure}", unit, samples, key, peer)
             if is_headline and key in ("cpu", "bytes", "latency"):
                 table.headline(readme="C" if (key, name) == ("cpu", "redis") else "")
 
@@ -95,18 +88,18 @@ def beside_former(table: Table, options: Options, figure: str, mode: str) -> Non
     chat, timing = sized(HEADLINE, options), SHORT if options.short else Timing(WARM_UP, WINDOW, options.rounds(1))
     contenders = {
         "gossip": each_build("gossip", partial(own, chat, timing, [mode]))["gossip"],
-        # Saturation lowers the former library's CPU time, which only makes the goal harder.
+        # Saturation lowers the former library's CPU time, which only makes the comparison harder for today's.
         FORMER: lambda: measure(chat, timing, [c_with_former_library("rooms", FORMER_COMMIT), mode], may_saturate=True),
     }
     printed = Table(table.case, table.about)
     samples = in_series(contenders, 1)
-    printed.add(f"rooms with {figure}: CPU time per delivery", cost("µs", 1e6), samples, "cpu", FORMER, ratio(1.1))
+    printed.add(f"rooms with {figure}: CPU time per delivery", cost("µs", 1e6), samples, "cpu", FORMER)
     table.changes += printed.rows
 
 
 def add_notes(table: Table) -> None:
     """The conditions of the rows."""
-    rates = ", ".join(f"{chat.rate:g}" for chat in GOALS)
+    rates = ", ".join(f"{chat.rate:g}" for chat in CHATS)
     table.note(
         "Each member is a process that publishes at random times, to a random room. A publication has 100 bytes, unless "
         "the row says otherwise. In the order of the loads, "

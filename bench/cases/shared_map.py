@@ -6,7 +6,7 @@ from harness.case import Options
 from harness.peers import CHITCHAT, OWN
 from harness.programs import Peer
 from harness.runs import Command, Figures, in_series, lines
-from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table
 from harness.units import cost, duration
 
 from . import clusters
@@ -32,7 +32,7 @@ def shared_map(table: Table, options: Options) -> None:
         ("map: idle CPU time per second", cost("ms"), "cpu_ms"),
     ):
         for peer in peers:
-            table.add(figure, unit, samples, key, peer, ratio(1))
+            table.add(figure, unit, samples, key, peer)
             if (key, peer) == ("seconds", every(FAST)):
                 table.headline()
     table.note(

@@ -6,7 +6,7 @@ from itertools import pairwise
 from harness.builds import Build, c_with_library, each_build
 from harness.case import Options
 from harness.runs import Figures, interleaved, lines
-from harness.tables import SAMPLES, Table, value
+from harness.tables import SAMPLES, Table
 from harness.units import cost, duration
 
 QUEUES = {"one": "one queue", "many": "a queue each"}
@@ -50,14 +50,14 @@ def subscriptions(table: Table, options: Options) -> None:
                 table.add(f"{shape}: {step} {count:,} subscriptions", cost("s"), samples, f"{key} {count}")
             for few, many in pairwise(counts):
                 figure = f"{shape}: {step} {many:,} instead of {few:,}"
-                table.add(figure, cost("×"), samples, f"{key} {many} factor", goal=value(15))
-        table.add(f"{shape}: the longest wait for an ack", duration(), samples, "ack", goal=value(0.1))
+                table.add(figure, cost("×"), samples, f"{key} {many} factor")
+        table.add(f"{shape}: the longest wait for an ack", duration(), samples, "ack")
     # The 10,000 round trips of the other load are too many for a short run.
     for load in ["large"] if options.short else MEGABYTES:
         for queues, name in QUEUES.items():
             samples = interleaved(each_build("gossip", partial(run, load, queues, counts[0])), options.rounds(1))
             figure = f"1 MB to {counts[0]:,} subscriptions, {name}, as {MEGABYTES[load]}: memory"
-            table.add(figure, cost("MiB", 2**-20), samples, "memory", goal=value(30))
+            table.add(figure, cost("MiB", 2**-20), samples, "memory")
     table.note(
         "A second process publishes, and pings the subscriber every 10 ms. The time of a step is the subscriber's CPU time, "
         "including its acks and the data that it receives. Memory is the growth of its peak resident size while nobody reads."

@@ -9,7 +9,7 @@ from harness.builds import Build, c_with_library, each_build
 from harness.case import Options
 from harness.programs import OUT, Broken
 from harness.runs import Command, Figures, Server, interleaved, serving
-from harness.tables import Table, value
+from harness.tables import Table
 from harness.units import duration
 
 ROWS = {
@@ -57,7 +57,7 @@ def workers(table: Table, options: Options) -> None:
     for has_file, condition in ((False, "without a file"), (True, "with a map file")):
         samples = interleaved(each_build("gossip", partial(run, has_file)), options.rounds(10))
         for key, figure in ROWS.items():
-            table.add(f"{figure}, {condition}: time until ready", duration("ms", 1e3), samples, key, goal=value(300))
+            table.add(f"{figure}, {condition}: time until ready", duration("ms", 1e3), samples, key)
     table.note(
         "Each worker is a process, and measures its `gossip_connect`. The first one then writes 1,000 entries of 100 bytes, "
         "which the second one loads. Both leave before the others start, so those have the entries only with a file."

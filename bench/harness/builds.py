@@ -74,18 +74,18 @@ def c_with_library(name: str, build: Build) -> Path:
     return link_c(name, build.file(LIBRARY), OUT / build.name)
 
 
-def python_with_library(script: str, build: Build) -> Command:
+def python_with_library(script: str, build: Build, python: str | Path = sys.executable) -> Command:
     """The command that runs a script of bench with the Python package."""
-    return ["env", f"BENCH_PACKAGE={package(build)}", sys.executable, BENCH / script]
+    return ["env", f"BENCH_PACKAGE={package(build)}", python, BENCH / script]
 
 
 @cache
 def package(build: Build) -> Path:
-    """A folder with a copy of the Python package, and the module of this build in it."""
-    copy = OUT / build.name / "python" / "gossip"
+    """A folder with a copy of the Python package and its command, and the module of this build in it."""
+    copy = OUT / build.name / "python"
     shutil.rmtree(copy, ignore_errors=True)
-    shutil.copytree(ROOT / "bindings/python/src/gossip", copy, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
-    shutil.copy2(build.file(MODULE), copy / MODULE)
+    shutil.copytree(ROOT / "bindings/python/src", copy, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
+    shutil.copy2(build.file(MODULE), copy / "gossip" / MODULE)
     # As in an installed package. A node that has to compile it needs more memory.
     compileall.compile_dir(copy, quiet=1)
-    return copy.parent
+    return copy

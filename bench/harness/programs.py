@@ -27,8 +27,12 @@ C_PEERS = {
 PYTHON_PEERS = {
     "nats": ("nats-py", "2.17.0"),
     "redis": ("redis[hiredis]", "8.2.1"),
+    "zeromq": ("pyzmq", "27.3.0"),
+    "channels": ("channels-redis", "4.3.0"),
 }
 """For each peer in Python, its package and version."""
+PYTHON_EXTRAS = {"channels": ["hiredis"]}
+"""Optional packages that make a peer faster."""
 
 
 @dataclass
@@ -132,12 +136,13 @@ def python_peer(name: str) -> Path:
     """An interpreter like this one, with the package of a peer."""
     check_wanted(name)
     package, version = PYTHON_PEERS[name]
+    extras = PYTHON_EXTRAS.get(name, [])
     folder = OUT / f"{package}-{version}-{sys.implementation.cache_tag}"
     python, complete = folder / "bin" / "python", folder / "complete"
     if not (python.exists() and complete.exists()):
         steps: list[list[str | Path]] = [
             [sys.executable, "-m", "venv", "--clear", folder],
-            [python, "-m", "pip", "install", "--only-binary", ":all:", f"{package}=={version}"],
+            [python, "-m", "pip", "install", "--only-binary", ":all:", f"{package}=={version}", *extras],
         ]
         for step in steps:
             if (ended := run(step, BENCH)).returncode != 0:

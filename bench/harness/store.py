@@ -7,7 +7,7 @@ from pathlib import Path
 
 from .machine import Machine
 from .programs import BENCH
-from .tables import Goal, Row, Table
+from .tables import Row, Table
 from .units import Unit
 
 FOLDER = BENCH / "results"
@@ -38,10 +38,7 @@ def load(cases: Iterable[str], folder: Path = FOLDER) -> list[Result]:
         if not file.exists():
             continue
         stored = json.loads(file.read_text())
-        rows = []
-        for row in stored["table"]["rows"]:
-            goal = Goal(**row["goal"]) if row["goal"] else None
-            rows.append(Row(**row | {"unit": Unit(**row["unit"]), "goal": goal}))
+        rows = [Row(**row | {"unit": Unit(**row["unit"])}) for row in stored["table"]["rows"]]
         table = Table(**stored["table"] | {"rows": rows})
         results.append(Result(table, Machine(**stored["machine"]), stored["seconds"]))
     return results

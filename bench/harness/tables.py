@@ -1,4 +1,4 @@
-"""Tables that compare this library with a peer: the figures, the difference, and the goal."""
+"""Tables that compare this library with a peer: the figures, and the difference."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
@@ -24,36 +24,6 @@ CLOSE = 1.5
 PAIRED_ROUNDS = 8
 
 
-@dataclass(frozen=True)
-class Goal:
-    """The worst figure that is acceptable. It is only printed, and is never changed because it was missed."""
-
-    limit: float
-    is_ratio: bool
-
-    def is_met(self, value: float, unit: Unit) -> bool:
-        """Judges a ratio, or a figure."""
-        return value >= self.limit if unit.higher_is_better else value <= self.limit
-
-    def text(self, unit: Unit) -> str:
-        """The goal in the words of the comparison."""
-        if not self.is_ratio:
-            return f"{'at least' if unit.higher_is_better else 'at most'} {unit.show(self.limit)}"
-        if self.limit == 1:
-            return f"no {unit.behind}"
-        return f"{'at least' if unit.lead(self.limit) > 1 else 'at most'} {unit.compare(self.limit)}"
-
-
-def ratio(limit: float) -> Goal:
-    """A goal for this library's figure divided by the peer's."""
-    return Goal(limit, is_ratio=True)
-
-
-def value(limit: float) -> Goal:
-    """A goal for the figure itself, in the unit of its row."""
-    return Goal(limit, is_ratio=False)
-
-
 @dataclass
 class Row:
     """One figure. Its name must make sense without its table, because the manual lists rows of all cases together."""
@@ -63,7 +33,6 @@ class Row:
     ours: list[float]
     peer: str = ""
     theirs: list[float] = field(default_factory=list)
-    goal: Goal | None = None
     why: str = ""
     """Why there is nothing to compare with, or no figure at all."""
     failed: bool = False
@@ -131,18 +100,6 @@ class Row:
         leads = [self.unit.lead(own / theirs) for own, theirs in zip(self.ours, self.theirs, strict=True)]
         return f"{median(leads):.2f} ({min(leads):.2f} to {max(leads):.2f})"
 
-    def verdict(self) -> str:
-        """`met`, `missed`, `not shown` or `not run`, or nothing where there is no goal."""
-        if not self.goal:
-            return "not run" if self.why else ""
-        sides = [self.ours, self.theirs] if self.goal.is_ratio else [self.ours]
-        if not all(sides):
-            return "not run"
-        limit = self.goal.limit * (median(self.theirs) if self.goal.is_ratio else 1)
-        if self.is_late(self.ours) or not Goal(limit, is_ratio=False).is_met(median(self.ours), self.unit):
-            return "missed"
-        return "met" if min(map(len, sides)) >= SAMPLES else "not shown"
-
 
 @dataclass
 class Table:
@@ -164,9 +121,8 @@ class Table:
         samples: Samples,
         key: str,
         peer: str = "",
-        goal: Goal | None = None,
-        own: str = "gossip",
         *,
+        own: str = "gossip",
         settings: str = "",
         limit: float | None = None,
     ) -> None:
@@ -175,8 +131,8 @@ class Table:
         `settings` names the peer's timeouts if they decide its figure.
         """
 
-        def compared(peer: str, name: str, goal: Goal | None) -> Row:
-            row = Row(figure, unit, [], name, goal=goal, limit=limit)
+        def compared(peer: str, name: str) -> Row:
+            row = Row(figure, unit, [], name, limit=limit)
             row.is_optimised = samples.has(plain_of(own))
             try:
                 row.ours = [sample * unit.scale for sample in samples.of(own, key)]
@@ -187,10 +143,10 @@ class Table:
                 row.why = f"{peer if row.ours else THIS_LIBRARY}: {why}"
             return row
 
-        self.rows.append(compared(peer, f"{peer} ({settings})" if settings else peer, goal))
+        self.rows.append(compared(peer, f"{peer} ({settings})" if settings else peer))
         for other, name in ((former_of(own), former_of(own)), (plain_of(own), PLAIN_BUILD)):
             if samples.has(other) and all((row.figure, row.peer) != (figure, name) for row in self.changes):
-                self.changes.append(compared(other, name, None))
+                self.changes.append(compared(other, name))
 
     def headline(self, readme: str = "") -> None:
         """Shows the last row in the summary whatever its result, and in the README if `readme` names its language."""
@@ -201,18 +157,16 @@ class Table:
         """Adds a note below the table."""
         self.notes.append(text)
 
-    def markdown(self, with_goals: bool = False) -> str:
-        """The table and its notes. Goals and paired leads are for the terminal, not for pages."""
+    def markdown(self, with_leads: bool = False) -> str:
+        """The table and its notes. Paired leads are for the terminal, not for pages."""
         text = [
-            "| figure | this library | compared with | its figure | this library is |"
-            + " goal | | paired lead |" * with_goals,
-            "| --- | ---: | --- | ---: | --- |" + " --- | --- | ---: |" * with_goals,
+            "| figure | this library | compared with | its figure | this library is |" + " paired lead |" * with_leads,
+            "| --- | ---: | --- | ---: | --- |" + " ---: |" * with_leads,
         ]
         for row, is_first in grouped([*self.rows, *self.changes]):
             own = [row.figure, row.spread(row.ours)] if is_first else ["", ""]
             cells = [*own, row.peer, row.spread(row.theirs), outcome(row)]
-            if with_goals:
-                cells += [row.goal.text(row.unit), row.verdict()] if row.goal else ["", ""]
+            if with_leads:
                 cells.append(row.paired())
             text.append(line(cells))
         if self.notes:

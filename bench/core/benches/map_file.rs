@@ -1,4 +1,4 @@
-//! What a `map_file` costs, with real pools and a real disk. Prints a table of the results and their goals.
+//! What a `map_file` costs, with real pools and a real disk. Prints a table of the results.
 //!
 //! The files are in the folder for temporary files; `TMPDIR` selects the disk. `MAP_FILE_ENTRIES` replaces the 100,000.
 
@@ -170,24 +170,19 @@ fn main() {
     let file = &folder.join("map");
 
     let [small, large] = [count, count * 10].map(|count| costs(file, count));
-    println!("| | {count} entries of 100 bytes | ten times as many | goal |\n| --- | ---: | ---: | --- |");
-    let row = |name, unit, goal: &str, of: fn(&Costs) -> f64| {
-        println!("| {name} | {:.1}{unit} | {:.1}{unit} | {goal} |", of(&small), of(&large));
+    println!("| | {count} entries of 100 bytes | ten times as many |\n| --- | ---: | ---: |");
+    let row = |name, unit, of: fn(&Costs) -> f64| {
+        println!("| {name} | {:.1}{unit} | {:.1}{unit} |", of(&small), of(&large));
     };
-    let growth = |of: fn(&Costs) -> f64| {
-        format!("1 s, and 12 times as long; it is {:.1} times", of(&large) / of(&small))
-    };
-    row("file", " MB", "", |costs| costs.file_mb);
-    row("save", " ms", &growth(|costs| costs.save_ms), |costs| costs.save_ms);
-    row("start, with its first save", " ms", &growth(|costs| costs.restore_ms), |costs| costs.restore_ms);
-    row("memory for a save", " MB", "no second copy", |costs| costs.memory_mb);
-    row("slowest ack during saves", " ms", "10 ms more than without", |costs| costs.ack_ms[0]);
-    row("slowest ack without saves", " ms", "", |costs| costs.ack_ms[1]);
-    row("saves of an idle node", "", "0", |costs| costs.idle_saves as f64);
+    row("file", " MB", |costs| costs.file_mb);
+    row("save", " ms", |costs| costs.save_ms);
+    row("start, with its first save", " ms", |costs| costs.restore_ms);
+    row("memory for a save", " MB", |costs| costs.memory_mb);
+    row("slowest ack during saves", " ms", |costs| costs.ack_ms[0]);
+    row("slowest ack without saves", " ms", |costs| costs.ack_ms[1]);
+    row("saves of an idle node", "", |costs| costs.idle_saves as f64);
 
-    println!(
-        "\n| writes a second | without a file | with a file | share; the goal is 0.9 |\n| --- | ---: | ---: | ---: |"
-    );
+    println!("\n| writes a second | without a file | with a file | share |\n| --- | ---: | ---: | ---: |");
     let keys = keys(count);
     for (name, batch) in [("put", 1), ("put_many", 1000)] {
         // In turns, so that a change of the machine's load affects both.

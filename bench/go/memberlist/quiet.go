@@ -8,6 +8,7 @@ import (
 	"os"
 	"reflect"
 	"runtime"
+	"strconv"
 	"time"
 	"unsafe"
 
@@ -15,7 +16,8 @@ import (
 )
 
 // quiet is a node that may come to know thousands. Of its own accord it does nothing, or
-// gossips only. It prints where it serves, and answers each line of its input.
+// gossips only. It prints where it serves, and answers each line of its input. If the line
+// is a number, the answer waits until it lists so many members.
 func quiet(arguments []string) {
 	config := memberlist.DefaultLANConfig()
 	config.Name = "bench"
@@ -27,6 +29,13 @@ func quiet(arguments []string) {
 	list := must(memberlist.Create(config))
 	fmt.Printf("{\"addr\": \"%s\"}\n", list.LocalNode().FullAddress().Addr)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		if members, err := strconv.Atoi(lines.Text()); err == nil {
+			for list.NumMembers() < members {
+				time.Sleep(time.Millisecond)
+			}
+			fmt.Printf("{\"members\": %d}\n", list.NumMembers())
+			continue
+		}
 		runtime.GC()
 		var memory runtime.MemStats
 		runtime.ReadMemStats(&memory)

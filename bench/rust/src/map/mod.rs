@@ -155,7 +155,7 @@ pub(crate) fn seed(entries: usize) {
             });
         }
     });
-    serve(node.local_addr(), Vec::new);
+    serve(node.local_addr(), |_| Vec::new());
 }
 
 /// Joins that seed, and checks afterwards that every entry has arrived.

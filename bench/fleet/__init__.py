@@ -1,0 +1,1 @@
+"""What starts, leaves and updates cost a pool of real workers."""
