@@ -9,8 +9,8 @@ from harness.builds import PLAIN, c_with_library
 from harness.runs import Command, Server, serving
 from harness.tables import markdown
 
-LIBRARY_STACK = re.compile(r"^Size: +2048 kB\n(?:.*\n)*?Rss: +(\d+) kB", re.MULTILINE)
-"""The mapping of a library thread's stack in /proc/PID/smaps. The pages that the thread has ever used are resident."""
+LIBRARY_STACK = re.compile(r"^Size: +2[01]\d\d kB\n(?:.*\n)*?Rss: +(\d+) kB", re.MULTILINE)
+"""A library thread's stack in /proc/PID/smaps: 2 MiB and its thread-local data. The pages that it has used are resident."""
 
 
 def library_threads(worker: Server) -> float:
