@@ -96,7 +96,8 @@ def test_lines_of_publications() -> None:
     headers = {"b": AWKWARD[:4], "a": "é"}
 
     async def read(subscription: gossip.Subscription[Any]) -> list[bytes]:
-        events, pieces = aio.Subscription(subscription), []
+        events = aio.Subscription(subscription)
+        pieces: list[bytes] = []
         async with asyncio.timeout(DEADLINE):
             while sum(piece.count(b"\n") for piece in pieces) < len(VALUES):
                 pieces.append(await publication_lines(events, 500))
