@@ -47,6 +47,13 @@ pub(crate) fn print(host: &NodeName, now: Time) -> Option<DefaultGuard> {
     Some(dispatcher::set_default(printer))
 }
 
+/// Prints the hash of a world's events when it ends, so that two builds can be compared.
+pub(crate) fn print_fingerprint(seed: u64, events: u64, fingerprint: u64) {
+    if PRINTERS.is_some() {
+        println!("world ended: seed {seed}, {events} events, fingerprint {fingerprint:016x}");
+    }
+}
+
 struct Printer(Level);
 
 impl Subscriber for Printer {

@@ -57,6 +57,9 @@
 //! `GOSSIP_SIM_LOG=debug`, or another level, prints the library's log with the simulated time and the host. It doesn't
 //! change the run. Use it with `GOSSIP_SEED` and `--nocapture`.
 //!
+//! At any level, the log also has a line `world ended` with the hash of all events of each world. A change that only moves
+//! code must keep these lines.
+//!
 //! # Structure
 //!
 //! ```text

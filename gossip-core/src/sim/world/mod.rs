@@ -39,6 +39,7 @@ use crate::sim::app::Script;
 use crate::sim::bounds;
 use crate::sim::checks::members::GroundTruth;
 use crate::sim::host::Host;
+use crate::sim::log;
 use crate::sim::network::balancer::{Balancing, SimBalancer};
 use crate::sim::network::event_queue::SimEvent;
 use crate::sim::network::fabric::{Fabric, Rule, RuleGuard};
@@ -462,6 +463,7 @@ impl fmt::Debug for World {
 impl Drop for World {
     /// Prints the command that repeats the scenario if one of its own assertions has failed.
     fn drop(&mut self) {
+        log::print_fingerprint(self.seed, self.fabric.events, self.fabric.fingerprint.value());
         if std::thread::panicking() && !self.failed.get() {
             let seed = self.seed;
             let now = self.fabric.now;
