@@ -262,8 +262,6 @@ def _rust_tests(programs: Sequence[Program], others: Sequence[Program]) -> Itera
 
 def _without_deadlines() -> Iterator[Job]:
     yield Job("project", "clippy", ["sh", "tests/lint.sh", "rust"], lane="cargo")
-    bare = [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"]
-    yield Job("core", "without-sockets", bare, lane="cargo")
     documented = [f"--package=gossip-{name}" for name in ("os", "ffi", "testing")]
     manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
     yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}, lane="cargo")

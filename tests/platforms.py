@@ -205,13 +205,10 @@ def run(jobs: Sequence[Job]) -> list[Result]:
 
 
 def check_native() -> Iterator[Job]:
-    """Type-checks the whole workspace for this machine, and the core without its features."""
+    """Type-checks the whole workspace for this machine."""
     variables = environment(f"{platform.machine()}-unknown-linux-gnu")
-    for name, flags in (
-        ("native", ["--workspace", "--all-targets", "--all-features"]),
-        ("native-without-sockets", ["-p", "gossip-core", "--no-default-features"]),
-    ):
-        yield Job("build", name, ["cargo", "check", "--locked", *flags], environment=variables, lane="cargo")
+    command = ["cargo", "check", "--locked", "--workspace", "--all-targets", "--all-features"]
+    yield Job("build", "native", command, environment=variables, lane="cargo")
 
 
 def check_macos() -> Iterator[Job]:

@@ -1,13 +1,13 @@
 //! Checks the imports between files.
 //!
 //! A folder imports only the folders below it, as the crate's documentation lists them, and only the files of one folder
-//! may import each other in a cycle. A build without default features shows that nothing below `net` needs sockets or a
-//! runtime.
+//! may import each other in a cycle. The protocol uses no crate for sockets, threads or the system.
 
 mod imports;
 
 use imports::{Imports, circles};
 use std::collections::BTreeSet;
+use std::fs;
 use std::path::Path;
 
 /// Each folder and the folders it may import from, itself aside.
@@ -62,6 +62,46 @@ fn folders_import_downward_only() {
 
     assert!(seen > 100, "only {seen} imports seen: the test looks in the wrong place");
     assert!(breaches.is_empty(), "upward imports:\n{}", breaches.join("\n"));
+}
+
+/// With these, the same inputs could give different outputs.
+const SYSTEM_CRATES: [&str; 13] = [
+    "arc_swap",
+    "crossbeam_channel",
+    "gethostname",
+    "getrandom",
+    "gossip_os",
+    "if_addrs",
+    "memmap2",
+    "nix",
+    "once_cell",
+    "parking_lot",
+    "rustix",
+    "socket2",
+    "tokio",
+];
+
+#[test]
+fn the_protocol_uses_no_crate_for_the_system() {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let mut paths = Vec::from(["base", "wire", "mux", "swim", "pool"].map(|name| source.join(name)));
+    let (mut seen, mut breaches) = (0, Vec::new());
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+            continue;
+        }
+        seen += 1;
+        let text = fs::read_to_string(&path).unwrap();
+        let words = text.split(|letter: char| !letter.is_alphanumeric() && !"_:".contains(letter));
+        let roots = words.filter_map(|word| Some(word.split_once("::")?.0));
+        for name in roots.filter(|root| SYSTEM_CRATES.contains(root)) {
+            breaches.push(format!("{} uses {name}", path.display()));
+        }
+    }
+
+    assert!(seen > 100, "only {seen} files seen: the test looks in the wrong place");
+    assert!(breaches.is_empty(), "{}", breaches.join("\n"));
 }
 
 #[test]

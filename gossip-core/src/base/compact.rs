@@ -4,15 +4,12 @@
 //! library each time. `collect` also sorts, if it builds a `BTreeSet` or a `BTreeMap`.
 
 use std::cmp::Ordering;
-#[cfg(feature = "net")]
 use std::pin::Pin;
 
 /// The result of [`task`].
-#[cfg(feature = "net")]
 pub(crate) type BoxedTask<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// Prepares a future for `spawn`. tokio adds about 9 kB for each type of future, and boxed ones share a type.
-#[cfg(feature = "net")]
 pub(crate) fn task<T>(future: impl Future<Output = T> + Send + 'static) -> BoxedTask<T> {
     Box::pin(future)
 }

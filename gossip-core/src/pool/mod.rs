@@ -16,7 +16,6 @@
 
 pub mod api;
 mod context;
-#[cfg(any(feature = "net", feature = "sim"))]
 #[cfg_attr(doc, doc(hidden))]
 pub mod core;
 pub mod exchange;

@@ -96,5 +96,4 @@ pub use network::ports::HostId;
 pub use network::{fabric, link};
 pub use seed::for_each_seed;
 pub use world::World;
-#[cfg(feature = "net")]
 pub use world::delegate::HostHandle;

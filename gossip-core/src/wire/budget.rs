@@ -43,7 +43,6 @@ impl Budget {
         Self { left: Arc::new(AtomicUsize::new(bytes)), buffers }
     }
 
-    #[cfg(feature = "net")]
     pub(crate) fn with_buffers(self, buffers: Buffers) -> Self {
         Self { buffers, ..self }
     }

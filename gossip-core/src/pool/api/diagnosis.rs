@@ -43,7 +43,6 @@ impl Diagnosis {
     }
 
     /// Adds the check of the name resolution, which `took` this long.
-    #[cfg(feature = "net")]
     pub(crate) fn looked_up(&mut self, took: Duration) {
         let detail = format!("found {}", self.target.addr);
         let kind = CheckKind::Lookup;

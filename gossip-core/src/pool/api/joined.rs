@@ -32,7 +32,6 @@ pub struct SeedError {
 
 impl Joined {
     /// The result for the addresses that a machine has tried.
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn of(reached: &[SocketAddr], failed: &[(SocketAddr, ExchangeError)]) -> Self {
         let mut joined = Self { reached: reached.to_vec(), ..Self::default() };
         for (addr, error) in failed {
@@ -53,7 +52,6 @@ impl Joined {
     }
 
     /// The result if none of `seeds` was tried, for this `reason`.
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn untried(seeds: &[String], reason: &str) -> Self {
         let failed =
             |seed: &String| SeedError { seed: seed.clone(), reason: reason.to_owned(), exchange: None };

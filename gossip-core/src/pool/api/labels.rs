@@ -43,7 +43,6 @@ impl PoolConfig {
     }
 
     /// The same pool under these labels.
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn with_labels(&self, labels: &Labels) -> Self {
         let Labels { own, next, former } = labels.clone();
         let (framing, label) = match &self.framing {

@@ -2,9 +2,6 @@
 //!
 //! The host counts that, because the machine sees neither which subscriptions share a queue, nor when it is read.
 
-// Only the hosts in this crate have such queues.
-#![cfg_attr(not(any(feature = "net", feature = "sim")), allow(dead_code))]
-
 use std::time::Duration;
 
 /// A healthy reader takes as much as a whole log in this time.

@@ -1,9 +1,6 @@
 //! The reports on metrics and on lost members. They share their topic and their rows with the
 //! [report on topics](super::topic_format). `design/LINKS.md` has the format.
 
-// Only the runtime asks for these reports.
-#![cfg_attr(not(feature = "net"), allow(dead_code))]
-
 use bytes::{Buf, BufMut};
 
 use crate::pool::api::topic_format::{LOST_MEMBER, METRICS, field, put_field};

@@ -237,7 +237,6 @@ impl RequestToAll {
     }
 
     /// Asks the libraries of these members for a report.
-    #[cfg_attr(not(feature = "net"), allow(dead_code))]
     pub(crate) fn for_reports(members: Vec<Callee>, kind: ReportKind) -> Self {
         let data = Bytes::from_static(kind.word());
         Self { members: Some(members), topic: REPORT_TOPIC.into(), data, headers: Headers::default() }

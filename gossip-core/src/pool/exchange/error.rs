@@ -255,7 +255,6 @@ impl From<Refused> for ExchangeError {
 
 impl ExchangeError {
     /// The pool has no key, so it has opened no connection to another host.
-    #[cfg(feature = "net")]
     pub(crate) fn other_host() -> Self {
         Self::Connect(Broken::OTHER_HOST.into())
     }

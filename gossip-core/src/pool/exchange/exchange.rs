@@ -130,7 +130,6 @@ impl Exchange {
 
     /// Likewise for the round-trip time that the kernel has measured. Without it, the time to connect counts, which is
     /// too long on a busy host.
-    #[cfg(feature = "net")]
     pub(crate) fn set_round_trip(&mut self, rtt: impl FnOnce() -> Option<Duration>) {
         if let ExchangeStage::Connecting(Opening::Map { .. } | Opening::Link { .. }) = self.stage {
             self.is_near = rtt().is_some_and(|rtt| rtt < DISTANT);
@@ -139,7 +138,6 @@ impl Exchange {
 
     /// Likewise for the maximum segment size. One beyond jumbo frames is that of loopback, and says nothing about a
     /// network.
-    #[cfg(feature = "net")]
     pub(crate) fn set_segment_size(&mut self, size: impl FnOnce() -> Option<u16>) {
         if let ExchangeStage::Connecting(Opening::PaddedPing { len: len @ None, .. }) = &mut self.stage {
             *len = size().filter(|size| (ETHERNET_MTU..=padding::PADDING_MAX).contains(size));
@@ -273,7 +271,6 @@ impl Exchange {
     }
 
     /// The peer of an inbound exchange runs on this host, so compressing the map for it would only cost time.
-    #[cfg(feature = "net")]
     pub(crate) fn set_on_this_host(&mut self) {
         self.is_near = true;
     }

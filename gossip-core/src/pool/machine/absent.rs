@@ -1,8 +1,5 @@
 //! Lost members and missing hosts, as operators see and forget them.
 
-// Without a host in this crate, no pool follows another.
-#![cfg_attr(not(feature = "net"), allow(dead_code))]
-
 use std::net::IpAddr;
 
 use crate::base::name::NodeName;

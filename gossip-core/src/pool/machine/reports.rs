@@ -1,8 +1,5 @@
 //! Which members are asked for their metrics or their lost members, and how this node answers.
 
-// Without the runtime, only migrations ask for a report.
-#![cfg_attr(not(feature = "net"), allow(dead_code))]
-
 use std::net::SocketAddr;
 
 use bytes::Bytes;

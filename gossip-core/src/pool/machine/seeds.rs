@@ -41,7 +41,6 @@ impl Machine {
     }
 
     /// How long a seed's name may have no address without a warning.
-    #[cfg(feature = "net")]
     pub(crate) fn seed_restart_grace(&self) -> std::time::Duration {
         self.rejoin.restart_grace(&self.context)
     }

@@ -1,8 +1,5 @@
 //! Passes datagrams and the news of connections to the tunnels, and their datagrams back to the machine.
 
-// Without a host in this crate, nothing turns tunnels on.
-#![cfg_attr(not(any(feature = "net", feature = "sim")), allow(dead_code))]
-
 use std::net::SocketAddr;
 
 use crate::base::ids::ExchangeId;
@@ -66,7 +63,6 @@ impl Machine {
     }
 
     /// Whether datagrams may arrive as the frames of connections.
-    #[cfg(feature = "net")]
     pub(crate) fn has_inbound_tunnels(&self) -> bool {
         self.tunnels.as_ref().is_some_and(|tunnels| tunnels.has_inbound())
     }

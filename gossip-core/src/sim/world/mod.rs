@@ -1,7 +1,6 @@
 //! The world: the hosts, the network between them, and virtual time.
 
 mod calls;
-#[cfg(feature = "net")]
 pub(crate) mod delegate;
 mod faults;
 mod map;
@@ -15,7 +14,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::panic;
-#[cfg(feature = "net")]
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -23,7 +21,6 @@ use bytes::Bytes;
 
 use crate::base::addr::NodeAddr;
 use crate::base::ids::{PoolId, TaskId};
-#[cfg(feature = "net")]
 use crate::base::lock::lock;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
@@ -66,7 +63,6 @@ pub struct World {
     /// The rules that silence the computers without power.
     powered_off: BTreeMap<HostId, RuleGuard>,
     /// Exists once a host has a delegate.
-    #[cfg(feature = "net")]
     pub(crate) deferred: Option<Arc<Mutex<Deferred>>>,
     /// The command that runs this scenario.
     pub(crate) test: Option<String>,
@@ -78,7 +74,6 @@ type Scheduled = Box<dyn FnOnce(&mut World) + Send>;
 
 /// The state that callbacks share with the world. They can't borrow the world while it calls them.
 #[derive(Default)]
-#[cfg(feature = "net")]
 pub(crate) struct Deferred {
     pub(crate) now: Time,
     pub(crate) scheduled: Vec<Scheduled>,
@@ -99,7 +94,6 @@ impl World {
             scheduled: BTreeMap::new(),
             cues_given: 0,
             powered_off: BTreeMap::new(),
-            #[cfg(feature = "net")]
             deferred: None,
             test: None,
             failed: Cell::new(false),
@@ -411,7 +405,6 @@ impl World {
 
     /// Runs the next event, if it is due by `end`.
     pub(crate) fn step(&mut self, end: Time) -> bool {
-        #[cfg(feature = "net")]
         if let Some(deferred) = &self.deferred {
             let scheduled = std::mem::take(&mut lock(deferred).scheduled);
             for cue in scheduled {
@@ -419,7 +412,6 @@ impl World {
             }
         }
         let event = self.fabric.next(end);
-        #[cfg(feature = "net")]
         if let Some(deferred) = &self.deferred {
             lock(deferred).now = if event.is_some() { self.fabric.now } else { end.max(self.fabric.now) };
         }

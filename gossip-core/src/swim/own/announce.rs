@@ -58,7 +58,6 @@ impl Swim {
     }
 
     /// Adds [`feature::COMMAND`] to this node's announcements.
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn announce_as_command(&mut self, now: Time) {
         self.own.is_command = true;
         if let Some(record) = self.local() {

@@ -109,7 +109,7 @@ def write(path: str, content: bytes) -> None:
 
 
 def copy_sources(bugs: list[Bug]) -> None:
-    """Copies the core without its runtime and its other tests, which the campaign doesn't need."""
+    """Copies the core without the tests that the campaigns don't need."""
     changed = {"gossip-core/src/lib.rs": (ROOT / "gossip-core/src/lib.rs").read_text() + SWITCH}
     for bug in bugs:
         changed[bug.path] = bug.plant(changed.get(bug.path) or (ROOT / bug.path).read_text())
@@ -132,7 +132,7 @@ def copy_sources(bugs: list[Bug]) -> None:
 def build(name: str) -> str:
     """Returns the path of the campaign's program."""
     cargo = os.environ.get("CARGO", "cargo")
-    command = [cargo, "test", "--quiet", "--no-run", "--test", name, "--no-default-features", "--features", "sim"]
+    command = [cargo, "test", "--quiet", "--no-run", "--test", name, "--features", "sim"]
     settings = {
         "CARGO_TARGET_DIR": str(COPY / "target"),
         "CARGO_PROFILE_DEV_DEBUG": "false",

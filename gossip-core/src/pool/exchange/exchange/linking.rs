@@ -17,7 +17,6 @@ use crate::wire::link::{CAN_READ_HEADERS, Hello, Random, TUNNEL_ACCEPTED, Welcom
 
 impl Exchange {
     /// Lets the peer of an inbound exchange open a link. Otherwise its hello gets an ordinary ack.
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn allow_link(&mut self) {
         self.allows_link = true;
     }
@@ -117,13 +116,11 @@ impl Exchange {
     }
 
     /// Whether the host must call `handle_bytes` again without new bytes, because one call decompresses only so much.
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn has_unread_frames(&self) -> bool {
         matches!(&self.stage, ExchangeStage::Linked(channel) if channel.has_unread_frames())
     }
 
     /// The next news, if it consists of frames.
-    #[cfg(feature = "net")]
     pub(crate) fn poll_frames(&mut self) -> Option<crate::wire::link::Batch> {
         match self.news.pop_front()? {
             ExchangeNews::Link(LinkNews::Frames(batch)) => Some(batch),
@@ -135,7 +132,6 @@ impl Exchange {
     }
 
     /// Returns the traffic so far and counts from zero again, because a link may stay open for days.
-    #[cfg(feature = "net")]
     pub(crate) fn take_traffic(&mut self) -> crate::pool::exchange::traffic::Traffic {
         std::mem::take(&mut self.traffic)
     }
@@ -154,7 +150,6 @@ impl Exchange {
     }
 
     /// Like `poll_write`, into an empty buffer and without a copy of long records.
-    #[cfg(feature = "net")]
     pub(crate) fn poll_write_into(&mut self, out: &mut WriteBuffer, enough: usize) {
         match self.outgoing.take() {
             Some(message) => out.share(message),
@@ -170,21 +165,18 @@ impl Exchange {
     }
 
     /// For a link, the room into which the host can receive directly.
-    #[cfg(feature = "net")]
     pub(crate) fn link_buffer(&mut self) -> Option<bytes::buf::Limit<&mut Vec<u8>>> {
         let ExchangeStage::Linked(channel) = &mut self.stage else { return None };
         Some(channel.spare())
     }
 
     /// Like `handle_bytes`, for `count` bytes in the [`link_buffer`](Self::link_buffer).
-    #[cfg(feature = "net")]
     pub(crate) fn handle_link_read(&mut self, now: Time, count: usize) {
         self.traffic.received += count as u64;
         self.handle_link_bytes(now, &[]);
     }
 
     /// Notes the time at which a frame of a link was written, before the host polls the next one.
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn note_time(&mut self, now: Time) {
         if let ExchangeStage::Linked(channel) = &mut self.stage {
             channel.note_time(now);

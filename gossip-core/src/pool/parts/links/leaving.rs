@@ -111,7 +111,6 @@ impl Links {
     }
 
     /// Whether a request from before the leave is open.
-    #[cfg(feature = "net")]
     pub(crate) fn has_earlier(&self, now: Time) -> bool {
         self.dispatch.has_earlier(now)
     }

@@ -20,7 +20,6 @@ const RESTART_GRACE: Duration = Duration::from_secs(60);
 
 impl Rejoin {
     /// The node has become a worker. Its attempts begin with the next [`advance`](Self::advance).
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn on_worker(&mut self, context: &Context) {
         for addr in context.neighbours() {
             self.workers.neighbours.add(context.now(), *addr);
@@ -103,7 +102,6 @@ impl Rejoin {
         self.must_advance |= self.workers.skipped_hosts.remove(&ip);
     }
 
-    #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) fn on_mark(&mut self, ends: Time) {
         self.workers.resuming.mark_ends = ends;
         self.wake();

@@ -292,7 +292,6 @@ impl Tunnels {
     }
 
     /// Whether datagrams may arrive as frames.
-    #[cfg(feature = "net")]
     pub(crate) fn has_inbound(&self) -> bool {
         self.inbound.len() > 0
     }
