@@ -4,6 +4,7 @@
 //! One test only: the counters belong to the whole process.
 
 mod counting;
+mod turns;
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -21,6 +22,7 @@ use gossip_core::wire::packet::{self, Scratch};
 use gossip_core::wire::{compound, keyring::Key, keyring::Keyring};
 
 use counting::{allocated, held};
+use turns::LoneTables;
 
 const MEMBERS: usize = 2000;
 const VERSIONS: [u8; 6] = [1, 5, 2, 0, 0, 0];
@@ -59,13 +61,14 @@ fn encoded(message: &Message<'_>) -> Vec<u8> {
     out
 }
 
-fn drain(machine: &mut Machine, now: Time, out: &mut Vec<u8>) -> usize {
+/// Ends a turn, and returns the number of its datagrams.
+fn end_turn(machine: &mut Machine, tables: &mut LoneTables, now: Time, out: &mut Vec<u8>) -> usize {
     let mut sent = 0;
     loop {
         out.clear();
         let transmitted = machine.poll_transmit(now, out).is_some();
         sent += usize::from(transmitted);
-        if !transmitted && machine.poll_action().is_none() {
+        if !transmitted && machine.poll_action().is_none() && !tables.end_turn(machine, now) {
             return sent;
         }
     }
@@ -85,13 +88,14 @@ fn a_known_member_costs_at_most_256_bytes() {
         ..PoolConfig::lan(1)
     };
     let mut machine = machine(quiet);
+    let mut tables = LoneTables::default();
     let (mut out, now) = (Vec::new(), Time::ZERO + Duration::from_secs(1));
     let before = held();
 
     for number in 0..MEMBERS {
         let mut bytes = alive(number);
         machine.handle_packet(now, Received { from: addr(number), at: now, bytes: &mut bytes });
-        drain(&mut machine, now, &mut out);
+        end_turn(&mut machine, &mut tables, now, &mut out);
     }
     assert_eq!(machine.members().count(), MEMBERS + 1);
     // Queued updates are sent, so that only the member list remains.
@@ -99,7 +103,7 @@ fn a_known_member_costs_at_most_256_bytes() {
     while machine.stats().broadcasts_queued > 0 {
         at += Duration::from_millis(100);
         machine.handle_timeout(at);
-        drain(&mut machine, at, &mut out);
+        end_turn(&mut machine, &mut tables, at, &mut out);
         assert!(at < now + Duration::from_secs(600), "broadcasts never end");
     }
 
@@ -113,6 +117,7 @@ fn a_packet_that_changes_nothing_allocates_nothing() {
     let keyring = Keyring::new([key.clone()], Some(key)).unwrap();
     let config = PoolConfig { keyring: keyring.clone(), label: "dc1".into(), ..PoolConfig::lan(1) };
     let mut machine = machine(config);
+    let mut tables = LoneTables::default();
     let wire = Wire { keyring, label: "dc1".into(), compression: true, ..Wire::plain() };
     let (mut out, now) = (Vec::new(), Time::ZERO + Duration::from_secs(1));
     let (mut scratch, mut nonces) = (Scratch::default(), Nonces::seeded(2));
@@ -144,7 +149,7 @@ fn a_packet_that_changes_nothing_allocates_nothing() {
         buffer.clear();
         buffer.extend_from_slice(datagram);
         machine.handle_packet(now, Received { from: addr(1), at: now, bytes: buffer });
-        drain(machine, now, &mut out)
+        end_turn(machine, &mut tables, now, &mut out)
     };
     let mut buffer = Vec::with_capacity(2048);
     deliver(&mut machine, &learn, &mut buffer);

@@ -4,4 +4,6 @@
 #[path = "../../tests/protocol/machine_fuzz/mod.rs"]
 mod machine_fuzz;
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| machine_fuzz::machine(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    machine_fuzz::machine(bytes);
+});

@@ -3,7 +3,6 @@
 //! A [`Machine`](machine::Machine) is one node's membership in one pool, and an [`Exchange`](exchange::Exchange) is one
 //! of its TCP connections. Neither has a socket, clock, thread or lock: they take time, randomness and bytes as
 //! arguments, and return what must be done. The runtime and the simulator are two hosts of the same machines.
-//! The rules that both add, such as broadcasts that wait for room, are in `pool/core`.
 //!
 //! # The contract
 //!
@@ -16,8 +15,6 @@
 
 pub mod api;
 mod context;
-#[cfg_attr(doc, doc(hidden))]
-pub mod core;
 pub mod exchange;
 #[cfg_attr(doc, doc(hidden))]
 pub mod fuzz;

@@ -83,8 +83,7 @@ impl World {
         host: HostId,
         run: impl FnOnce(&mut Machine, Time) -> Result<TaskId, CommandError>,
     ) -> Result<TaskId, CommandError> {
-        let result =
-            self.hosts[host.index()].begin(&mut self.fabric, None, |core, now| run(&mut core.machine, now));
+        let result = self.hosts[host.index()].begin(&mut self.fabric, None, run);
         self.inspect(host);
         result
     }

@@ -65,7 +65,7 @@
 //! ```text
 //!   world/      the API for scenarios: calls, faults, queries
 //!     |
-//!   host/       one PoolCore, its connections and its application
+//!   host/       one machine, its connections and its application
 //!     |   \
 //!     |   checks/   the invariants
 //!     |
@@ -86,9 +86,9 @@ pub mod report;
 pub mod seed;
 pub mod world;
 
+pub use crate::base::ids::BroadcastId;
 pub use crate::pool::api::publication::SubscriptionId;
 pub use crate::pool::api::request::{Callee, IncomingRequest, Rejection, RequestError, RequestId};
-pub use crate::pool::core::BroadcastId;
 pub use host::Disk;
 pub use host::publications::{Received, SubscriptionCounts};
 pub use network::balancer::Balancing;

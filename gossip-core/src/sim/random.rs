@@ -12,6 +12,7 @@ pub(crate) enum SeedPurpose {
     Link = 4,
     Scenario = 5,
     Lateness = 6,
+    Turns = 7,
 }
 
 /// Derives a child seed from a purpose and two numbers: a host and its start count, or both ends of a link.

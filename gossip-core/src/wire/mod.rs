@@ -73,7 +73,7 @@ pub mod nonce;
 pub mod packet;
 #[cfg_attr(doc, doc(hidden))]
 pub mod padding;
-pub(crate) mod publications;
+pub mod publications;
 #[cfg_attr(doc, doc(hidden))]
 pub mod push_pull;
 pub(crate) mod rows;

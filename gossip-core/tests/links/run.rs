@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use gossip_core::pool::api::request::OutgoingRequest;
 use gossip_core::pool::api::stats::Stats;
-use gossip_core::pool::core::Task as Command;
+use gossip_core::pool::machine::Task as Command;
 use gossip_core::sim::app::{GuestEvent, Script};
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::link::{Latency, Quality};
@@ -38,6 +38,7 @@ pub fn play(seed: u64, is_verbose: bool) -> Findings {
     let result = panic::catch_unwind(AssertUnwindSafe(|| {
         Failure::catch(|| {
             let mut world = World::new(seed).quiet();
+            world.set_long_turns(true);
             let (setup, steps) = plan::plan(world.rng());
             let mut run = Run::new(world, setup, &mut findings, is_verbose);
             for (at, step) in steps {

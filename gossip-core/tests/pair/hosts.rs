@@ -4,16 +4,16 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bytes::Bytes;
 use gossip_core::base::ids::{AskId, ExchangeId, TaskId};
 use gossip_core::base::time::Time;
 use gossip_core::pool::api::action::{Action, Asks, Notice, Outcome, Question};
 use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::exchange::own_state::OwnState;
-use gossip_core::pool::exchange::{Exchange, ExchangeError, ExchangeNews, Opening, Verdict};
+use gossip_core::pool::exchange::{Exchange, ExchangeError, ExchangeInput, ExchangeNews, Opening};
 use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::swim::node::State;
 use gossip_core::wire::nonce::Nonces;
+
+use crate::turns::LoneTables;
 
 /// One machine and its output.
 pub(crate) struct Host {
@@ -26,9 +26,9 @@ pub(crate) struct Host {
     notices: Vec<Notice>,
     done: Vec<(TaskId, Outcome)>,
     asked: Vec<(AskId, Question)>,
-    answers: Vec<(ExchangeId, OwnState)>,
-    verdicts: Vec<(ExchangeId, Verdict, bool)>,
-    replies: Vec<(ExchangeId, Bytes)>,
+    tables: LoneTables,
+    /// What the machine has for its connections.
+    inputs: Vec<(ExchangeId, ExchangeInput)>,
 }
 
 /// Several machines and their time.
@@ -202,31 +202,28 @@ impl Hosts {
                 packets.push_back((number, to, out));
                 continue;
             }
-            match host.machine.poll_action() {
-                None => return,
-                Some(Action::Open { id, to, opening, .. }) => opened.push((number, id, to.addr, opening)),
-                Some(Action::Answer { id, state }) => host.answers.push((id, state)),
-                // None of these tests has configured seeds.
-                Some(Action::Drop { .. } | Action::Resolve) => {}
-                Some(Action::Tell(notice)) => host.notices.push(notice),
-                Some(Action::Deliver { id, message }) => {
+            let Some(action) = host.machine.poll_action() else {
+                if host.tables.end_turn(&mut host.machine, self.now) { continue } else { return }
+            };
+            match action {
+                Action::Open { id, to, opening, .. } => opened.push((number, id, to.addr, opening)),
+                Action::Tell(notice) => host.notices.push(notice),
+                Action::Deliver { id, message } => {
                     host.notices.push(Notice::Message(message));
                     host.machine.handle_verdict(self.now, id, Ok(()));
                 }
-                Some(Action::Settle { id, verdict, rests }) => host.verdicts.push((id, verdict, rests)),
-                Some(Action::Reply { id, answer }) => host.replies.push((id, answer)),
+                Action::Ask { id, question, .. } => host.asked.push((id, question)),
+                Action::Done { id, outcome } => host.done.push((id, outcome)),
+                Action::Answer { .. }
+                | Action::Say { .. }
+                | Action::Settle { .. }
+                | Action::Reply { .. }
+                | Action::Link { .. } => host.inputs.extend(action.into_exchange()),
+                // Connections stay open, no test has seeds, and a node has no other pools.
+                Action::Drop { .. } | Action::Finish { .. } | Action::Resolve | Action::Forget(_) => {}
                 // There are no migrations in these tests.
-                Some(Action::Finish { .. } | Action::Relabel { .. } | Action::Progress { .. }) => {}
-                Some(Action::Say { id, message, ticket, deadline }) => {
-                    let now = self.now;
-                    let ends = self.open.iter_mut().flat_map(|conversation| &mut conversation.ends);
-                    let of_it =
-                        |(of, its, _): &&mut (usize, ExchangeId, Exchange)| (*of, *its) == (number, id);
-                    let (_, _, exchange) = ends.into_iter().find(of_it).unwrap();
-                    exchange.handle_message(now, &message, &ticket, deadline);
-                }
-                Some(Action::Ask { id, question, .. }) => host.asked.push((id, question)),
-                Some(Action::Done { id, outcome }) => host.done.push((id, outcome)),
+                Action::Relabel { .. } | Action::Progress { .. } => {}
+                action => panic!("no test of a pair causes {action:?}"),
             }
         }
     }
@@ -257,11 +254,11 @@ impl Hosts {
         let timeout = Duration::from_secs(10);
         let wire = self.list[from].machine.wire().clone();
         let mut outbound = Exchange::outbound(now, wire, Nonces::seeded(1), opening, now + timeout, timeout);
+        outbound.set_source_port(|| addr(from).port());
         outbound.handle_connected(now);
         let machine = &mut self.list[receiver].machine;
         let inbound_id = machine.accept(now, addr(from)).unwrap();
-        let name = format!("n{receiver}").as_str().into();
-        let mut inbound = Exchange::inbound(now, machine.wire().clone(), Nonces::seeded(2), name, timeout);
+        let mut inbound = machine.inbound_exchange(now, Nonces::seeded(2));
         // The receiver's port has removed the prefix before the exchange begins.
         while let Some(bytes) = outbound.poll_write() {
             self.record(from, receiver, true, &bytes);
@@ -275,23 +272,12 @@ impl Hosts {
     fn converse(&mut self) -> bool {
         let now = self.now;
         let mut happened = false;
+        // A test may have removed hosts.
+        self.open.retain(|open| open.ends.iter().all(|(host, ..)| *host < self.list.len()));
         for conversation in &mut self.open {
             for (host, id, exchange) in &mut conversation.ends {
-                let host = &mut self.list[*host];
-                if let Some(place) = host.answers.iter().position(|(answered, _)| answered == id) {
-                    exchange.handle_answer(now, host.answers.swap_remove(place).1);
-                    happened = true;
-                }
-                if let Some(place) = host.verdicts.iter().position(|(settled, ..)| settled == id) {
-                    let (_, verdict, rests) = host.verdicts.swap_remove(place);
-                    exchange.handle_verdict(now, verdict, rests);
-                    happened = true;
-                }
-            }
-            for (host, id, exchange) in &mut conversation.ends {
-                let replies = &mut self.list[*host].replies;
-                if let Some(place) = replies.iter().position(|(replied, _)| replied == id) {
-                    exchange.handle_reply(now, &replies.swap_remove(place).1);
+                for (_, input) in self.list[*host].inputs.extract_if(.., |(meant, _)| meant == id) {
+                    exchange.handle_input(now, input);
                     happened = true;
                 }
             }
@@ -336,8 +322,7 @@ fn host(number: usize, config: &PoolConfig, asks: Asks, seed: u64, now: Time) ->
         notices: Vec::new(),
         done: Vec::new(),
         asked: Vec::new(),
-        answers: Vec::new(),
-        verdicts: Vec::new(),
-        replies: Vec::new(),
+        tables: LoneTables::default(),
+        inputs: Vec::new(),
     }
 }

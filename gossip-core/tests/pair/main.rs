@@ -12,6 +12,8 @@ mod old_builds;
 mod security;
 mod strangers;
 mod topics;
+#[path = "../turns/mod.rs"]
+mod turns;
 mod warnings;
 mod work;
 

@@ -42,7 +42,10 @@ fn send(kind: &str, machine: &mut Machine, now: Time) {
         "join or push/pull" => machine.join(now, vec![n1()], None).map(drop),
         "best-effort message" => machine.send(&n1(), b"hello"),
         "plain broadcast" | "relayed broadcast" => machine.broadcast(now, b"hello"),
-        "reliable message" => machine.send_reliable(now, n1(), "hello".into(), None).map(drop),
+        "reliable message" => {
+            machine.decline_links();
+            machine.send_reliable(now, n1(), "hello".into(), None).map(drop)
+        }
         "migration step" => machine.migrate(now, Migration::Key(key(2)), options, Some(SECOND)).map(drop),
         _ => panic!("no test for {kind}"),
     }
@@ -98,7 +101,7 @@ fn the_table_of_replays_matches_the_behaviour_of_receivers() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../SECURITY.md")).unwrap();
     let table = page.lines().skip_while(|line| !line.starts_with("| message |")).skip(2);
     let mut rows: Vec<_> = table.take_while(|line| line.starts_with('|')).collect();
-    // These hosts have no links. `tests/links` checks those rows.
+    // `tests/links` checks the rows of links.
     rows.retain(|row| !row.starts_with("| request |") && !row.starts_with("| message on a link |"));
     assert_eq!(rows.len(), 8);
     for row in rows {
@@ -108,7 +111,9 @@ fn the_table_of_replays_matches_the_behaviour_of_receivers() {
     }
 }
 
+/// Sends a message on a connection of its own.
 fn send_reliable(hosts: &mut Hosts, to: Target) -> Outcome {
+    hosts.list[0].machine.decline_links();
     hosts.list[0].machine.send_reliable(hosts.now, to, "hello".into(), None).unwrap();
     hosts.run_for(SECOND);
     hosts.done(0).pop().unwrap().1

@@ -117,6 +117,7 @@ pub fn play(seed: u64, is_replay: bool, script: fn(&mut Run)) -> Findings {
 impl Run {
     fn new(seed: u64, is_replay: bool) -> Self {
         let mut world = World::new(seed).quiet();
+        world.set_long_turns(true);
         let mut rng = Rng::from_seed(world.rng().child_seed());
         Self {
             world,

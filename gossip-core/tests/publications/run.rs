@@ -64,8 +64,10 @@ impl Run {
         let mut sample = World::new(seed);
         let seeds = sample.spawn(2, &PoolConfig::lan(1));
         let seeds = seeds.into_iter().map(|host| sample.addr(host).to_string()).collect();
+        let mut world = World::new(seed).quiet();
+        world.set_long_turns(true);
         Self {
-            world: World::new(seed).quiet(),
+            world,
             processes: Vec::new(),
             servers: Vec::new(),
             config: PoolConfig { seeds, ..PoolConfig::lan(1) },

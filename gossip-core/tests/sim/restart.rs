@@ -109,7 +109,6 @@ fn announcements_that_memberlist_passes_on_neither_hide_nor_invent_a_restart() {
 fn a_crashed_member_is_reported_as_suspected_once() {
     for_each_seed(20, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
-        nodes.iter().for_each(|&node| world.command(node, |machine, _| machine.report_details()));
         world.crash(nodes[0]);
         world.run_until(60 * SECOND, |world| world.all_see(nodes[0], State::Dead));
 
@@ -125,7 +124,6 @@ fn a_state_names_its_sender() {
         let nodes = world.spawn(4, &PoolConfig::lan(1));
         for &node in &nodes {
             let name = world.name(node).to_string();
-            world.command(node, |machine, _| machine.report_details());
             world.command(node, |machine, _| machine.set_local_state(name.into())).unwrap();
         }
         world.join_all(&nodes);

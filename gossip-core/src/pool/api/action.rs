@@ -2,26 +2,34 @@
 
 pub mod kinds;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::base::addr::Target;
-use crate::base::ids::{AskId, ExchangeId, PoolId, TaskId};
+use crate::base::ids::{AskId, BroadcastId, ExchangeId, TaskId};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::diagnosis::Diagnosis;
+use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::map::MapChange;
+use crate::pool::api::map_entry::MapEntry;
+pub use crate::pool::api::message::{Origin, UserMessage};
 use crate::pool::api::migration::{Migrated, MigrationProgress, MigrationReport};
+use crate::pool::api::report_format::ReportKind;
+use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
+use crate::pool::exchange::link::LinkInput;
 use crate::pool::exchange::own_state::OwnState;
 use crate::pool::exchange::{ExchangeError, ExchangeInput, Opening, Verdict};
 use crate::swim::node::{Member, Node};
+use crate::wire::keyring::KeyChange;
 use crate::wire::message::Ticket;
 
-/// One thing the host of a machine must do.
+/// One thing the host of a machine must do. Hosts match it without a wildcard, so that none can overlook a new variant.
 #[derive(Debug)]
 pub enum Action {
     /// Connect to `to` and run an outbound exchange that begins with `opening`. Pass its news to `handle_exchange`; the
@@ -73,7 +81,7 @@ pub enum Action {
         /// The encoded response.
         answer: Bytes,
     },
-    /// Change the labels with `Machine::set_labels`, and report the result with `Machine::handle_relabelled`.
+    /// Change the labels with `Machine::change_labels`, and report the result with `Machine::handle_relabelled`.
     Relabel {
         /// The new labels.
         labels: Labels,
@@ -89,6 +97,13 @@ pub enum Action {
     Finish {
         /// The connection.
         id: ExchangeId,
+    },
+    /// Pass this input to the connection of a link or a tunnel.
+    Link {
+        /// The connection.
+        id: ExchangeId,
+        /// Frames to write, or another instruction.
+        input: LinkInput,
     },
     /// Close the exchange `id` without sending anything more.
     Drop {
@@ -123,6 +138,82 @@ pub enum Action {
         /// Its result.
         outcome: Outcome,
     },
+    /// A broadcast has stopped waiting for room.
+    BroadcastEnded {
+        /// The number from `Machine::broadcast_or_wait`.
+        id: BroadcastId,
+        /// Whether it was queued.
+        result: Result<(), CommandError>,
+    },
+    /// Pass this request to the application, and report its response with `Machine::respond`.
+    Requested(IncomingRequest),
+    /// If this request is still in the queue of its topic, remove it and report that with `Machine::withdrawn`.
+    Withdraw {
+        /// The topic.
+        topic: Arc<str>,
+        /// The request.
+        id: RequestId,
+    },
+    /// A request of the application has ended, exactly once for each `TaskId`.
+    Replied {
+        /// The request.
+        id: TaskId,
+        /// Its result.
+        end: RequestEnd,
+    },
+    /// A request to several members has ended, exactly once for each `TaskId`.
+    AllReplied {
+        /// The request.
+        id: TaskId,
+        /// One result for each member.
+        ends: Vec<RequestEnd>,
+    },
+    /// Perform the actions of `Machine::take_queue_actions`. A reader must see all those for its queue at once, because
+    /// a batch may alternate between the subscriptions that share the queue.
+    FillQueues,
+    /// Another worker wants these metrics. Write them, and call `Machine::send_metrics` even if that fails.
+    WriteMetrics(ReportKind),
+    /// Save this change in the key file, and report the result with `Machine::handle_keys_saved`.
+    SaveKeys(Box<KeyChange>),
+    /// A rotation may have locked this worker out. If its key file has newer keys, apply them and call
+    /// `Machine::end_lockout`.
+    ReadKeys,
+    /// Work on the `map_file`, without holding up the machine.
+    MapFile(MapFileAction),
+    /// The seed port of this host lacks this further pool. Pass the first pool's members there to `Machine::try_workers`.
+    FindWorkers(IpAddr),
+    /// A worker's first pool has forgotten this member. Pass it to `Machine::follow_forget` of the further pools.
+    Forget(NodeName),
+}
+
+/// What the host must do with the `map_file`. Only a machine that has restored one asks for it.
+#[derive(Debug)]
+pub enum MapFileAction {
+    /// Write the snapshot of `Machine::begin_map_save`, and report the result with `Machine::end_map_save`.
+    Save,
+    /// Append these entries to the worker's journal.
+    Append(Vec<MapEntry>),
+    /// Compare the file and the journals with `Machine::map_snapshot`. Pass newer entries to `Machine::end_map_reread`.
+    Reread,
+    /// A neighbour has failed. Compare the journals with `Machine::map_snapshot`, and pass newer entries to
+    /// `Machine::end_journal_read`.
+    ReadJournals,
+    /// Change the notes beside the file. `None` leaves one as it is.
+    ChangeNotes {
+        /// The mark of the last running host.
+        mark: Option<MarkChange>,
+        /// Whether the file may lack later writes of other hosts.
+        is_behind: Option<bool>,
+    },
+}
+
+/// What the host is to do with the mark of the last running host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MarkChange {
+    /// Write it with the present time.
+    Renew,
+    /// Remove it.
+    End,
 }
 
 impl Action {
@@ -136,6 +227,7 @@ impl Action {
             Self::Settle { id, verdict, rests } => (id, ExchangeInput::Verdict { verdict, rests }),
             Self::Reply { id, answer } => (id, ExchangeInput::Reply(answer)),
             Self::Finish { id } => (id, ExchangeInput::Finish),
+            Self::Link { id, input } => (id, ExchangeInput::Link(input)),
             _ => return None,
         })
     }
@@ -187,7 +279,7 @@ pub enum Notice {
     BroadcastsLost,
     /// A migration has changed this node's keys, encryption or label. This event is never dropped.
     Migrated(Migrated),
-    /// The result of the first attempt to join added seeds. It comes from the host of the machine.
+    /// The result of the first attempt to join added seeds.
     SeedsTried(Joined),
     /// This many events were dropped because the application was too slow. Membership changes are never dropped. It
     /// comes from the host of the machine.
@@ -205,7 +297,7 @@ pub enum Notice {
     /// Off by default: see [`EventKind::Suspected`](kinds::EventKind::Suspected).
     Suspected(Member),
     /// The broadcast queue has room again after it has refused one or more broadcasts. This event is never
-    /// dropped. It comes from the host of the machine.
+    /// dropped.
     BroadcastRoom,
     /// The shared map has changed.
     Entry(MapChange),
@@ -229,47 +321,6 @@ pub struct PeerState {
     pub from: SocketAddr,
     /// The sender's name, if it is known.
     pub sender: Option<NodeName>,
-}
-
-/// A user message and where it came from.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct UserMessage {
-    /// The pool in which it arrived.
-    pub pool: PoolId,
-    /// The bytes as sent.
-    pub bytes: Bytes,
-    /// The sender's address: its gossip port for datagrams, an ephemeral port for TCP. For a relayed broadcast it is
-    /// the member that passed it on.
-    pub from: SocketAddr,
-    /// The member that sent or relayed it, if this node lists that member as alive or suspect. So it is `None` once the
-    /// sender has left, and also for reliable messages from Go nodes, which don't include a name.
-    pub sender: Option<NodeName>,
-    /// True for `send_reliable`; always false for datagrams and broadcasts.
-    pub reliable: bool,
-    /// Whether it was encrypted on the network.
-    pub encrypted: bool,
-    /// When it arrived, counted from the start of the node.
-    pub at: Time,
-    /// The source of a relayed broadcast. `None` for plain broadcasts and direct messages.
-    pub origin: Option<Origin>,
-}
-
-/// Where a relayed broadcast began.
-///
-/// `instance` and `sequence` identify it in the pool. Broadcasts arrive in any order; if that matters, sort them by
-/// `sequence` or give them a `name`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Origin {
-    /// The member that broadcast it.
-    pub node: NodeName,
-    /// A random number that the member chose at its start.
-    pub instance: u64,
-    /// Counts its broadcasts since then, from 1.
-    pub sequence: u64,
-    /// The name under which it replaces older ones; empty for none.
-    pub name: Bytes,
 }
 
 /// A question that the protocol waits for, up to a deadline.

@@ -3,12 +3,14 @@
 pub mod action;
 pub mod check;
 pub mod config;
+pub mod descriptors;
 pub mod diagnosis;
 pub mod error;
 pub mod joined;
 pub mod labels;
 pub mod map;
 pub mod map_entry;
+mod message;
 pub mod metric_label;
 pub mod migration;
 #[cfg_attr(doc, doc(hidden))]
@@ -18,9 +20,9 @@ pub(crate) mod reader_credit;
 pub mod readiness;
 #[cfg_attr(doc, doc(hidden))]
 pub mod rendezvous;
-pub(crate) mod report_format;
+pub mod report_format;
 pub mod request;
-pub(crate) mod selection;
+pub mod selection;
 pub mod settings;
 pub mod stats;
 pub(crate) mod topic_format;

@@ -117,7 +117,7 @@ pub(crate) fn score(key_hash: u64, name_hash: u64) -> u64 {
 }
 
 /// The hash of a key, a name or a topic: FNV-1a with 64 bits.
-pub(crate) const fn fnv1a(mut bytes: &[u8]) -> u64 {
+pub const fn fnv1a(mut bytes: &[u8]) -> u64 {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     while let [byte, rest @ ..] = bytes {
         hash = (hash ^ *byte as u64).wrapping_mul(0x0000_0100_0000_01b3);

@@ -10,11 +10,14 @@ use crate::wire::link::REQUEST_MAX;
 /// The longest text of one worker's metrics. A reply of 1 MiB could otherwise unfold to gigabytes.
 const TEXT_MAX: usize = 32 << 20;
 
+/// What one member asks another to report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReportKind {
+pub enum ReportKind {
+    /// The metrics of this pool.
     Metrics,
     /// The metrics of the port and of all pools.
     AllMetrics,
+    /// The members that it has lost.
     LostMembers,
 }
 

@@ -14,7 +14,7 @@ use crate::base::time::Time;
 use crate::wire::publications::{Publication, size_of_records};
 
 /// The records of one batch that match one filter. All subscriptions with that filter share it.
-pub(crate) struct Selection {
+pub struct Selection {
     pub(crate) sender: NodeName,
     pub(crate) records: Bytes,
     /// One for each record, and at least one.
@@ -85,7 +85,7 @@ impl fmt::Debug for Selection {
 
 /// Events for the queue of a subscription.
 #[derive(Debug)]
-pub(crate) enum QueueItem {
+pub enum QueueItem {
     /// The records from this index on.
     Publications(Arc<Selection>, usize),
     /// *Publications lost*, with its position.
@@ -94,7 +94,8 @@ pub(crate) enum QueueItem {
 
 /// One thing that the host must do with the queue of a subscription.
 #[derive(Debug)]
-pub(crate) enum QueueAction {
+pub enum QueueAction {
+    /// Add these events.
     Append(QueueItem),
     /// Drop the unread events.
     Clear,
@@ -104,7 +105,7 @@ pub(crate) enum QueueAction {
 
 /// How far the program has read a subscription.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Progress {
+pub struct Progress {
     /// The position of the last event that it has read.
     pub(crate) position: u64,
     /// The number of the publications that it has read.
@@ -115,5 +116,5 @@ pub(crate) struct Progress {
 
 impl Progress {
     /// For a subscription that the host has already ended. The machine never waits for it.
-    pub(crate) const ENDED: Self = Self { position: u64::MAX, publications: 0, busy_until: Time::ZERO };
+    pub const ENDED: Self = Self { position: u64::MAX, publications: 0, busy_until: Time::ZERO };
 }

@@ -47,9 +47,6 @@ impl Context {
                 }
                 Effect::Suspected(member) => {
                     self.effects.push_back(Effect::Suspected(member.clone()));
-                    if !self.reports_details {
-                        continue;
-                    }
                     Notice::Suspected(member)
                 }
                 Effect::DeclaredDead => {

@@ -116,13 +116,13 @@ impl Exchange {
     }
 
     /// Lets the peer of an inbound exchange ask for a watch. Otherwise it gets an ordinary ack.
-    pub(crate) fn allow_watch(&mut self) {
+    pub fn allow_watch(&mut self) {
         self.allows_watch = true;
     }
 
     /// Sets the local port of an outbound connection. Call it before [`handle_connected`](Self::handle_connected).
     /// `port` is called only if the number is needed.
-    pub(crate) fn set_source_port(&mut self, port: impl FnOnce() -> u16) {
+    pub fn set_source_port(&mut self, port: impl FnOnce() -> u16) {
         if let ExchangeStage::Connecting(Opening::Watch { request, .. }) = &mut self.stage {
             request.port = port();
         }

@@ -34,11 +34,7 @@ impl Machine {
         self.rejoin.set_reported(members);
     }
 
-    /// A member that this worker's first pool has forgotten. Pass it to `follow_forget` of the further pools.
-    pub(crate) fn poll_forgotten(&mut self) -> Option<NodeName> {
-        self.rejoin.take_forgotten(&self.context)
-    }
-
+    /// The worker's first pool has had an `Action::Forget`.
     pub(crate) fn follow_forget(&mut self, now: Time, name: &NodeName) {
         self.at(now);
         self.rejoin.follow_first_pool(&mut self.context, name);

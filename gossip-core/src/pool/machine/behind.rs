@@ -26,8 +26,8 @@ impl Machine {
         self.with_map(|map, _| map.add_freshness(freshness));
     }
 
-    /// Whether the file is behind, if that has changed. A host with a map file calls it after each drain.
-    pub(crate) fn poll_behind(&mut self, now: Time) -> Option<bool> {
+    /// Whether the file is behind, if that has changed.
+    pub(super) fn poll_behind(&mut self, now: Time) -> Option<bool> {
         // A command, or a node without seeds, may only be reading an outdated file.
         if self.context.is_command() || self.context.config.seeds.is_empty() {
             return None;

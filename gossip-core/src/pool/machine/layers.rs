@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use tracing::info;
 
+use crate::base::config_error::ConfigError;
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::mux::prefix::MAX_LABEL;
+use crate::pool::api::check::CheckedPool;
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::labels::Labels;
 use crate::pool::machine::Machine;
@@ -64,18 +66,12 @@ impl Machine {
         Ok(())
     }
 
-    /// Sets whether the host saves the keys. If so, a migration changes them only after the host has taken the change
-    /// from [`poll_key_change`](Self::poll_key_change) and called [`handle_keys_saved`](Self::handle_keys_saved).
+    /// Sets whether the host saves the keys. If so, a migration changes them only after an `Action::SaveKeys` and its answer.
     pub fn set_saves_keys(&mut self, saves_keys: bool) {
         self.participant.host_saves_keys = saves_keys;
     }
 
-    /// The change that the host must save for a step of a migration.
-    pub fn poll_key_change(&mut self) -> Option<KeyChange> {
-        self.participant.to_save.take()
-    }
-
-    /// Reports whether the host has saved that change.
+    /// Reports whether the host has saved the change of an `Action::SaveKeys`.
     pub fn handle_keys_saved(&mut self, now: Time, is_saved: bool) {
         self.at(now);
         let own_step = self.participant.on_keys_saved(&mut self.context, is_saved);
@@ -96,9 +92,39 @@ impl Machine {
         Ok(())
     }
 
-    /// Replaces all labels of the pool.
+    /// The labels that the pool sends and accepts.
+    pub fn labels(&self) -> &Labels {
+        &self.labels
+    }
+
+    /// Changes the labels, first at the port and then in the machine. If either refuses, nothing changes. `route` makes
+    /// the port pass the traffic of such a pool to this one.
+    pub(crate) fn change_labels<E: From<ConfigError> + From<CommandError>>(
+        &mut self,
+        labels: Labels,
+        mut route: impl FnMut(&CheckedPool) -> Result<(), E>,
+    ) -> Result<(), E> {
+        if labels == self.labels {
+            return Ok(());
+        }
+        route(&self.with_labels(&labels)?)?;
+        if let Err(error) = self.set_labels(labels) {
+            route(&self.with_labels(&self.labels)?)?;
+            return Err(error.into());
+        }
+        Ok(())
+    }
+
+    fn with_labels(&self, labels: &Labels) -> Result<CheckedPool, ConfigError> {
+        let mut config = self.context.config.with_labels(labels);
+        // With the added seeds, there may be more than a configuration allows.
+        config.seeds.clear();
+        config.check()
+    }
+
+    /// Replaces all labels of the pool, without regard to a port.
     pub fn set_labels(&mut self, labels: Labels) -> Result<(), CommandError> {
-        let Labels { own, next, former } = labels;
+        let Labels { own, next, former } = labels.clone();
         for label in [Some(&own), next.as_ref(), former.as_ref()].into_iter().flatten() {
             fits("label", label.len(), MAX_LABEL)?;
         }
@@ -108,6 +134,7 @@ impl Machine {
             wire.other_label = next.or(former);
             Ok(())
         })?;
+        self.labels = labels;
         self.context.layers.forget_speakers(accepts_next);
         let label = self.wire().label.escape_ascii();
         let also =

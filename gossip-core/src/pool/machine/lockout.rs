@@ -45,7 +45,7 @@ impl Lockout {
 
 impl Machine {
     /// Whether the host is to read the key file now.
-    pub(crate) fn poll_lockout(&mut self, now: Time) -> bool {
+    pub(super) fn poll_lockout(&mut self, now: Time) -> bool {
         let Some(mismatch) = self.lockout.mismatch else { return false };
         if now < self.lockout.next_read || !self.is_lone_worker() {
             return false;

@@ -5,16 +5,22 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 
 use crate::base::compact;
+use crate::base::ids::TaskId;
 use crate::base::small_map::SmallMap;
+use crate::pool::api::action::Action;
 use crate::pool::api::report_format::{ReportKind, decode_lost, encode_lost};
 use crate::pool::api::request::{Callee, RequestEnd, RequestError, RequestToAll};
+use crate::pool::context::CallOwner;
 use crate::pool::exchange::Refusal;
 use crate::pool::machine::Machine;
-use crate::pool::parts::links::{AskedReport, LinkAction};
+use crate::pool::parts::links::AskedReport;
 use crate::swim::roster::Record;
 
 /// The most members that are asked for their lost members. Any that was running at a death knows of it.
 const ASKED_FOR_LOST: usize = 16;
+
+/// The most requests that wait for the metrics. Further ones are refused.
+const METRICS_ASKERS_MAX: usize = 64;
 
 impl Machine {
     /// A request to the other members on this host. The port is the label of their metrics, so each port is asked once.
@@ -48,43 +54,38 @@ impl Machine {
         let Some(coordinator) = &self.coordinator else { return };
         let asked = self.witnesses_of_losses(|record| coordinator.takes_part(&record.node.name));
         let mut task = None;
-        if !asked.is_empty() && !self.context.config.reconnect_timeout.is_zero() {
+        if self.has_links && !asked.is_empty() && !self.context.config.reconnect_timeout.is_zero() {
             let request = RequestToAll::for_reports(asked, ReportKind::LostMembers);
             let timeout = self.context.config.tcp_timeout;
-            self.with_links(|links, context| task = Some(links.request_all(context, request, timeout)));
+            task = Some(self.with_links(|links, context| {
+                links.request_all(context, CallOwner::Migration, request, timeout)
+            }));
         }
-        self.rejoin.report_requests.extend(task);
         self.coordinator.iter_mut().for_each(|coordinator| coordinator.on_inquiry(task));
         if task.is_none() {
             self.advance_migration();
         }
     }
 
-    /// Passes the result of that request to the migration. Returns false if the action is for the host.
-    pub(super) fn answer_migration(&mut self, action: &LinkAction) -> bool {
-        let LinkAction::AllReplied(task, ends) = action else { return false };
-        let Some(place) = self.rejoin.report_requests.iter().position(|it| it == task) else { return false };
-        self.rejoin.report_requests.swap_remove(place);
+    /// Passes the result of that request to the migration.
+    pub(super) fn end_inquiry(&mut self, task: TaskId, ends: &[RequestEnd]) {
         // An older version can't answer, however often it is asked.
         let is_final = |end: &RequestEnd| match &end.result {
             Err(RequestError::NotTaken(why)) => matches!(why, Refusal::NoLinks | Refusal::UnknownTopic),
             result => result.is_ok(),
         };
         if !ends.iter().any(is_final) {
-            self.coordinator.iter_mut().for_each(|coordinator| coordinator.on_inquiry_failed(*task));
-            return true;
+            self.coordinator.iter_mut().for_each(|coordinator| coordinator.on_inquiry_failed(task));
+            return;
         }
         let replies = ends.iter().filter_map(|end| end.result.as_ref().ok());
         let reports: Vec<_> = replies.flat_map(|reply| decode_lost(reply)).collect();
-        self.coordinator.iter_mut().for_each(|coordinator| coordinator.on_lost_reports(*task, &reports));
+        self.coordinator.iter_mut().for_each(|coordinator| coordinator.on_lost_reports(task, &reports));
         // The error tells the operator to forget them, which must work on this node.
         let own = self.rejoin.lost_names();
         let unknown = reports.into_iter().map(|(member, _)| member).filter(|it| !own.contains_key(it.name()));
         self.rejoin.set_reported(unknown.collect());
         self.advance_migration();
-        // The migration has queued requests or its result, so the host must drain the machine once more.
-        self.with_links(|links, _| links.mark_changed());
-        true
     }
 
     fn reporting_peers(&self, may_be_asked: impl Fn(&Record) -> bool) -> impl Iterator<Item = SocketAddr> {
@@ -93,14 +94,31 @@ impl Machine {
             .map(|record| record.node.addr.socket_addr())
     }
 
-    /// Answers a `LinkAction::ReportAsked`, or refuses it if there is no report.
-    pub(crate) fn send_report(&mut self, asked: AskedReport, report: Option<Bytes>) {
-        self.with_links(|links, context| links.send_report(context, asked, report));
+    pub(super) fn on_report_asked(&mut self, asked: AskedReport) {
+        if asked.kind == ReportKind::LostMembers {
+            // Members that this node has only heard of are left out, or two nodes would keep each other's alive.
+            let report = encode_lost(self.rejoin.own_lost_members());
+            return self.send_report(asked, Some(report.into()));
+        }
+        if self.metrics_askers.len() == METRICS_ASKERS_MAX {
+            return self.send_report(asked, None);
+        }
+        // Requests that arrive while the text is being written share it, so they occupy only one thread of the host.
+        if self.metrics_askers.iter().all(|other| other.kind != asked.kind) {
+            self.context.act(Action::WriteMetrics(asked.kind));
+        }
+        self.metrics_askers.push(asked);
     }
 
-    /// It leaves out those that this node has only heard of, or two nodes would keep each other's alive.
-    pub(super) fn report_lost_members(&mut self, asked: AskedReport) {
-        let report = encode_lost(self.rejoin.own_lost_members());
-        self.send_report(asked, Some(report.into()));
+    /// The response to an [`Action::WriteMetrics`]. Without a report, the requests are refused.
+    pub fn send_metrics(&mut self, kind: ReportKind, report: Option<&Bytes>) {
+        let askers: Vec<_> = self.metrics_askers.extract_if(.., |asked| asked.kind == kind).collect();
+        for asked in askers {
+            self.send_report(asked, report.cloned());
+        }
+    }
+
+    fn send_report(&mut self, asked: AskedReport, report: Option<Bytes>) {
+        self.with_links(|links, context| links.send_report(context, asked, report));
     }
 }

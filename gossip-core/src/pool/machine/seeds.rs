@@ -1,11 +1,14 @@
 //! Passes the seeds and their addresses to `parts/rejoin`, and begins the joins that it asks for.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use tracing::debug;
 
 use crate::base::addr::Target;
 use crate::base::time::Time;
+use crate::pool::api::action::{Action, Notice};
+use crate::pool::api::joined::Joined;
 use crate::pool::context::TaskKind;
 use crate::pool::machine::Machine;
 use crate::pool::parts::rejoin::JoinAttempt;
@@ -32,6 +35,23 @@ impl Machine {
         }
     }
 
+    /// The timeout of the first attempt to join added seeds.
+    pub fn added_seeds_timeout(tcp_timeout: Duration) -> Duration {
+        tcp_timeout.saturating_mul(3)
+    }
+
+    /// Keeps added `seeds` after the first attempt to join them, and reports its result `tried`. `leaves` is the number
+    /// of [leaves](Self::leaves) before the application added them.
+    pub fn handle_seeds_tried(&mut self, now: Time, seeds: Vec<String>, leaves: usize, tried: Joined) {
+        // If no seed had an address, no join has undone an earlier leave.
+        if self.has_left() && leaves == self.leaves_begun && !seeds.is_empty() {
+            self.unawaited_join = self.join(now, Vec::new(), None).ok();
+        }
+        self.seeds.add(seeds);
+        self.change_seeds(now, self.seeds.all());
+        self.later_actions.push_back(Action::Tell(Notice::SeedsTried(tried)));
+    }
+
     /// The response to `Action::Resolve`: the addresses of the seeds, and the number of seeds that could not be
     /// resolved. Joins those that aren't members.
     pub fn set_seeds(&mut self, now: Time, targets: Vec<Target>, unresolved: usize) {
@@ -41,7 +61,7 @@ impl Machine {
     }
 
     /// How long a seed's name may have no address without a warning.
-    pub(crate) fn seed_restart_grace(&self) -> std::time::Duration {
+    pub(crate) fn seed_restart_grace(&self) -> Duration {
         self.rejoin.restart_grace(&self.context)
     }
 
@@ -64,10 +84,15 @@ impl Machine {
         self.serve_rejoin();
     }
 
+    #[inline]
     pub(super) fn serve_rejoin(&mut self) {
-        if !self.rejoin.must_advance() {
-            return;
+        if self.rejoin.must_advance() {
+            self.advance_rejoin();
         }
+    }
+
+    #[inline(never)]
+    fn advance_rejoin(&mut self) {
         self.counted_version = None;
         while self.rejoin.must_advance() {
             for JoinAttempt { target, timeout } in self.rejoin.advance(&mut self.context) {

@@ -4,10 +4,9 @@ use std::net::SocketAddr;
 
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
-use crate::pool::context::Context;
 use crate::pool::exchange::link::LinkNews;
 use crate::pool::machine::{Machine, Received};
-use crate::pool::parts::tunnels::{Arrived, Tunnels};
+use crate::pool::parts::tunnels::Arrived;
 use crate::swim::effect::Way;
 use crate::wire::error::Refused;
 
@@ -15,11 +14,18 @@ use crate::wire::error::Refused;
 const DATAGRAM_MAX: usize = 65_527;
 
 impl Machine {
+    /// Makes this node behave like an older one without tunnels, to test the rules for such members. Call it before the first connection of that kind.
+    pub fn decline_tunnels(&mut self) {
+        self.has_tunnels = false;
+    }
+
     pub(super) fn on_link_news(&mut self, id: ExchangeId, news: LinkNews) {
-        let Some(tunnels) = self.tunnels.as_mut().filter(|tunnels| tunnels.is_concerned(id, &news)) else {
+        if !self.has_tunnels || !self.tunnels.is_concerned(id, &news) {
             return self.with_links(|links, context| links.on_news(context, id, news));
+        }
+        let Some(Arrived { from, datagrams }) = self.tunnels.on_news(&mut self.context, id, news) else {
+            return;
         };
-        let Some(Arrived { from, datagrams }) = tunnels.on_news(&mut self.context, id, news) else { return };
         let now = self.context.now();
         for datagram in datagrams {
             self.context.stats.tunnel_datagrams_received += 1;
@@ -38,38 +44,33 @@ impl Machine {
 
     /// A leave begins a push/pull with a member that misses its goodbyes. No probe may have shown the firewall yet.
     pub(super) fn note_push_pull_of_leave(&mut self, peer: SocketAddr) {
-        if self.context.swim.has_announced_leave()
+        if self.has_tunnels
+            && self.context.swim.has_announced_leave()
             && let Some(name) = self.context.record_at(peer).map(|record| record.node.name.clone())
         {
-            self.with_tunnels(|tunnels, context| tunnels.on_tcp_ack(context, peer, name));
+            self.tunnels.on_tcp_ack(&mut self.context, peer, name);
         }
     }
 
     /// Appends the next datagram that has waited for a tunnel in vain.
     pub(super) fn returned_datagram(&mut self, out: &mut Vec<u8>) -> Option<SocketAddr> {
-        let (to, datagram) = self.tunnels.as_mut()?.poll_returned()?;
+        let (to, datagram) = self.tunnels.poll_returned()?;
         out.extend_from_slice(&datagram);
         Some(to)
     }
 
     /// Returns false if there was nothing to do.
     pub(super) fn flush_tunnels(&mut self, now: Time) -> bool {
-        if !self.tunnels.as_ref().is_some_and(|tunnels| tunnels.has_changed()) {
+        if !self.tunnels.has_changed() {
             return false;
         }
         self.at(now);
-        self.with_tunnels(Tunnels::flush);
+        self.tunnels.flush(&mut self.context);
         true
     }
 
     /// Whether datagrams may arrive as the frames of connections.
     pub(crate) fn has_inbound_tunnels(&self) -> bool {
-        self.tunnels.as_ref().is_some_and(|tunnels| tunnels.has_inbound())
-    }
-
-    pub(super) fn with_tunnels(&mut self, act: impl FnOnce(&mut Tunnels, &mut Context)) {
-        if let Some(tunnels) = &mut self.tunnels {
-            act(tunnels, &mut self.context);
-        }
+        self.tunnels.has_inbound()
     }
 }

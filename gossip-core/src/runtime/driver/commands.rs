@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::time::Time;
 use crate::pool::api::action::{Notice, Outcome};
 use crate::pool::api::labels::Labels;
-use crate::pool::core::Task;
+use crate::pool::machine::Task;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::{CallId, Command, Requester};
 use crate::runtime::driver::waiting::TaskCaller;
@@ -22,17 +22,15 @@ impl Driver {
             }
             Command::Request { request, timeout, reply } => {
                 self.doorbell.open();
-                if let Some(id) = self.core.machine.request(now, request, timeout) {
-                    self.calls.add_request(id, call, reply);
-                }
+                let id = self.machine.request(now, request, timeout);
+                self.calls.add_request(id, call, reply);
             }
             Command::RequestAll { request, timeout, reply } => {
-                if let Some(id) = self.core.machine.request_all(now, *request, timeout) {
-                    self.calls.add_gathering(id, call, reply);
-                }
+                let id = self.machine.request_all(now, *request, timeout);
+                self.calls.add_gathering(id, call, reply);
             }
             Command::Broadcast { name, message, timeout, reply } => {
-                let sent = self.core.broadcast(now, name, message, timeout);
+                let sent = self.machine.broadcast_or_wait(now, name, message, timeout);
                 self.note_queued();
                 match sent {
                     Ok(Some(id)) => self.calls.add_broadcast(id, call, reply),
@@ -40,13 +38,13 @@ impl Driver {
                     Err(error) => _ = reply.send(Err(error)),
                 }
             }
-            Command::Machine(command) => command(&mut self.core.machine, now),
+            Command::Machine(command) => command(&mut self.machine, now),
             Command::Map(change) => {
                 let journal = self.map_saver.as_mut().and_then(|saver| saver.journal.as_mut());
-                change(&mut self.core.machine, now, journal);
+                change(&mut self.machine, now, journal);
             }
             Command::Relabel { step, label, reply } => {
-                let labels = self.core.labels().clone().after(step, label);
+                let labels = self.machine.labels().clone().after(step, label);
                 let _ = reply.send(self.relabel(labels));
             }
             Command::ChangeKeys(change, reply) => self.change_keys(now, change, Requester::Program(reply)),
@@ -61,7 +59,7 @@ impl Driver {
 
     /// The counters for a reader of the metrics.
     pub(super) fn current_stats(&mut self, now: Time) -> DriverStats {
-        self.core.machine.note_time(now);
+        self.machine.note_time(now);
         let driver_stats = self.driver_stats();
         // A thread of the program may be reading them.
         if let Some(mut last) = self.shared.last_stats.try_lock() {
@@ -71,8 +69,8 @@ impl Driver {
     }
 
     pub(super) fn relabel(&mut self, labels: Labels) -> Result<(), Error> {
-        let former = self.core.labels().own.clone();
-        self.core.set_labels(labels, |pool| {
+        let former = self.machine.labels().own.clone();
+        self.machine.change_labels(labels, |pool| {
             let framing = pool.config().framing.clone();
             self.shared
                 .resources
@@ -81,12 +79,12 @@ impl Driver {
                 .map_err(from_net)
         })?;
         if let Some(saver) = &self.map_saver
-            && self.core.labels().own != former
+            && self.machine.labels().own != former
         {
-            saver.relabel(self.core.labels().own.clone());
+            saver.relabel(self.machine.labels().own.clone());
         }
         // Labels reduce the size of broadcasts.
-        self.shared.update_limit(&self.core.machine);
+        self.shared.update_limit(&self.machine);
         Ok(())
     }
 
@@ -94,7 +92,7 @@ impl Driver {
     fn subscribe(&mut self, now: Time, subscriber: Subscriber) {
         self.update_view(now);
         self.deliver();
-        let mut present = self.core.first_events(subscriber.options.with_members);
+        let mut present = self.machine.first_events(subscriber.options.with_members);
         present.retain(|notice| subscriber.wants(notice));
         if self.shared.withholds_map_events.load(Relaxed) {
             present.retain(|notice| !matches!(notice, Notice::Entry(_)));
@@ -113,10 +111,10 @@ impl Driver {
     /// Tells the callers the length of the broadcast queue.
     pub(super) fn note_queued(&mut self) {
         // After a leave the queue counts as full, so that each call reaches the machine and gets its error.
-        let queued = if self.core.machine.has_left() {
+        let queued = if self.machine.has_left() {
             usize::MAX / 2
         } else {
-            self.core.machine.broadcasts_waiting() + self.core.broadcasters_waiting()
+            self.machine.broadcasts_waiting() + self.machine.broadcasters_waiting()
         };
         self.shared.permits.note(queued);
     }
@@ -124,7 +122,7 @@ impl Driver {
     /// The counters of the machine and the driver.
     pub(super) fn driver_stats(&self) -> DriverStats {
         let (streams_inbound, streams_open) = self.streams.count();
-        let mut machine = self.core.machine.stats();
+        let mut machine = self.machine.stats();
         if let Some(journal) = self.journal() {
             (machine.map_journal_bytes, machine.map_journal_misses) = journal.counts();
         }
@@ -140,17 +138,17 @@ impl Driver {
             streams_waiting: self.inbound.len(),
             streams_inbound,
             streams_open,
-            broadcasts_waiting: self.core.broadcasters_waiting(),
-            broadcasts_refused: self.core.broadcasts_refused(),
+            broadcasts_waiting: self.machine.broadcasters_waiting(),
+            broadcasts_refused: self.machine.broadcasts_refused(),
             callbacks: None,
         }
     }
 
     fn begin(&mut self, now: Time, task: Task, timeout: Duration, caller: TaskCaller) {
         if let Task::Join { seeds, leaves } = &task
-            && *leaves == self.core.leaves()
+            && *leaves == self.machine.leaves()
         {
-            self.address.choose_for_seeds(now, &mut self.core.machine, seeds.iter().map(|seed| seed.addr));
+            self.address.choose_for_seeds(now, &mut self.machine, seeds.iter().map(|seed| seed.addr));
         }
         // Its queue may have been closed, or the subscription ended by its tag, since the queue was added.
         if let Task::Subscribe(id, _) = &task
@@ -163,7 +161,7 @@ impl Driver {
             self.share_work();
             self.check_map_file(now);
         }
-        let begun = self.core.begin(now, task, Some(timeout));
+        let begun = self.machine.begin(now, task, Some(timeout));
         // This must happen before `leave` returns.
         self.note_queued();
         if is_leave {

@@ -1,12 +1,10 @@
 //! The part of the driver that serves inbound connections, up to a limit.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::limit::warn_limited;
 use crate::base::time::Time;
 use crate::net::inbound::InboundStream;
-use crate::pool::exchange::Exchange;
 use crate::runtime::driver::input::Input;
 use crate::runtime::driver::{Driver, nonces};
 use crate::runtime::node::address::AddressChoice;
@@ -38,9 +36,9 @@ impl Driver {
     #[inline(never)]
     pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
         if self.is_other_host(now, inbound.peer.ip()) {
-            return self.core.machine.refuse_other_host(now, inbound.peer);
+            return self.machine.refuse_other_host(now, inbound.peer);
         }
-        let choice = self.address.on_connection(now, &mut self.core.machine, inbound.peer);
+        let choice = self.address.on_connection(now, &mut self.machine, inbound.peer);
         if choice == AddressChoice::Open {
             self.look_up_seeds();
         }
@@ -55,13 +53,13 @@ impl Driver {
             self.held = Some(inbound);
             return;
         }
-        if self.streams.has_room() || self.core.machine.make_room(now, false) {
+        if self.streams.has_room() || self.machine.make_room(now, false) {
             self.full_since = None;
         } else if now.since(*self.full_since.get_or_insert(now)) < FULL_WAIT {
             self.held = Some(inbound);
             return;
         } else {
-            self.core.machine.make_room(now, true);
+            self.machine.make_room(now, true);
         }
         self.drain(now);
         if !self.streams.has_room() {
@@ -73,17 +71,10 @@ impl Driver {
             );
             return;
         }
-        let Some(id) = self.core.machine.accept(now, inbound.peer) else { return };
-        let name = self.shared.resources.identity.name.clone();
-        let timeout = self.shared.config.tuning().stream_timeout;
-        let mut exchange =
-            Exchange::inbound(now, Arc::clone(self.core.machine.wire()), nonces(), name, timeout);
-        if self.core.machine.detects_crashes() {
-            exchange.allow_watch();
-        }
-        exchange.allow_link();
+        let Some(id) = self.machine.accept(now, inbound.peer) else { return };
+        let mut exchange = self.machine.inbound_exchange(now, nonces());
         let peer = inbound.peer.ip().to_canonical();
-        if peer.is_loopback() || self.core.machine.local().is_some_and(|own| own.addr().ip() == peer) {
+        if peer.is_loopback() || self.machine.local().is_some_and(|own| own.addr().ip() == peer) {
             exchange.set_on_this_host();
         }
         self.streams.serve(id, exchange, inbound.stream);

@@ -31,7 +31,7 @@ impl Driver {
     }
 
     pub(super) fn pass_on_key_changes(&mut self) {
-        let keys = self.core.machine.keyring();
+        let keys = self.machine.keyring();
         self.key_followers.retain(|follower| !follower.inputs.is_closed());
         for follower in self.key_followers.iter_mut().filter(|follower| follower.keys != *keys) {
             let former = std::mem::replace(&mut follower.keys, keys.clone());
@@ -57,12 +57,12 @@ impl Driver {
     pub(super) fn on_keys_read(&mut self, now: Time, newer: Result<Option<Keyring>, ConfigError>) {
         self.is_reading_keys = false;
         match newer {
-            Ok(Some(keys)) if self.core.machine.is_lone_worker() && self.key_changes.is_empty() => {
+            Ok(Some(keys)) if self.machine.is_lone_worker() && self.key_changes.is_empty() => {
                 warn!(
                     hint = "do nothing if the key was rotated while this worker was paused or cut off; otherwise check who has changed the file",
                     "this worker is isolated and its key is refused, so it takes the newer key from its key file"
                 );
-                for change in changes_between(self.core.machine.keyring(), &keys) {
+                for change in changes_between(self.machine.keyring(), &keys) {
                     self.change_keys(now, change, Requester::KeyFile);
                 }
             }
@@ -97,7 +97,7 @@ impl Driver {
     fn begin_save(&self, change: &KeyChange) -> Result<bool, ConfigError> {
         let resources = Arc::clone(&self.shared.resources);
         let Some(file) = resources.key_file.load_full() else { return Ok(false) };
-        let before = self.core.machine.keyring().clone();
+        let before = self.machine.keyring().clone();
         let mut after = before.clone();
         if change.apply(&mut after).is_err() {
             return Ok(false);
@@ -116,7 +116,7 @@ impl Driver {
 
     fn finish_key_change(&mut self, now: Time, saved: Result<(), ConfigError>) {
         let Some((change, requester)) = self.key_changes.pop_front() else { return };
-        let machine = &mut self.core.machine;
+        let machine = &mut self.machine;
         match requester {
             Requester::Program(reply) => {
                 let result = saved.map_err(Error::from).and_then(|()| Ok(machine.change_keys(&change)?));

@@ -9,27 +9,16 @@ use crate::base::limit::warn_limited;
 use crate::base::time::Time;
 use crate::pool::api::report_format::{ReportKind, encode_metrics};
 use crate::pool::api::request::MAX_REQUEST_LEN;
-use crate::pool::machine::links::AskedReport;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::Input;
 use crate::runtime::metrics::host::{node_text, render_aside};
 
-/// The most requests that wait for a text. Further ones are refused.
-const ASKERS_MAX: usize = 64;
-
 impl Driver {
-    /// Requests that arrive while the text is being written share it, so they occupy only one thread.
-    pub(super) fn on_metrics_asked(&mut self, now: Time, asked: AskedReport) {
-        let kind = asked.kind;
+    pub(super) fn write_metrics(&mut self, now: Time, kind: ReportKind) {
         // Other pools may have other keys. Only the members of a worker's first pool are known to be its own application.
-        let may_report_all = self.core.machine.is_worker() && self.shared.first_pool.get().is_none();
-        if self.metrics_askers.len() == ASKERS_MAX || kind == ReportKind::AllMetrics && !may_report_all {
-            return self.core.machine.send_report(asked, None);
-        }
-        let is_being_written = self.metrics_askers.iter().any(|other| other.kind == kind);
-        self.metrics_askers.push(asked);
-        if is_being_written {
-            return;
+        let may_report_all = self.machine.is_worker() && self.shared.first_pool.get().is_none();
+        if kind == ReportKind::AllMetrics && !may_report_all {
+            return self.machine.send_metrics(kind, None);
         }
         let inputs = self.shared.resources.inputs.clone();
         let done = move |text: String| _ = inputs.send(Input::Metrics(kind, encode_metrics(&text).into()));
@@ -50,8 +39,6 @@ impl Driver {
                 hint: "shorten metric_labels, or use fewer or shorter topics", bytes = report.len()
             );
         }
-        for asked in self.metrics_askers.extract_if(.., |asked| asked.kind == kind) {
-            self.core.machine.send_report(asked, Some(report.clone()));
-        }
+        self.machine.send_metrics(kind, Some(report));
     }
 }

@@ -12,19 +12,20 @@ use crate::net::error::NetError;
 use crate::pool::api::action::kinds::EventKind;
 use crate::pool::api::action::{Action, Notice};
 use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeNews, Opening, Refusal};
+use crate::runtime::driver::input::{Input, Requester};
 use crate::runtime::driver::{Driver, nonces};
 use crate::runtime::events::subscriber::PendingNotice;
 use crate::runtime::node::pool::PoolInner;
 
 impl Driver {
-    /// Performs the machine's pending sends and actions. Required after each input.
+    /// Performs the machine's pending sends and actions.
     pub(super) fn drain(&mut self, now: Time) {
         loop {
-            while let Some(to) = self.core.machine.poll_transmit(now, &mut self.datagram) {
+            while let Some(to) = self.machine.poll_transmit(now, &mut self.datagram) {
                 self.transmit(now, to);
                 self.datagram.clear();
             }
-            let Some(action) = self.core.poll_action() else { return };
+            let Some(action) = self.machine.poll_action() else { return };
             self.act(now, action);
         }
     }
@@ -37,9 +38,10 @@ impl Driver {
         }
     }
 
+    #[inline(never)]
     fn transmit(&mut self, now: Time, to: SocketAddr) {
         if self.is_other_host(now, to.ip()) {
-            return self.core.machine.refuse_other_host(now, to);
+            return self.machine.refuse_other_host(now, to);
         }
         let (meant, to) = (to, self.route(to));
         let source = match self.reply_route {
@@ -56,7 +58,7 @@ impl Driver {
             return trace!(%to, bytes = self.datagram.len(), "datagram sent");
         };
         trace!(%to, %error, "datagram not sent");
-        self.core.machine.handle_unsent(meant, || {
+        self.machine.handle_unsent(meant, || {
             let os_error = error.io_error().and_then(std::io::Error::raw_os_error);
             Broken { text: error.to_string(), os_error }
         });
@@ -76,6 +78,8 @@ impl Driver {
         }
     }
 
+    /// Not inlined, so that a drain that finds nothing stays cheap.
+    #[inline(never)]
     fn act(&mut self, now: Time, action: Action) {
         match action {
             Action::Open { id, to, opening, deadline } => self.open(now, id, to.addr, opening, deadline),
@@ -83,6 +87,7 @@ impl Driver {
             | Action::Say { .. }
             | Action::Settle { .. }
             | Action::Reply { .. }
+            | Action::Link { .. }
             | Action::Finish { .. } => {
                 if let Some((id, input)) = action.into_exchange() {
                     self.streams.instruct(id, input);
@@ -93,14 +98,14 @@ impl Driver {
                 if let Err(error) = &changed {
                     debug!(%error, "the label of a migration was refused");
                 }
-                self.core.machine.handle_relabelled(now, changed.is_ok());
+                self.machine.handle_relabelled(now, changed.is_ok());
             }
             Action::Progress { id, progress } => self.calls.progress(id, progress),
             Action::Drop { id } => self.streams.close(id),
             Action::Resolve => self.look_up_seeds(),
             Action::Tell(notice) => {
                 if let Notice::Migrated(_) = notice {
-                    self.shared.update_limit(&self.core.machine);
+                    self.shared.update_limit(&self.machine);
                 }
                 self.emit(notice);
             }
@@ -113,7 +118,7 @@ impl Driver {
                         is_missed: false,
                     });
                 } else {
-                    self.core.machine.handle_verdict(now, id, Err(Refusal::Unheard));
+                    self.machine.handle_verdict(now, id, Err(Refusal::Unheard));
                 }
             }
             Action::Ask { id, question, deadline } => {
@@ -122,6 +127,26 @@ impl Driver {
                 subscribers.ask(self.shared.id(), question, answer, callbacks);
             }
             Action::Done { id, outcome } => self.calls.end_task(id, outcome),
+            Action::BroadcastEnded { id, result } => {
+                // The caller's next broadcast must find the new length of the queue.
+                self.note_queued();
+                self.calls.end_broadcast(id, result);
+            }
+            Action::Requested(request) => self.queue_request(now, request),
+            Action::Withdraw { topic, id } => self.unwanted.entry(topic).or_default().push(id),
+            Action::Replied { id, end } => self.calls.end_request(id, end),
+            Action::AllReplied { id, ends } => self.calls.end_gathering(id, ends),
+            Action::FillQueues => self.take_queue_actions(now),
+            Action::WriteMetrics(kind) => self.write_metrics(now, kind),
+            Action::SaveKeys(change) => self.change_keys(now, *change, Requester::Migration),
+            Action::ReadKeys => self.look_for_newer_keys(),
+            Action::MapFile(action) => self.work_on_map_file(now, action),
+            Action::FindWorkers(host) => self.machine.try_workers(&self.shared.members_of_first_pool(host)),
+            Action::Forget(name) => {
+                for inputs in &self.further_pools {
+                    let _ = inputs.send(Input::FollowForget(name.clone()));
+                }
+            }
         }
     }
 
@@ -129,15 +154,11 @@ impl Driver {
     #[inline(never)]
     fn open(&mut self, now: Time, id: ExchangeId, to: SocketAddr, opening: Opening, deadline: Time) {
         if self.is_other_host(now, to.ip()) {
-            self.core.machine.refuse_other_host(now, to);
-            return self.core.machine.handle_exchange(
-                now,
-                id,
-                ExchangeNews::Failed(ExchangeError::other_host()),
-            );
+            self.machine.refuse_other_host(now, to);
+            return self.machine.handle_exchange(now, id, ExchangeNews::Failed(ExchangeError::other_host()));
         }
         let timeout = self.shared.config.tuning().stream_timeout;
-        let wire = Arc::clone(self.core.machine.wire_of(id, to));
+        let wire = Arc::clone(self.machine.wire_of(id, to));
         let exchange = Exchange::outbound(now, wire, nonces(), opening, deadline, timeout);
         self.streams.connect(id, exchange, self.route(to));
     }

@@ -14,17 +14,17 @@ impl Driver {
     /// Whether the pool must refuse `ip`. The host may just have got that address, so the list is read again first.
     #[inline]
     pub(super) fn is_other_host(&mut self, now: Time, ip: IpAddr) -> bool {
-        if !self.core.machine.is_other_host(ip) {
+        if !self.machine.is_other_host(ip) {
             return false;
         }
         self.list_own_addresses(now);
-        self.core.machine.is_other_host(ip)
+        self.machine.is_other_host(ip)
     }
 
     /// An address can also move to another host. A port that listens only on loopback gets nothing from there.
     pub(super) fn review_own_addresses(&mut self, now: Time) {
         let bound = self.shared.resources.port.local_addrs();
-        if self.core.machine.keeps_to_host() && !bound.iter().all(|addr| addr.ip().is_loopback()) {
+        if self.machine.keeps_to_host() && !bound.iter().all(|addr| addr.ip().is_loopback()) {
             self.list_own_addresses(now);
         }
     }
@@ -36,7 +36,7 @@ impl Driver {
         }
         self.next_address_list = now + LIST_INTERVAL;
         if let Some(addresses) = own_host::addresses(self.shared.resources.port.local_addrs()) {
-            self.core.machine.keep_to_host(addresses);
+            self.machine.keep_to_host(addresses);
         }
     }
 }

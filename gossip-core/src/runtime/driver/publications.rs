@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::base::time::Time;
 use crate::pool::api::publication::{SUBSCRIPTIONS_PER_STEP, SubscriptionId};
-use crate::pool::api::selection::{Progress, QueueAction};
+use crate::pool::api::selection::QueueAction;
 use crate::runtime::driver::Driver;
 use crate::runtime::events::subscriber::{QueueAndTag, SubscriptionQueue};
 use crate::wire::publications::Records;
@@ -23,7 +23,7 @@ impl Driver {
         self.publications.received += 1;
         self.publications.filled.get_or_insert(now);
         if records.count > 0 {
-            self.core.machine.publish_accepted(now, records);
+            self.machine.publish_accepted(now, records);
         }
     }
 
@@ -32,36 +32,20 @@ impl Driver {
             && let Some(records) = self.shared.outbox.take(self.publications.received)
         {
             // With an earlier reading of the clock, a new subscription could skip them as older than itself.
-            self.core.machine.publish_accepted(self.now(), records);
+            self.machine.publish_accepted(self.now(), records);
         }
     }
 
-    /// Returns false if there was nothing to do.
-    pub(super) fn flush_publications(&mut self, now: Time) -> bool {
-        self.publications.needs_flush = false;
-        let is_due = |filled| now >= filled + GATHERED_FOR || !self.core.machine.are_subscribers_busy();
+    pub(super) fn empty_outbox_if_due(&mut self, now: Time) {
+        let is_due = |filled| now >= filled + GATHERED_FOR || !self.machine.are_subscribers_busy();
         if self.publications.filled.is_some_and(is_due) {
             self.empty_outbox();
         }
-        let queues = &self.publications.queues;
-        let read = |id| queues.get(&id).map_or(Progress::ENDED, |queue| queue.feed.progress());
-        let has_changed =
-            self.publications.actions.is_empty() && self.core.machine.flush_publications(now, &read);
-        if has_changed {
-            self.drain(now);
-            self.collect_queue_actions();
-            // More actions have already cost this turn enough time.
-            if self.publications.actions.len() < SUBSCRIPTIONS_PER_STEP {
-                self.fill_queues(now);
-            }
-        }
-        self.shared.outbox.note(self.core.machine.accepts_publications(), self.publications.received);
-        has_changed
     }
 
-    fn collect_queue_actions(&mut self) {
+    pub(super) fn take_queue_actions(&mut self, now: Time) {
         let mut has_read = false;
-        for (id, action) in self.core.machine.queue_actions() {
+        for (id, action) in self.machine.take_queue_actions() {
             let Some(queue) = self.publications.queues.get(&id) else { continue };
             if let QueueAction::Await(position) = action {
                 has_read |= !queue.feed.await_read(position);
@@ -71,7 +55,11 @@ impl Driver {
         }
         self.publications.actions.make_contiguous().sort_by_key(|(queue, ..)| *queue);
         if has_read {
-            self.core.machine.on_read();
+            self.machine.on_read();
+        }
+        // More actions have already cost this turn enough time.
+        if self.publications.actions.len() < SUBSCRIPTIONS_PER_STEP {
+            self.fill_queues(now);
         }
     }
 
@@ -79,7 +67,6 @@ impl Driver {
     pub(super) fn continue_publications(&mut self, now: Time) {
         self.fill_queues(now);
         self.remove_ended();
-        self.publications.needs_flush = true;
     }
 
     /// Performs one step of the actions. Those for one queue need a single lock, so that its reader sees them in order.
@@ -130,7 +117,7 @@ impl Driver {
     pub(super) fn unsubscribe(&mut self, id: SubscriptionId) {
         if let Some(queue) = self.publications.queues.remove(&id) {
             self.publications.by_tag.remove(&(queue.queue_and_tag, id));
-            self.core.machine.unsubscribe(id);
+            self.machine.unsubscribe(id);
         }
     }
 

@@ -21,8 +21,8 @@ impl Driver {
     pub(super) fn look_up_seeds(&self) {
         let inputs = self.shared.resources.inputs.clone();
         let lookup = self.shared.lookup();
-        let seeds = self.core.machine.config().seeds.clone();
-        let is_alone = self.core.machine.members().filter(|member| member.state.is_live()).count() <= 1;
+        let seeds = self.machine.config().seeds.clone();
+        let is_alone = self.machine.members().filter(|member| member.state.is_live()).count() <= 1;
         tokio::spawn(self.shared.resources.scope.clone().run_boxed(async move {
             let driver = inputs.clone();
             let report = move |some| _ = driver.send(Input::Seeds(some));
@@ -50,20 +50,16 @@ impl Driver {
     }
 
     pub(super) fn handle_seeds(&mut self, now: Time, resolved: Resolved) {
-        self.address.choose_for_seeds(
-            now,
-            &mut self.core.machine,
-            resolved.targets.iter().map(|seed| seed.addr),
-        );
-        self.core.machine.note_dual_stack(resolved.dual_stack);
+        self.address.choose_for_seeds(now, &mut self.machine, resolved.targets.iter().map(|seed| seed.addr));
+        self.machine.note_dual_stack(resolved.dual_stack);
         if resolved.is_partial {
-            return self.core.machine.try_seeds(now, resolved.targets);
+            return self.machine.try_seeds(now, resolved.targets);
         }
         for SeedError { seed, reason, .. } in &resolved.failed {
             debug!(seed = hide_keys(seed), reason = hide_keys(reason), "seed has no address");
         }
         self.warn_of_unresolved(now, &resolved.failed);
-        self.core.machine.set_seeds(now, resolved.targets, resolved.failed.len());
+        self.machine.set_seeds(now, resolved.targets, resolved.failed.len());
     }
 
     fn warn_of_unresolved(&mut self, now: Time, failed: &[SeedError]) {
@@ -71,7 +67,7 @@ impl Driver {
         for error in failed {
             self.unresolved_since.entry(error.seed.clone()).or_insert(now);
         }
-        let grace = self.core.machine.seed_restart_grace();
+        let grace = self.machine.seed_restart_grace();
         let has_lasted = |error: &&SeedError| now.since(self.unresolved_since[&error.seed]) >= grace;
         let Some(SeedError { seed, reason, .. }) = failed.iter().find(has_lasted) else { return };
         let (seed, reason, unresolved) = (hide_keys(seed), hide_keys(reason), failed.len());

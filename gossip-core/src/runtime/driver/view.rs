@@ -23,28 +23,28 @@ const PENDING_KEPT: usize = 16;
 impl Driver {
     /// When a changed view is updated at the latest.
     pub(super) fn view_due(&self) -> Time {
-        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.core.machine.members().len() as u32);
+        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.machine.members().len() as u32);
         self.view_updated + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
     }
 
     /// Updates the view if the member list has changed.
     pub(super) fn update_view(&mut self, now: Time) {
-        if self.view_version != self.core.machine.version() || self.view_updated == Time::ZERO {
-            self.view_version = self.core.machine.version();
+        if self.view_version != self.machine.version() || self.view_updated == Time::ZERO {
+            self.view_version = self.machine.version();
             self.view_updated = now;
-            self.shared.update_view(&self.core.machine);
+            self.shared.update_view(&self.machine);
         }
     }
 
     /// Delivers notices first, and then the results of commands.
     pub(super) fn deliver(&mut self) {
-        if self.shared.update_map_view(&self.core.machine) {
-            self.core.machine.check_clocks(Clock::wall());
+        if self.shared.update_map_view(&self.machine) {
+            self.machine.check_clocks(Clock::wall());
         }
         if self.shared.withholds_map_events.load(Relaxed) {
             self.withhold_map_events();
         }
-        self.held_messages.sort(&mut self.pending_notices, &self.core.machine, &self.shared);
+        self.held_messages.sort(&mut self.pending_notices, &self.machine, &self.shared);
         let count = self.pending_notices.len();
         self.pending_bytes = 0;
         if count > 0 {
@@ -52,9 +52,9 @@ impl Driver {
             subscribers.emit(self.shared.id(), &mut self.pending_notices, callbacks);
         }
         if self.calls.are_done() {
-            self.shared.leave_confirmed.store(self.core.machine.leave_confirmed(), Relaxed);
-            self.shared.leave_kept_map.store(self.core.machine.leave_kept_map(), Relaxed);
-            self.shared.has_written_map.store(self.core.machine.has_written_map(), Relaxed);
+            self.shared.leave_confirmed.store(self.machine.leave_confirmed(), Relaxed);
+            self.shared.leave_kept_map.store(self.machine.leave_kept_map(), Relaxed);
+            self.shared.has_written_map.store(self.machine.has_written_map(), Relaxed);
             self.calls.send_outcomes();
         }
         if self.pending_notices.capacity() > PENDING_KEPT && count < self.pending_notices.capacity() / 4 {
@@ -69,7 +69,7 @@ impl Driver {
             return;
         }
         self.shared.withholds_map_events.store(false, Relaxed);
-        if self.core.machine.map().is_ok_and(MapView::is_first_event_sent) {
+        if self.machine.map().is_ok_and(MapView::is_first_event_sent) {
             self.emit(Notice::Entry(MapChange::Reload));
         }
     }

@@ -16,7 +16,7 @@ use crate::net::udp::async_packets::AsyncPackets;
 use crate::net::wait::queue::QueueStats;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
-use crate::pool::core::Task;
+use crate::pool::machine::Task;
 use crate::runtime::config::Config;
 use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::error::Error;

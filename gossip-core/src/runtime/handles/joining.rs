@@ -12,9 +12,8 @@ use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::joined::{Joined, SeedError, family_hint};
 use crate::pool::api::readiness::Readiness;
-use crate::pool::core::{PoolCore, Task};
 use crate::pool::exchange::ExchangeError;
-use crate::pool::machine::Machine;
+use crate::pool::machine::{Machine, Task};
 use crate::runtime::call::{Call, Output};
 use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::driver::reply::ReplyTo;
@@ -143,7 +142,7 @@ immediate!(
         let expect_seeds = Command::Machine(Box::new(move |machine, now| machine.expect_seeds(now, &added)));
         self.0.send(Input::Command(CallId(0), expect_seeds))?;
         self.0.runtime()?.spawn(self.0.resources.scope.clone().run_boxed(async move {
-            let timeout = PoolCore::added_seeds_timeout(pool.config().tcp_timeout);
+            let timeout = Machine::added_seeds_timeout(pool.config().tcp_timeout);
             let tried = match pool.join_after(leaves, seeds.clone(), timeout).await {
                 Ok(joined) => joined,
                 Err(Error::Join(failed)) => Joined { failed, ..Joined::default() },

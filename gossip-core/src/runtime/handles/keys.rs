@@ -8,8 +8,8 @@ use bytes::Bytes;
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress, MigrationReport, Step};
-use crate::pool::core::Task;
 use crate::pool::machine::Machine;
+use crate::pool::machine::Task;
 use crate::runtime::call::Output;
 use crate::runtime::driver::input::{Command, Progress};
 use crate::runtime::error::Error;

@@ -13,7 +13,7 @@ use crate::net::error::NetError;
 use crate::pool::api::action::Delivery;
 use crate::pool::api::diagnosis::Diagnosis;
 use crate::pool::api::error::CommandError;
-use crate::pool::core::Task;
+use crate::pool::machine::Task;
 use crate::pool::machine::relay_limits::{Envelope, TEXT_MAX};
 use crate::runtime::call::Output;
 use crate::runtime::driver::input::{Command, Input};

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::pool::api::migration::{Migration, MigrationOptions};
 use crate::pool::api::publication::OutgoingPublication;
 use crate::pool::api::request::{OutgoingRequest, RequestToAll};
-use crate::pool::core::Task;
+use crate::pool::machine::Task;
 use crate::runtime::call::{Call, Output, Running};
 use crate::runtime::driver::input::{Command, Progress};
 use crate::runtime::error::Error;

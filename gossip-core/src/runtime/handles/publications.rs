@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::pool::api::publication::{
     OutgoingPublication, SubjectFilter, Subjects, SubscriptionId, checked_record,
 };
-use crate::pool::core::Task;
+use crate::pool::machine::Task;
 use crate::runtime::driver::input::{Command, Input};
 use crate::runtime::error::Error;
 use crate::runtime::events::queue::Events;

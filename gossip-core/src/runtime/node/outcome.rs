@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::addr::Target;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::joined::Joined;
-use crate::pool::core::Task;
+use crate::pool::machine::Task;
 use crate::runtime::call::Output;
 use crate::runtime::error::Error;
 

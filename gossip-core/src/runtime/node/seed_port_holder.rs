@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use crate::net::seed_role::UnknownHolder;
-use crate::pool::core::Task;
+use crate::pool::machine::Task;
 use crate::runtime::error::Error;
 use crate::runtime::node::pool::{PoolInner, Pools};
 use crate::runtime::node::worker::other_port;

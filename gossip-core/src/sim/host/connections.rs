@@ -3,7 +3,6 @@
 use crate::base::addr::Target;
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
-use crate::pool::core::PoolCore;
 use crate::pool::exchange::{Exchange, ExchangeError, ExchangeInput, ExchangeNews, Opening};
 use crate::sim::host::{Host, SimConnection};
 use crate::sim::network::event_queue::HostInput;
@@ -65,6 +64,12 @@ impl Host {
         }
     }
 
+    /// Whether this end of a stream carries the frames of a link or a tunnel.
+    pub(super) fn is_link(&self, fabric: &mut Fabric, stream: StreamId, at: Side) -> bool {
+        let Some(Some(id)) = fabric.owner_of(stream, at, self.life) else { return false };
+        self.connections.get(&id).is_some_and(|connection| connection.exchange.is_link())
+    }
+
     pub(crate) fn handle_piece(&mut self, fabric: &mut Fabric, stream: StreamId, at: Side, piece: Piece) {
         let Some(owner) = fabric.owner_of(stream, at, self.life) else { return };
         let Some(id) = owner else {
@@ -111,7 +116,7 @@ impl Host {
 
     /// Writes the output of an exchange, reports its news, and sets its timer.
     pub(crate) fn drive_exchange(&mut self, fabric: &mut Fabric, id: ExchangeId) {
-        let Some(PoolCore { machine, .. }) = &mut self.core else { return };
+        let Some(machine) = &mut self.machine else { return };
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let mut failed = false;
         connection.exchange.note_time(fabric.now);
@@ -167,22 +172,14 @@ impl Host {
 
     /// Runs an inbound exchange on an accepted stream that belongs to the pool.
     fn serve_inbound(&mut self, fabric: &mut Fabric, stream: StreamId, first: &[u8]) {
-        let Some(PoolCore { machine, .. }) = &mut self.core else { return };
+        let Some(machine) = &mut self.machine else { return };
         let Some(from) = fabric.streams.get(&stream).map(|stream| stream.dialer) else { return };
         let Some(id) = machine.accept(fabric.now, from) else {
             return fabric.abort(stream, Side::Acceptor);
         };
-        let wire = machine.wire().clone();
-        let allows_watch = machine.detects_crashes();
-        let timeout = self.pool.tuning().stream_timeout;
-        let name = self.identity.name.clone();
-        let mut exchange = Exchange::inbound(fabric.now, wire, self.next_nonces(), name, timeout);
-        if allows_watch {
-            exchange.allow_watch();
-        }
-        if self.has_links {
-            exchange.allow_link();
-        }
+        let nonces = self.next_nonces();
+        let Some(machine) = self.machine() else { return };
+        let mut exchange = machine.inbound_exchange(fabric.now, nonces);
         exchange.handle_bytes(fabric.now, first);
         fabric.adopt(stream, id);
         self.add_connection(fabric, id, exchange, stream, Side::Acceptor, fabric.now);

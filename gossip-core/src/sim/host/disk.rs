@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
 
 use crate::base::time::Time;
+use crate::pool::api::action::{MapFileAction, MarkChange};
 use crate::pool::machine::Machine;
-use crate::pool::machine::last_host::MarkChange;
 use crate::pool::machine::map_file::{MapSnapshot, RestoredMap};
 use crate::sim::host::Host;
 use crate::sim::log;
@@ -93,33 +93,38 @@ impl Host {
         self.worker_host.unwrap_or_else(|| self.addr().ip())
     }
 
-    /// Renews or ends the mark of the last host, and notes whether the file is behind.
-    pub(super) fn keep_mark(&mut self, fabric: &mut Fabric) {
-        if self.pool.config().map_file.is_empty() {
-            return;
-        }
-        if let Some(is_behind) = self.machine_mut().and_then(|machine| machine.poll_behind(fabric.now)) {
-            self.disk.behind = Some((fabric.now, is_behind));
-        }
-        let ip = self.disk_address();
-        match self.machine_mut().and_then(|machine| machine.poll_last_host(fabric.now)) {
-            Some(MarkChange::Renew) => _ = fabric.last_host_marks.insert(ip, fabric.now),
-            Some(MarkChange::End) => _ = fabric.last_host_marks.remove(&ip),
-            None => {}
+    pub(super) fn work_on_map_file(&mut self, fabric: &mut Fabric, action: MapFileAction) {
+        match action {
+            MapFileAction::Save => self.begin_save(fabric),
+            MapFileAction::ChangeNotes { mark, is_behind } => {
+                if let Some(is_behind) = is_behind {
+                    self.disk.behind = Some((fabric.now, is_behind));
+                }
+                match mark {
+                    Some(MarkChange::Renew) => {
+                        _ = fabric.last_host_marks.insert(self.disk_address(), fabric.now)
+                    }
+                    Some(MarkChange::End) => _ = fabric.last_host_marks.remove(&self.disk_address()),
+                    None => {}
+                }
+            }
+            MapFileAction::Append(_) | MapFileAction::Reread | MapFileAction::ReadJournals => {
+                self.fail_invariant(format!(
+                    "{action:?}, but a simulated file is not shared and has no journal"
+                ));
+            }
         }
     }
 
-    /// Returns whether a save was due.
-    pub(super) fn begin_save(&mut self, fabric: &mut Fabric) -> bool {
+    fn begin_save(&mut self, fabric: &mut Fabric) {
         let clock = self.clock(fabric.now);
-        let Some(snapshot) = self.machine_mut().and_then(|it| it.poll_map_save(fabric.now, || clock)) else {
-            return false;
+        let Some(snapshot) = self.machine_mut().and_then(|it| it.begin_map_save(fabric.now, clock)) else {
+            return;
         };
         if self.disk.writing.replace(snapshot).is_some() {
             self.fail_invariant("two saves of the map run at once".to_owned());
         }
         self.answer(fabric, SAVE_TIME, HostReply::MapSaved);
-        true
     }
 
     pub(super) fn end_save(&mut self, now: Time) {

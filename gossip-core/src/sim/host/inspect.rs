@@ -1,7 +1,6 @@
 //! The checks of a host: its member list and gauges after every event, and overdue work at intervals.
 
 use crate::base::time::Time;
-use crate::pool::core::PoolCore;
 use crate::pool::machine::Machine;
 use crate::pool::machine::relay_limits::{MISSING_MAX, OUTBOX_MAX, STORE_MAX, origins_max};
 use crate::sim::checks::members::GroundTruth;
@@ -19,7 +18,10 @@ impl Host {
         if let Some(what) = self.violation.take() {
             return Err(what);
         }
-        let Some(PoolCore { machine, .. }) = &self.core else { return Ok(()) };
+        if !self.turn.is_drained {
+            return Ok(());
+        }
+        let Some(machine) = &self.machine else { return Ok(()) };
         if self.observer.is_some() {
             let result = self.map_observer.check(now, machine, stalled_until, &mut truth.expiries);
             result.map_err(|what| format!("in its map, {what}"))?;
@@ -76,7 +78,7 @@ impl Host {
         if self.is_paused() {
             return None;
         }
-        let machine = self.core.as_ref()?.machine();
+        let machine = self.machine.as_deref()?;
         // An exchange that waits for the application's state is not open yet.
         self.asks.retain(|_, deadline| *deadline + LATENESS >= now);
         let known = self.tasks.len() + self.connections.len() + 2 * self.asks.len();

@@ -1,9 +1,8 @@
 //! A simulated host: one pool, its connections and its application.
 //!
-//! It drives the machines by the same contract as the runtime: after each input it drains them, and then sets the
-//! timers. A host can crash, which drops its machine and connections. It can also be paused. Its inputs are then
-//! queued, and handled when it resumes: first replies and connections, then packets, and timers last, as in the
-//! runtime.
+//! It follows the same contract as the runtime; `turn.rs` decides when a turn ends. A host can crash, which drops its
+//! machine and connections. It can also be paused. Its inputs are then queued, and handled when it resumes: first replies
+//! and connections, then packets, and timers last, as in the runtime.
 
 mod connections;
 mod disk;
@@ -11,6 +10,7 @@ mod inspect;
 mod outputs;
 pub(crate) mod publications;
 mod seeds;
+mod turn;
 mod watches;
 
 use std::cell::Cell;
@@ -19,19 +19,18 @@ use std::error::Error;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use crate::base::ids::{AskId, ExchangeId, PoolId, TaskId};
+use crate::base::ids::{AskId, BroadcastId, ExchangeId, PoolId, TaskId};
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::action::kinds::EventKinds;
 use crate::pool::api::check::CheckedPool;
+use crate::pool::api::descriptors::{USUAL_DESCRIPTORS, connection_budgets};
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
-use crate::pool::core::{BroadcastId, PoolCore};
 use crate::pool::exchange::Exchange;
-use crate::pool::machine::links::LinkLimits;
 use crate::pool::machine::{Identity, Machine, Received, Worker};
 use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
@@ -40,6 +39,7 @@ use crate::sim::checks::summary::Summary;
 pub use crate::sim::host::disk::Disk;
 use crate::sim::host::disk::HostDisk;
 use crate::sim::host::publications::SimQueues;
+use crate::sim::host::turn::Turn;
 use crate::sim::log;
 use crate::sim::network::event_queue::{HostInput, HostReply, SeedAttempt};
 use crate::sim::network::fabric::Fabric;
@@ -64,11 +64,14 @@ pub(crate) struct Host {
     pub(crate) wants: EventKinds,
     /// An application that is called directly. It replaces the script.
     pub(crate) program: Option<Box<dyn Program>>,
-    /// Whether its next start has links, and their limits.
+    /// These four apply from its next start on.
     pub(crate) has_links: bool,
-    pub(crate) link_limits: LinkLimits,
+    pub(crate) has_tunnels: bool,
+    pub(crate) descriptors: usize,
+    pub(crate) call_memory: Option<usize>,
     /// `None` while it is down.
-    pub(crate) core: Option<PoolCore>,
+    machine: Option<Box<Machine>>,
+    turn: Turn,
     pub(crate) calls: HostCalls,
     pub(crate) last_subscription: SubscriptionId,
     pub(crate) life: u32,
@@ -158,8 +161,11 @@ impl Host {
             script,
             wants: EventKinds::ALL,
             has_links: true,
-            link_limits: LinkLimits::new(DESCRIPTORS),
-            core: None,
+            has_tunnels: true,
+            descriptors: USUAL_DESCRIPTORS,
+            call_memory: None,
+            machine: None,
+            turn: Turn::new(0),
             calls: HostCalls::default(),
             last_subscription: SubscriptionId(0),
             life: 0,
@@ -203,6 +209,7 @@ impl Host {
         self.checked_version = None;
         self.summary.take();
         self.lateness = Rng::from_seed(self.child(SeedPurpose::Lateness, 0));
+        self.turn = Turn::new(self.child(SeedPurpose::Turns, 0));
         self.calls = HostCalls::default();
         let asks =
             self.program.as_mut().map_or_else(|| self.script.asks(), |program| program.start(self.life));
@@ -216,25 +223,34 @@ impl Host {
         );
         match machine {
             Ok(mut machine) => {
-                machine.report_details();
-                self.restore_map(fabric, &mut machine);
-                if self.has_links {
-                    machine.use_links(self.link_limits);
-                }
-                machine.detect_crashes(self.watcher());
-                if let Some(worker) = &self.worker {
-                    machine.set_worker(worker.clone());
-                }
-                self.core = Some(PoolCore::new(Box::new(machine)));
+                self.describe_node(fabric, &mut machine);
+                self.machine = Some(Box::new(machine));
             }
             Err(error) => self.fail_invariant(format!("the machine was not made: {error}")),
         }
-        self.drain(fabric);
+        self.end_turn(fabric);
+    }
+
+    fn describe_node(&mut self, fabric: &Fabric, machine: &mut Machine) {
+        self.restore_map(fabric, machine);
+        if !self.has_links {
+            machine.decline_links();
+        }
+        if !self.has_tunnels {
+            machine.decline_tunnels();
+        }
+        if let Some(bytes) = self.call_memory {
+            machine.set_call_memory(bytes);
+        }
+        machine.allow_connections(connection_budgets(self.descriptors));
+        if let Some(worker) = &self.worker {
+            machine.set_worker(worker.clone());
+        }
     }
 
     /// Ends the process without a leave. The peers of its connections see a reset.
     pub(crate) fn crash(&mut self, fabric: &mut Fabric) {
-        self.core = None;
+        self.machine = None;
         self.disk.on_crash();
         if let Some(program) = &mut self.program {
             program.crash();
@@ -278,19 +294,15 @@ impl Host {
         for id in self.connections.keys().copied().collect::<Vec<_>>() {
             self.drive_exchange(fabric, id);
         }
-        self.drain(fabric);
+        self.end_turn(fabric);
     }
 
-    /// Runs a command on the pool, and then drains it.
-    pub(crate) fn command<T>(
-        &mut self,
-        fabric: &mut Fabric,
-        run: impl FnOnce(&mut PoolCore, Time) -> T,
-    ) -> T {
+    /// Runs a command that is complete when it returns.
+    pub(crate) fn command<T>(&mut self, fabric: &mut Fabric, run: impl FnOnce(&mut Machine, Time) -> T) -> T {
         let _log = log::print(&self.identity.name, fabric.now);
-        let Some(core) = &mut self.core else { panic!("{} is down", self.identity.name) };
-        let result = run(core, fabric.now);
-        self.drain(fabric);
+        let Some(machine) = &mut self.machine else { panic!("{} is down", self.identity.name) };
+        let result = run(machine, fabric.now);
+        self.end_input(fabric);
         result
     }
 
@@ -299,17 +311,17 @@ impl Host {
         &mut self,
         fabric: &mut Fabric,
         timeout: Option<Duration>,
-        run: impl FnOnce(&mut PoolCore, Time) -> Result<TaskId, E>,
+        run: impl FnOnce(&mut Machine, Time) -> Result<TaskId, E>,
     ) -> Result<TaskId, E> {
         let _log = log::print(&self.identity.name, fabric.now);
-        let Some(core) = &mut self.core else { panic!("{} is down", self.identity.name) };
-        let begun = run(core, fabric.now);
+        let Some(machine) = &mut self.machine else { panic!("{} is down", self.identity.name) };
+        let begun = run(machine, fabric.now);
         if let Ok(task) = begun
             && self.tasks.insert(task, fabric.now + timeout.unwrap_or_default()).is_some()
         {
             self.fail_invariant(format!("{task:?} was given twice"));
         }
-        self.drain(fabric);
+        self.end_input(fabric);
         begun
     }
 
@@ -325,8 +337,8 @@ impl Host {
         let waits = match input {
             // As in a socket's receive buffer, packets that don't fit are dropped.
             HostInput::Packet { .. } => held.iter().filter(|held| held.is_packet()).count() < depth,
-            // Timers are set again when the host resumes.
-            HostInput::Timer | HostInput::ExchangeTimer(_) => false,
+            // When the host resumes, it ends its turn and sets its timers again.
+            HostInput::Timer | HostInput::ExchangeTimer(_) | HostInput::EndOfTurn => false,
             HostInput::Piece { .. } | HostInput::Answer { .. } => true,
         };
         if waits {
@@ -347,15 +359,15 @@ impl Host {
     }
 
     pub(crate) fn is_up(&self) -> bool {
-        self.core.is_some()
+        self.machine.is_some()
     }
 
     pub(crate) fn machine(&self) -> Option<&Machine> {
-        self.core.as_ref().map(PoolCore::machine)
+        self.machine.as_deref()
     }
 
     pub(crate) fn machine_mut(&mut self) -> Option<&mut Machine> {
-        self.core.as_mut().map(|core| &mut *core.machine)
+        self.machine.as_deref_mut()
     }
 
     pub(crate) fn pool_id(&self) -> PoolId {
@@ -378,8 +390,17 @@ impl Host {
                     machine.handle_packet(fabric.now, Received { from, at: fabric.now, bytes: &mut bytes });
                 }
             }
-            HostInput::Piece { stream, at, piece } => self.handle_piece(fabric, stream, at, piece),
+            HostInput::Piece { stream, at, piece } => {
+                let is_frame = matches!(piece, Piece::Bytes(_)) && self.is_link(fabric, stream, at);
+                self.handle_piece(fabric, stream, at, piece);
+                // As in the runtime, frames share the drain at the end of the turn.
+                if is_frame && self.prolong_turn(fabric) {
+                    self.turn.is_drained = false;
+                    return;
+                }
+            }
             HostInput::Timer => self.handle_timer(fabric),
+            HostInput::EndOfTurn => return self.end_open_turn(fabric),
             HostInput::ExchangeTimer(id) => self.handle_exchange_timer(fabric, id),
             HostInput::Answer { life, answer } => {
                 if life == self.life {
@@ -387,12 +408,12 @@ impl Host {
                 }
             }
         }
-        self.drain(fabric);
+        self.end_input(fabric);
         self.reply_route = None;
     }
 
     fn handle_answer(&mut self, now: Time, answer: HostReply) {
-        let Some(PoolCore { machine, .. }) = &mut self.core else { return };
+        let Some(machine) = &mut self.machine else { return };
         match answer {
             HostReply::Seeds { targets, unresolved } => machine.set_seeds(now, targets, unresolved),
             HostReply::AddedSeeds(attempt, targets) => self.begin_attempt(now, *attempt, targets),
@@ -411,71 +432,40 @@ impl Host {
     }
 
     fn handle_timer(&mut self, fabric: &mut Fabric) {
-        let Some(core) = &mut self.core else { return };
+        let Some(machine) = &mut self.machine else { return };
         if self.timer.take_if(|(_, fires)| *fires == fabric.now).is_none() {
             return;
         }
-        core.machine.handle_timeout(fabric.now);
+        machine.handle_timeout(fabric.now);
         let seeds_tried = self.calls.seeds_tried.len();
-        self.drain(fabric);
+        self.end_turn(fabric);
         // The end of `add_seeds` is a new command, which may set a timer for this very moment.
         if self.calls.seeds_tried.len() > seeds_tried {
             return;
         }
-        let due = self.core.as_ref().and_then(PoolCore::poll_timeout);
+        let due = self.machine().and_then(Machine::poll_timeout);
         if let Some(due) = due
             && due <= fabric.now
         {
             self.fail_invariant(format!(
-                "after handle_timeout and a drain, poll_timeout is {due:?}, not later"
+                "after handle_timeout and the end of its turn, poll_timeout is {due:?}, not later"
             ));
-        }
-    }
-
-    /// Drains the pool by its contract, then sets the timer.
-    fn drain(&mut self, fabric: &mut Fabric) {
-        loop {
-            self.transmit(fabric);
-            let Some(core) = &mut self.core else { return };
-            if let Some(action) = core.poll_action() {
-                self.act(fabric, action);
-            } else if let Some((id, result)) = core.poll_broadcast() {
-                self.calls.broadcasts.insert(id, result);
-            } else if let Some(action) = core.machine.poll_link_action() {
-                self.act_for_link(fabric, action);
-            } else if !self.flush_publications(fabric)
-                && let Some(core) = &mut self.core
-                && !core.machine.flush_links(fabric.now)
-                && !core.retry_broadcasts(fabric.now)
-                && !self.serve_crashes(fabric)
-                && !self.begin_save(fabric)
-            {
-                break;
-            }
-        }
-        self.keep_mark(fabric);
-        let due = self.core.as_ref().and_then(PoolCore::poll_timeout);
-        if due != self.timer.map(|(due, _)| due) && !self.is_paused() {
-            self.timer = due.map(|due| (due, fabric.now.max(due + self.lateness.up_to(LATENESS))));
-            if let Some((_, fires)) = self.timer {
-                fabric.schedule_at(fires, self.id, HostInput::Timer);
-            }
         }
     }
 
     /// Changes the labels. The caller drains the pool afterwards.
     fn set_labels(&mut self, fabric: &mut Fabric, labels: Labels) -> Result<(), String> {
         let addr = self.addr();
-        let Some(core) = &mut self.core else { return Err("it is down".to_owned()) };
+        let Some(machine) = &mut self.machine else { return Err("it is down".to_owned()) };
         let route = |pool: &CheckedPool| Ok(fabric.ports.open(addr, self.id, pool)?);
-        core.set_labels(labels, route).map_err(|error: Box<dyn Error>| error.to_string())
+        machine.change_labels(labels, route).map_err(|error: Box<dyn Error>| error.to_string())
     }
 
     /// Changes the labels for the application. The error is the reason for a refusal.
     pub(crate) fn relabel(&mut self, fabric: &mut Fabric, labels: Labels) -> Result<(), String> {
         let _log = log::print(&self.identity.name, fabric.now);
         let result = self.set_labels(fabric, labels);
-        self.drain(fabric);
+        self.end_input(fabric);
         result
     }
 
@@ -500,7 +490,5 @@ impl Host {
     }
 }
 
-/// The usual limit on the file descriptors of a process.
-const DESCRIPTORS: usize = 1024;
 /// Timers fire up to this late, as those of a runtime do.
 pub(crate) const LATENESS: Duration = Duration::from_millis(1);

@@ -5,9 +5,7 @@ use std::sync::Arc;
 use crate::base::ids::AskId;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Notice, Question};
-use crate::pool::core::PoolCore;
-use crate::pool::exchange::ExchangeInput;
-use crate::pool::machine::links::LinkAction;
+use crate::pool::api::request::IncomingRequest;
 use crate::sim::app::GuestEvent;
 use crate::sim::host::Host;
 use crate::sim::network::event_queue::HostReply;
@@ -21,7 +19,7 @@ const PREFIX_MAX: usize = 2;
 
 impl Host {
     pub(super) fn transmit(&mut self, fabric: &mut Fabric) {
-        let Some(PoolCore { machine, .. }) = &mut self.core else { return };
+        let Some(machine) = &mut self.machine else { return };
         let limit = self.pool.config().udp_buffer_size + PREFIX_MAX;
         let from = self.identity.addr.socket_addr();
         let mut bytes = Vec::new();
@@ -45,6 +43,7 @@ impl Host {
             | Action::Say { .. }
             | Action::Settle { .. }
             | Action::Reply { .. }
+            | Action::Link { .. }
             | Action::Finish { .. } => {
                 if let Some((id, input)) = action.into_exchange() {
                     self.instruct(fabric, id, input);
@@ -97,50 +96,53 @@ impl Host {
                     None => _ = self.app.outcomes.insert(id, outcome),
                 }
             }
-        }
-    }
-
-    pub(super) fn act_for_link(&mut self, fabric: &mut Fabric, action: LinkAction) {
-        match action {
-            LinkAction::Give(id, input) => self.instruct(fabric, id, ExchangeInput::Link(input)),
-            LinkAction::Requested(request) if self.calls.queues.contains_key(&*request.topic) => {
-                if self.script.guest.is_some() {
-                    let (host, life, request) = (self.id, self.life, request.clone());
-                    fabric.guest_events.push_back(GuestEvent::Requested { host, life, request });
-                }
-                self.calls.queues.entry(request.topic.to_string()).or_default().insert(request.id, request);
-            }
-            LinkAction::Withdraw(topic, id) => {
+            Action::BroadcastEnded { id, result } => _ = self.calls.broadcasts.insert(id, result),
+            Action::Requested(request) => self.queue_request(fabric, request),
+            Action::Withdraw { topic, id } => {
                 let queued = self.calls.queues.get_mut(&*topic).and_then(|queue| queue.remove(&id));
                 if let (Some(_), Some(machine)) = (queued, self.machine_mut()) {
                     machine.withdrawn(id);
                 }
             }
-            LinkAction::Requested(request) if self.script.guest.is_some() => {
-                fabric.guest_events.push_back(GuestEvent::Requested {
-                    host: self.id,
-                    life: self.life,
-                    request,
-                });
-            }
-            LinkAction::Requested(request) => self.calls.requests.push(request),
-            LinkAction::ReportAsked(asked) => {
-                if let Some(machine) = self.machine_mut() {
-                    machine.send_report(asked, None);
-                }
-            }
-            LinkAction::Replied(id, result) => {
+            Action::Replied { id, end } => {
                 if self.tasks.remove(&id).is_none() {
-                    self.fail_invariant(format!("{id:?} has ended ({result:?}), but was not in progress"));
+                    self.fail_invariant(format!("{id:?} has ended ({end:?}), but was not in progress"));
                 }
-                self.calls.replies.insert(id, result);
+                self.calls.replies.insert(id, end);
             }
-            LinkAction::AllReplied(id, ends) => {
+            Action::AllReplied { id, ends } => {
                 if self.tasks.remove(&id).is_none() {
                     self.fail_invariant(format!("{id:?} has ended ({ends:?}), but was not in progress"));
                 }
                 self.calls.gathered.insert(id, ends);
             }
+            Action::FillQueues => self.fill_queues(fabric),
+            // Only the runtime can write metrics.
+            Action::WriteMetrics(kind) => {
+                if let Some(machine) = self.machine_mut() {
+                    machine.send_metrics(kind, None);
+                }
+            }
+            Action::MapFile(action) => self.work_on_map_file(fabric, action),
+            // A simulated worker has no key file with newer keys, and no further pools.
+            Action::ReadKeys | Action::Forget(_) => {}
+            Action::SaveKeys(_) => self.fail_invariant("keys are to be saved without a key file".to_owned()),
+            Action::FindWorkers(host) => {
+                self.fail_invariant(format!("a pool that is not a further one looks for workers on {host}"));
+            }
+        }
+    }
+
+    fn queue_request(&mut self, fabric: &mut Fabric, request: IncomingRequest) {
+        let has_guest = self.script.guest.is_some();
+        if has_guest {
+            let (host, life, request) = (self.id, self.life, request.clone());
+            fabric.guest_events.push_back(GuestEvent::Requested { host, life, request });
+        }
+        if let Some(queue) = self.calls.queues.get_mut(&*request.topic) {
+            queue.insert(request.id, request);
+        } else if !has_guest {
+            self.calls.requests.push(request);
         }
     }
 

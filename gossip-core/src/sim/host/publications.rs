@@ -77,6 +77,12 @@ impl SimQueues {
         true
     }
 
+    pub(super) fn progress(&self, id: SubscriptionId) -> Progress {
+        let Some(feed) = self.feeds.get(&id) else { return Progress::ENDED };
+        let busy_until = self.queues.get(&feed.queue).map_or(0, |queue| queue.credit.busy_until);
+        Progress { busy_until: Time::from_nanos(busy_until), ..feed.progress }
+    }
+
     pub(crate) fn counts(&self, id: SubscriptionId) -> Option<SubscriptionCounts> {
         self.feeds.get(&id).map(|feed| feed.counts)
     }
@@ -110,19 +116,10 @@ impl SimQueues {
 }
 
 impl Host {
-    /// Returns false if there was nothing to do.
-    pub(super) fn flush_publications(&mut self, fabric: &mut Fabric) -> bool {
-        let Some(core) = &mut self.core else { return false };
+    pub(super) fn fill_queues(&mut self, fabric: &mut Fabric) {
+        let Some(machine) = &mut self.machine else { return };
         let SimQueues { feeds, queues, .. } = &mut self.calls.subscriptions;
-        let read = |id| {
-            let Some(feed) = feeds.get(&id) else { return Progress::ENDED };
-            let busy_until = queues.get(&feed.queue).map_or(0, |queue| queue.credit.busy_until);
-            Progress { busy_until: Time::from_nanos(busy_until), ..feed.progress }
-        };
-        if !core.machine.flush_publications(fabric.now, &read) {
-            return false;
-        }
-        for (id, action) in core.machine.queue_actions() {
+        for (id, action) in machine.take_queue_actions() {
             let Some(feed) = feeds.get_mut(&id) else { continue };
             let queue = queues.entry(feed.queue).or_default();
             match action {
@@ -142,6 +139,5 @@ impl Host {
                 QueueAction::Await(position) => feed.awaited = Some(position),
             }
         }
-        true
     }
 }

@@ -4,7 +4,7 @@ use crate::base::addr::Target;
 use crate::base::time::Time;
 use crate::pool::api::action::{JoinReport, Outcome};
 use crate::pool::api::joined::Joined;
-use crate::pool::core::{PoolCore, Task};
+use crate::pool::machine::{Machine, Task};
 use crate::sim::host::Host;
 use crate::sim::network::dns::{self, LOOKUP};
 use crate::sim::network::event_queue::{HostReply, SeedAttempt};
@@ -31,12 +31,12 @@ impl Host {
 
     /// Joins added seeds, now that they are resolved.
     pub(super) fn begin_attempt(&mut self, now: Time, attempt: SeedAttempt, targets: Vec<Target>) {
-        let Some(core) = &mut self.core else { return };
+        let Some(machine) = &mut self.machine else { return };
         if targets.is_empty() {
             return self.end_attempt(now, attempt, &Outcome::Join(JoinReport::default()));
         }
-        let timeout = PoolCore::added_seeds_timeout(core.machine.config().tcp_timeout);
-        match core.begin(now, Task::Join { seeds: targets, leaves: attempt.leaves }, Some(timeout)) {
+        let timeout = Machine::added_seeds_timeout(machine.config().tcp_timeout);
+        match machine.begin(now, Task::Join { seeds: targets, leaves: attempt.leaves }, Some(timeout)) {
             Ok(task) => {
                 self.tasks.insert(task, now);
                 self.calls.attempts.insert(task, attempt);
@@ -46,7 +46,7 @@ impl Host {
     }
 
     pub(super) fn end_attempt(&mut self, now: Time, attempt: SeedAttempt, outcome: &Outcome) {
-        let Some(core) = &mut self.core else { return };
+        let Some(machine) = &mut self.machine else { return };
         let SeedAttempt { seeds, leaves, mut unresolved } = attempt;
         let tried = match outcome {
             Outcome::Join(report) => {
@@ -57,6 +57,6 @@ impl Host {
             Outcome::Cancelled => Joined::untried(&seeds, "cancelled by a later leave"),
             _ => Joined::untried(&seeds, "timed out"),
         };
-        core.handle_seeds_tried(now, seeds, leaves, tried);
+        machine.handle_seeds_tried(now, seeds, leaves, tried);
     }
 }

@@ -34,6 +34,8 @@ pub(crate) enum HostInput {
     Piece { stream: StreamId, at: Side, piece: Piece },
     /// The machine's timer. It is ignored if the timer has been set again.
     Timer,
+    /// No further input has arrived in time for the host's turn.
+    EndOfTurn,
     /// An exchange's timer. It is ignored if the timer has been set again.
     ExchangeTimer(ExchangeId),
     /// A response for the machine. It is ignored if the host has restarted since `life`.

@@ -111,6 +111,8 @@ pub(crate) struct Fabric {
     pub(crate) now: Time,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) events: u64,
+    /// Whether a turn of a host may have several inputs.
+    pub(crate) has_long_turns: bool,
     /// By computer: until when its data was last held up, by a suspension, a retransmission or a very slow link.
     stalls: Vec<Option<Time>>,
     /// The watches of each process, by its computer.

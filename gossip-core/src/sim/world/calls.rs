@@ -1,16 +1,16 @@
 //! Calls that a scenario makes like a real application: commands with a timeout, broadcasts that wait for room, and
-//! added seeds. They follow the rules of [`PoolCore`](crate::pool::core::PoolCore), as in the runtime.
+//! added seeds.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::base::config_error::ConfigError;
-use crate::base::ids::TaskId;
+use crate::base::ids::{BroadcastId, TaskId};
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
-use crate::pool::core::{BroadcastId, PoolCore, Task};
+use crate::pool::machine::Task;
 use crate::sim::network::ports::HostId;
 use crate::sim::world::World;
 
@@ -26,7 +26,7 @@ impl World {
     ) -> Result<Option<BroadcastId>, CommandError> {
         let name = Bytes::copy_from_slice(name);
         let message = Bytes::copy_from_slice(message);
-        self.with_core(from, |core, now| core.broadcast(now, name, message, timeout))
+        self.command(from, |machine, now| machine.broadcast_or_wait(now, name, message, timeout))
     }
 
     /// The result of a broadcast of the host's current life, once it has stopped waiting for room.
@@ -36,7 +36,7 @@ impl World {
 
     /// Drops a broadcast if it is still waiting for room. It then has no result.
     pub fn cancel_broadcast(&mut self, from: HostId, id: BroadcastId) {
-        self.with_core(from, |core, _| core.cancel_broadcast(id));
+        self.command(from, |machine, _| machine.cancel_broadcast(id));
     }
 
     /// Adds seeds like `Pool::add_seeds`: addresses, or names from [`set_dns`](Self::set_dns). The host tries to join
@@ -44,7 +44,7 @@ impl World {
     pub fn add_seeds<S: AsRef<str>>(&mut self, host: HostId, seeds: &[S]) -> Result<(), ConfigError> {
         let seeds: Vec<_> = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
         PoolConfig { seeds: seeds.clone(), ..self.machine(host).config().clone() }.check()?;
-        let leaves = self.core(host).leaves();
+        let leaves = self.machine(host).leaves();
         self.command(host, |machine, now| machine.expect_seeds(now, &seeds));
         self.hosts[host.index()].look_up_added_seeds(&mut self.fabric, seeds, leaves);
         Ok(())
@@ -64,18 +64,9 @@ impl World {
         timeout: Option<Duration>,
     ) -> Result<TaskId, CommandError> {
         let begun = self.hosts[host.index()]
-            .begin(&mut self.fabric, timeout, |core, now| core.begin(now, task, timeout));
+            .begin(&mut self.fabric, timeout, |machine, now| machine.begin(now, task, timeout));
         self.inspect(host);
         begun
-    }
-
-    /// The pool of a host that runs.
-    #[doc(hidden)]
-    pub fn core(&self, host: HostId) -> &PoolCore {
-        match &self.hosts[host.index()].core {
-            Some(core) => core,
-            None => self.fail(&format!("{} is down", self.name(host))),
-        }
     }
 
     /// Leaves the pool. The process goes on until it is crashed.

@@ -30,7 +30,6 @@ use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::migration::Step;
-use crate::pool::core::PoolCore;
 use crate::pool::machine::{Identity, Machine};
 use crate::sim::app::Script;
 use crate::sim::bounds;
@@ -156,6 +155,12 @@ impl World {
         self.fabric.quality = quality;
     }
 
+    /// Makes each host end its turns after a random number of inputs, as a busy process does. The calls of one turn then
+    /// share frames, and a command may take effect up to 0.1 ms later. By default, each input has a turn of its own.
+    pub fn set_long_turns(&mut self, are_long: bool) {
+        self.fabric.has_long_turns = are_long;
+    }
+
     /// Overrides the quality of one direction between two hosts.
     pub fn set_quality_between(&mut self, from: HostId, to: HostId, quality: Quality) {
         let [from, to] = [from, to].map(|host| self.fabric.ports.computer(host));
@@ -215,8 +220,8 @@ impl World {
 
     /// Performs one step of a label change on one host, like `accept_label` and the related functions of a real pool.
     pub fn relabel(&mut self, host: HostId, step: Step, label: Bytes) -> Result<(), String> {
-        let Some(core) = &self.hosts[host.index()].core else { return Err("it is down".to_owned()) };
-        self.set_labels(host, core.labels().clone().after(step, label))
+        let Some(machine) = self.hosts[host.index()].machine() else { return Err("it is down".to_owned()) };
+        self.set_labels(host, machine.labels().clone().after(step, label))
     }
 
     /// Announces new metadata.
@@ -247,7 +252,8 @@ impl World {
     pub fn broadcast_named(&mut self, from: HostId, name: &[u8], message: &[u8]) -> Result<(), CommandError> {
         let name = Bytes::copy_from_slice(name);
         let message = Bytes::copy_from_slice(message);
-        self.with_core(from, |core, now| core.broadcast(now, name, message, Duration::ZERO)).map(drop)
+        self.command(from, |machine, now| machine.broadcast_or_wait(now, name, message, Duration::ZERO))
+            .map(drop)
     }
 
     /// Pings a host as the application would.
@@ -258,12 +264,6 @@ impl World {
 
     /// Runs any command that is complete when it returns.
     pub fn command<T>(&mut self, host: HostId, run: impl FnOnce(&mut Machine, Time) -> T) -> T {
-        self.with_core(host, |core, now| run(&mut core.machine, now))
-    }
-
-    /// Runs any call of the host's pool that is complete when it returns.
-    #[doc(hidden)]
-    pub fn with_core<T>(&mut self, host: HostId, run: impl FnOnce(&mut PoolCore, Time) -> T) -> T {
         let result = self.hosts[host.index()].command(&mut self.fabric, run);
         self.inspect(host);
         result

@@ -7,7 +7,7 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::publication::{
     OutgoingPublication, PublicationLimits, SubjectFilter, Subjects, SubscriptionId,
 };
-use crate::pool::core::Task;
+use crate::pool::machine::Task;
 use crate::sim::host::publications::{Received, SubscriptionCounts};
 use crate::sim::network::ports::HostId;
 use crate::sim::world::World;
@@ -65,7 +65,7 @@ impl World {
     /// Reads the oldest event of a subscription. As on a real node, publishers wait for a full queue.
     pub fn next_publication(&mut self, host: HostId, id: SubscriptionId) -> Option<Received> {
         let (now, state) = (self.now(), &mut self.hosts[host.index()]);
-        let limits = state.core.as_ref().map_or(PublicationLimits::USUAL, |it| it.machine.publication_limits);
+        let limits = state.machine().map_or(PublicationLimits::USUAL, |it| it.publication_limits);
         let (received, ends_wait) = state.calls.subscriptions.pop(id, now, limits.log)?;
         if ends_wait && state.is_up() {
             self.command(host, |machine, _| machine.on_read());

@@ -5,12 +5,14 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::ids::TaskId;
+use crate::base::time::Time;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::request::{
     Callee, IncomingRequest, OutgoingRequest, Rejection, RequestEnd, RequestError, RequestId, RequestToAll,
     check_service,
 };
 use crate::pool::exchange::Refusal;
+use crate::pool::machine::Machine;
 use crate::sim::network::ports::HostId;
 use crate::sim::world::World;
 
@@ -70,11 +72,7 @@ impl World {
     /// Makes any request to several members.
     #[doc(hidden)]
     pub fn begin_request_all(&mut self, from: HostId, request: RequestToAll, timeout: Duration) -> TaskId {
-        let begun = self.hosts[from.index()].begin(&mut self.fabric, Some(timeout), |core, now| {
-            core.machine.request_all(now, request, timeout).ok_or(())
-        });
-        self.inspect(from);
-        begun.unwrap_or_else(|()| self.fail(&format!("{} has no links", self.name(from))))
+        self.begin_call(from, timeout, |machine, now| machine.request_all(now, request, timeout))
     }
 
     /// The results of a request to several members, once all have ended. The host then forgets them.
@@ -85,8 +83,17 @@ impl World {
     /// Makes any request.
     #[doc(hidden)]
     pub fn begin_request(&mut self, from: HostId, request: OutgoingRequest, timeout: Duration) -> TaskId {
-        let begun = self.hosts[from.index()].begin(&mut self.fabric, Some(timeout), |core, now| {
-            core.machine.request(now, request, timeout).ok_or(())
+        self.begin_call(from, timeout, |machine, now| machine.request(now, request, timeout))
+    }
+
+    fn begin_call(
+        &mut self,
+        from: HostId,
+        timeout: Duration,
+        run: impl FnOnce(&mut Machine, Time) -> TaskId,
+    ) -> TaskId {
+        let begun = self.hosts[from.index()].begin(&mut self.fabric, Some(timeout), |machine, now| {
+            if machine.has_links() { Ok(run(machine, now)) } else { Err(()) }
         });
         self.inspect(from);
         begun.unwrap_or_else(|()| self.fail(&format!("{} has no links", self.name(from))))

@@ -50,7 +50,8 @@ fn the_checks_notice_workers_that_wait_for_no_other_host() {
 }
 
 fn play_script(script: fn(&mut Stage<'_>), findings: &mut Findings, is_replay: bool) {
-    let world = World::new(findings.seed).quiet();
+    let mut world = World::new(findings.seed).quiet();
+    world.set_long_turns(true);
     let mut stage =
         Stage { world, findings: &mut *findings, is_replay, starting: Vec::new(), ready: Vec::new() };
     let result = Failure::catch(|| script(&mut stage));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::host::{Host, PREFIX, key, peer, target};
-use gossip_core::base::ids::TaskId;
+use gossip_core::base::ids::{ExchangeId, TaskId};
 use gossip_core::base::time::Time;
 use gossip_core::pool::api::error::CommandError;
 use gossip_core::pool::api::labels::Labels;
@@ -21,7 +21,7 @@ use gossip_core::wire::step::{MigrationKind, StepRequest, seal_token};
 use gossip_core::wire::stream;
 
 /// What a command has to end in.
-const TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Connections that peers hold open at a time.
 const INBOUND_MAX: usize = 8;
@@ -48,14 +48,16 @@ impl Host {
     pub(super) fn step(&mut self, what: u8, how: u8, bytes: &[u8]) {
         self.admits = how & 8 != 0;
         match what {
-            0..=3 => self.hear(how, bytes.to_vec()),
+            0 => self.hear(how, bytes.to_vec()),
+            1 | 2 => self.peer_step(how, bytes),
+            3 | 6 => self.program_step(how, bytes),
             4 => self.hear_message(how, bytes),
             7 if self.machine.map().is_ok() => {
                 let message = [&crc32fast::hash(b"n0").to_be_bytes(), bytes].concat();
                 self.hear_message(how, &[&[MessageType::Map as u8], &*message].concat());
                 self.welcome_message(how, &stream::encode_map(&message, &ticket(how, 0)));
             }
-            5..=7 => self.hear_message(how, &[&[MessageType::User as u8], &b"\xf7rly"[..], bytes].concat()),
+            5 | 7 => self.hear_message(how, &[&[MessageType::User as u8], &b"\xf7rly"[..], bytes].concat()),
             8 => self.welcome(peer(how), bytes),
             9 => {
                 let ticket = ticket(how, bytes.first().copied().unwrap_or_default());
@@ -80,11 +82,19 @@ impl Host {
                     .map(|begun| self.tasks.extend(begun));
             }
         }
-        self.drain();
-        self.pass(match how >> 4 {
-            15 => Duration::from_secs(10),
-            steps => Duration::from_millis(40) * u32::from(steps),
-        });
+        match how >> 4 {
+            // The next step belongs to the same turn.
+            0 if how & 8 == 0 => {}
+            0 => self.drain(),
+            steps => {
+                self.end_turn();
+                self.pass(if steps == 15 {
+                    Duration::from_secs(10)
+                } else {
+                    Duration::from_millis(40) * u32::from(steps)
+                });
+            }
+        }
     }
 
     fn command(&mut self, what: u8, how: u8, bytes: Bytes) -> Result<Option<TaskId>, CommandError> {
@@ -141,10 +151,16 @@ impl Host {
     }
 
     /// The same, in the layers of the pool.
-    fn hear_message(&mut self, from: u8, plain: &[u8]) {
+    pub(super) fn hear_message(&mut self, from: u8, plain: &[u8]) {
+        let datagram = self.datagram(plain, from & 8 != 0);
+        self.hear(from, datagram);
+    }
+
+    /// A message in the layers of the pool, without the prefix.
+    pub(super) fn datagram(&mut self, plain: &[u8], has_checksum: bool) -> Vec<u8> {
         let (wire, mut nonces, mut out) = (self.machine.wire().clone(), self.nonces(), Vec::new());
-        packet::close(&wire, &mut Scratch::default(), &mut nonces, plain, from & 8 != 0, &mut out);
-        self.hear(from, out.split_off(PREFIX));
+        packet::close(&wire, &mut Scratch::default(), &mut nonces, plain, has_checksum, &mut out);
+        out.split_off(PREFIX)
     }
 
     /// The peers answer the pings in the latest datagrams.
@@ -170,15 +186,21 @@ impl Host {
     }
 
     /// A peer opens a connection.
-    fn welcome(&mut self, from: SocketAddr, bytes: &[u8]) {
+    pub(super) fn accept(&mut self, from: SocketAddr) -> Option<ExchangeId> {
         if self.talks.len() >= INBOUND_MAX && self.machine.make_room(self.now, true) {
             self.drain();
         }
-        let Some(id) = self.machine.accept(self.now, from) else { return };
-        let (wire, timeout) = (self.machine.wire().clone(), self.machine.config().tcp_timeout);
+        let id = self.machine.accept(self.now, from)?;
         let nonces = self.nonces();
-        self.talks.insert(id, Exchange::inbound(self.now, wire, nonces, "n0".into(), timeout));
-        self.with(id, |exchange, now| exchange.handle_bytes(now, bytes));
+        self.talks.insert(id, self.machine.inbound_exchange(self.now, nonces));
+        Some(id)
+    }
+
+    /// The same, with these first bytes.
+    fn welcome(&mut self, from: SocketAddr, bytes: &[u8]) {
+        if let Some(id) = self.accept(from) {
+            self.with(id, |exchange, now| exchange.handle_bytes(now, bytes));
+        }
     }
 
     /// A connection comes that begins with this message in the layers of the pool.

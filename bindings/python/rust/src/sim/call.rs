@@ -3,7 +3,8 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use gossip_core::pool::core::{BroadcastId, Task};
+use gossip_core::base::ids::BroadcastId;
+use gossip_core::pool::machine::Task;
 use gossip_core::runtime::OutcomeReader;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;

@@ -7,7 +7,7 @@ use std::iter;
 use std::time::Duration;
 
 use gossip_core::pool::api::request::{Rejection, RequestId};
-use gossip_core::pool::core::{PoolCore, Task};
+use gossip_core::pool::machine::{Machine, Task};
 use gossip_core::runtime::{OutcomeReader, metrics};
 use gossip_core::sim::world::World;
 use gossip_core::sim::{Received, SubscriptionId};
@@ -67,7 +67,7 @@ impl SimulatedPool {
 
     /// The number of leaves since the host's start. The host may be about to start.
     fn leaves(&self) -> PyResult<usize> {
-        self.world.read(|sim| sim.running(self.host).map_or(0, |id| sim.world.core(id).leaves()))
+        self.world.read(|sim| sim.running(self.host).map_or(0, |id| sim.world.machine(id).leaves()))
     }
 
     fn serve(&self, topic: &str, limit: usize) -> PyResult<()> {
@@ -140,7 +140,7 @@ impl SimulatedPool {
 
     /// The timeout of the first attempt to join added seeds.
     fn added_seeds_timeout(&self) -> PyResult<f64> {
-        self.machine(|machine| PoolCore::added_seeds_timeout(machine.config().tcp_timeout).as_secs_f64())
+        self.machine(|machine| Machine::added_seeds_timeout(machine.config().tcp_timeout).as_secs_f64())
     }
 
     /// Keeps added seeds, and reports the first attempt to join them.
@@ -157,7 +157,7 @@ impl SimulatedPool {
         self.world.on_running_host(self.host, |sim, id| {
             let mut tried = Joined::default();
             (tried.reached, tried.failed) = (reached, failed);
-            sim.world.with_core(id, |core, now| core.handle_seeds_tried(now, seeds, leaves, tried));
+            sim.world.command(id, |machine, now| machine.handle_seeds_tried(now, seeds, leaves, tried));
         })
     }
 
@@ -177,7 +177,7 @@ impl SimulatedPool {
             sim.router.take_from(&mut sim.world);
             sim.router.subscribe(self.host, queue, self.id, kinds);
             let Ok(id) = sim.running(self.host) else { return };
-            for notice in sim.world.core(id).first_events(snapshot) {
+            for notice in sim.world.machine(id).first_events(snapshot) {
                 if kinds.want(&notice) {
                     queue.tell(self.id, notice);
                 }
@@ -409,11 +409,11 @@ impl SimulatedPool {
     /// A simulated pool has no threads and sockets, so their counters stay 0.
     fn pool_stats(&self) -> PyResult<PoolStats> {
         self.world.read(|sim| {
-            let core = sim.world.core(sim.running(self.host)?);
+            let machine = sim.world.machine(sim.running(self.host)?);
             let mut stats = PoolStats::default();
-            stats.machine = core.machine().stats();
-            stats.broadcasts_refused = core.broadcasts_refused();
-            stats.broadcasters_waiting = core.broadcasters_waiting() as u64;
+            stats.machine = machine.stats();
+            stats.broadcasts_refused = machine.broadcasts_refused();
+            stats.broadcasters_waiting = machine.broadcasters_waiting() as u64;
             Ok(stats)
         })?
     }

@@ -17,12 +17,12 @@ use crate::wire::link::{CAN_READ_HEADERS, Hello, Random, TUNNEL_ACCEPTED, Welcom
 
 impl Exchange {
     /// Lets the peer of an inbound exchange open a link. Otherwise its hello gets an ordinary ack.
-    pub(crate) fn allow_link(&mut self) {
+    pub fn allow_link(&mut self) {
         self.allows_link = true;
     }
 
     /// Whether the connection carries the frames of a link.
-    pub(crate) fn is_link(&self) -> bool {
+    pub fn is_link(&self) -> bool {
         matches!(self.stage, ExchangeStage::Linked(_))
     }
 
@@ -116,7 +116,7 @@ impl Exchange {
     }
 
     /// Whether the host must call `handle_bytes` again without new bytes, because one call decompresses only so much.
-    pub(crate) fn has_unread_frames(&self) -> bool {
+    pub fn has_unread_frames(&self) -> bool {
         matches!(&self.stage, ExchangeStage::Linked(channel) if channel.has_unread_frames())
     }
 

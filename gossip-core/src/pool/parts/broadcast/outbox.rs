@@ -98,6 +98,10 @@ impl Outbox {
     }
 
     /// At most [`BYTES_MAX`].
+    pub(crate) fn is_empty(&self) -> bool {
+        self.receivers.is_empty()
+    }
+
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }

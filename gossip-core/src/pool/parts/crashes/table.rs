@@ -15,7 +15,7 @@ const CHECKS_MAX: usize = 32;
 
 /// Identifies a pool in the table. The host chooses the number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Watcher(pub(crate) u64);
+pub struct Watcher(pub u64);
 
 /// A place in the queue of checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +23,7 @@ pub(super) struct CheckTicket(u64);
 
 /// What one pool of a node has to tell another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum WatchSignal {
+pub enum WatchSignal {
     /// A watch or a check that the pool has waited for is free.
     Turn,
     /// The process at this address has closed a watch with a FIN.
@@ -40,8 +40,9 @@ pub(super) enum WatchPermit {
     Denied,
 }
 
+/// The watches and checks of all pools of a node.
 #[derive(Debug, Default)]
-pub(crate) struct WatchTable {
+pub struct WatchTable {
     /// The pools, and how many watches each has accepted.
     accepted: SmallMap<Watcher, usize>,
     /// The pools that want a watch on an address. The first one has it.
@@ -55,8 +56,8 @@ pub(crate) struct WatchTable {
 }
 
 impl WatchTable {
-    /// The next signal that the host has to pass on.
-    pub(crate) fn poll_signal(&mut self) -> Option<(Watcher, WatchSignal)> {
+    /// The next signal for `Machine::handle_watch_signal`, and the pool that gets it.
+    pub fn poll_signal(&mut self) -> Option<(Watcher, WatchSignal)> {
         self.signals.pop_front()
     }
 

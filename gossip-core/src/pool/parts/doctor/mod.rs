@@ -27,7 +27,6 @@ mod calls;
 mod findings;
 mod segments;
 
-use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,8 +81,6 @@ pub(crate) struct Doctor {
     non_members: Vec<NonMember>,
     /// When these addresses last opened a connection to this pool.
     connections: SmallMap<IpAddr, Time>,
-    /// The open requests for topics. That of a cancelled run stays here until its timeout.
-    requests: BTreeSet<TaskId>,
 }
 
 /// The address of a non-member that is being examined, or was recently.
@@ -349,32 +346,22 @@ impl Doctor {
         {
             let task = request(context, record.node.name.clone(), run.ends.since(context.now()));
             run.facts.calls.report = Report::Awaited(task);
-            self.requests.insert(task);
         }
     }
 
-    /// Whether it has requests of its own that haven't ended.
-    pub(crate) fn has_requests(&self) -> bool {
-        !self.requests.is_empty()
-    }
-
-    /// A request of this node has ended. Returns false if it isn't the doctor's.
+    /// Its request for topics has ended. It may belong to a run that was cancelled.
     pub(crate) fn on_result(
         &mut self,
         context: &mut Context,
         task: TaskId,
         result: &Result<Bytes, RequestError>,
-    ) -> bool {
-        if !self.requests.remove(&task) {
-            return false;
-        }
+    ) {
         if let Some(run) = &mut self.run
             && matches!(run.facts.calls.report, Report::Awaited(awaited) if awaited == task)
         {
             run.facts.calls.report = Report::of(result);
             self.advance(context);
         }
-        true
     }
 
     pub(crate) fn cancel(&mut self, context: &mut Context) {

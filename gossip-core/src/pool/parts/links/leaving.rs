@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
-use crate::pool::context::{Context, LeaveWork, TaskKind};
+use crate::pool::context::{CallOwner, Context, LeaveWork, TaskKind};
 use crate::pool::parts::links::arrival::Source;
 use crate::pool::parts::links::dispatch::Dispatch;
 use crate::pool::parts::links::inbound::Inbound;
@@ -63,7 +63,8 @@ impl Links {
 
     /// The leave waits for the messages that are open now. Later ones could go on for ever.
     pub(crate) fn note_last_messages(&mut self, context: &Context) {
-        self.leaving.last_messages = context.tasks.of(|kind| matches!(kind, TaskKind::Send | TaskKind::Call));
+        self.leaving.last_messages =
+            context.tasks.of(|kind| matches!(kind, TaskKind::Send | TaskKind::Call(CallOwner::Program)));
     }
 
     /// A call of `leave` needs the handlers to finish by this time.

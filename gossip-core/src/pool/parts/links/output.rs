@@ -1,4 +1,4 @@
-//! What links have for the host of the machine.
+//! What links have for the machine and its host.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -7,26 +7,24 @@ use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::time::Time;
 use crate::pool::api::report_format::ReportKind;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
-use crate::pool::context::Context;
+use crate::pool::context::{CallOwner, Context};
 use crate::pool::exchange::link::LinkInput;
 use crate::pool::parts::links::arrival::{LinkResult, Source};
 use crate::pool::parts::links::call::{Call, UnservedCall};
 use crate::pool::parts::links::hidden::HiddenCalls;
 
-/// One thing that the host of a machine with links must do. Other hosts never see these.
+/// An output of links. The machine turns it into the `Action` of the same name, unless it is for another part.
 #[derive(Debug)]
 pub(crate) enum LinkAction {
-    /// Pass this input to the exchange.
+    /// An input for an exchange.
     Give(ExchangeId, LinkInput),
-    /// Pass this request to the application, and report its response with `Machine::respond`.
     Requested(IncomingRequest),
-    /// If this request is still in the queue of its topic, remove it and report that with `Machine::withdrawn`.
     Withdraw(Arc<str>, RequestId),
     /// A request of this node has ended, exactly once for each `TaskId`.
-    Replied(TaskId, RequestEnd),
+    Replied(CallOwner, TaskId, RequestEnd),
     /// A request to all has ended, with one result for each member.
-    AllReplied(TaskId, Vec<RequestEnd>),
-    /// Pass the pool's metrics to `Machine::send_report`. The machine itself writes the other reports.
+    AllReplied(CallOwner, TaskId, Vec<RequestEnd>),
+    /// The machine must call `Links::send_report`.
     ReportAsked(AskedReport),
 }
 

@@ -9,7 +9,7 @@ use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::request::RequestId;
-use crate::pool::context::{Context, TaskKind};
+use crate::pool::context::{CallOwner, Context, TaskKind};
 use crate::pool::parts::publications::first_call::FIRST_WAIT;
 
 /// A batch must stay open long enough for its publisher to learn that it waits for a reader.
@@ -61,7 +61,7 @@ impl Calls {
             Purpose::ListsMe(_) | Purpose::ListsOthers => FIRST_WAIT,
             _ => context.config.tcp_timeout.max(BATCH_TIMEOUT_MIN),
         };
-        let task = context.begin(TaskKind::HiddenCall, None);
+        let task = context.begin(TaskKind::Call(CallOwner::Publications), None);
         self.open.insert(task, purpose);
         self.outputs.push_back(HiddenOutput::Request { task, members, data, timeout });
         task

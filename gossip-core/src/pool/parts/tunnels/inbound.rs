@@ -18,7 +18,7 @@ pub(super) struct Inbound {
     /// which no message has arrived.
     welcomed: BTreeMap<ExchangeId, Served>,
     open: BTreeMap<ExchangeId, Served>,
-    descriptors: Descriptors,
+    pub(super) descriptors: Descriptors,
 }
 
 #[derive(Debug)]
@@ -158,7 +158,7 @@ mod tests {
     fn sender(config: PoolConfig, claimed: &str) -> (String, bool) {
         let key = config.keyring.keys().first().cloned();
         let (context, inputs) = (&mut Context::of(config), &mut Inputs::new());
-        let mut inbound = Inbound::new(Descriptors::new(4, None));
+        let mut inbound = Inbound::new(Descriptors::new(4));
         let id = context.add_stream(Purpose::Inbound, PEER.into());
         let hello = Hello {
             random: [0; 16],

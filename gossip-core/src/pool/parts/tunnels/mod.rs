@@ -26,7 +26,7 @@ use crate::base::ids::{AskId, ExchangeId};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::stats::Stats;
-use crate::pool::context::{Context, DescriptorLedger, Descriptors, Timer};
+use crate::pool::context::{Context, Descriptors, Timer};
 use crate::pool::exchange::link::{LinkInput, LinkNews};
 use crate::pool::parts::tunnels::blocks::Blocks;
 use crate::pool::parts::tunnels::inbound::Inbound;
@@ -34,10 +34,6 @@ use crate::pool::parts::tunnels::outbound::Outbound;
 use crate::swim::effect::{Body, OutgoingPacket};
 use crate::swim::tuning::PAUSE_MIN;
 use crate::wire::link::{LinkRecord, TUNNEL_ACCEPTED, TUNNEL_INSTANCE};
-
-/// In each direction, the tunnels of a process use at most this part of its file descriptors, and at most this many.
-const DESCRIPTORS_DIVISOR: usize = 16;
-const CONNECTIONS_MAX: usize = 256;
 
 /// How long the datagrams for a node that has declined a tunnel stay on UDP. If that changes, it opens a tunnel itself.
 const DECLINED_FOR: Duration = Duration::from_secs(300);
@@ -66,10 +62,9 @@ pub(crate) struct Tunnels {
 }
 
 impl Tunnels {
-    /// `descriptors` is the limit of the process. `ledgers` count its outbound and its inbound tunnels.
-    pub(crate) fn new(descriptors: usize, ledgers: [Option<&'static DescriptorLedger>; 2]) -> Self {
-        let budget = (descriptors / DESCRIPTORS_DIVISOR).min(CONNECTIONS_MAX);
-        let [outbound, inbound] = ledgers.map(|ledger| Descriptors::new(budget, ledger));
+    /// `connections` has the limits for both directions, outbound first.
+    pub(crate) fn new(connections: [usize; 2]) -> Self {
+        let [outbound, inbound] = connections.map(Descriptors::new);
         Self {
             blocks: Blocks::default(),
             outbound: Outbound::new(outbound),
@@ -77,6 +72,11 @@ impl Tunnels {
             inputs: Inputs::new(),
             is_dirty: false,
         }
+    }
+
+    /// The file descriptors of both directions, outbound first.
+    pub(crate) fn descriptors(&mut self) -> [&mut Descriptors; 2] {
+        [&mut self.outbound.descriptors, &mut self.inbound.descriptors]
     }
 
     // Datagrams
@@ -128,6 +128,10 @@ impl Tunnels {
     /// The next datagram that has waited for a tunnel, and uses UDP after all.
     pub(crate) fn poll_returned(&mut self) -> Option<(SocketAddr, Bytes)> {
         self.outbound.poll_returned()
+    }
+
+    pub(crate) fn has_returned(&self) -> bool {
+        self.outbound.has_returned()
     }
 
     // Evidence

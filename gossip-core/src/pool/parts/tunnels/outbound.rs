@@ -43,7 +43,7 @@ pub(super) struct Outbound {
     /// The open tunnels that may need a frame.
     changed: BTreeSet<SocketAddr>,
     returned: VecDeque<(SocketAddr, Bytes)>,
-    descriptors: Descriptors,
+    pub(super) descriptors: Descriptors,
     /// The sum of the tunnels' `bytes`.
     bytes: usize,
     /// When the deadlines of the tunnels are checked next.
@@ -118,6 +118,10 @@ impl Outbound {
 
     pub(super) fn address_of(&self, id: ExchangeId) -> Option<SocketAddr> {
         self.addresses.get(&id).copied()
+    }
+
+    pub(super) fn has_returned(&self) -> bool {
+        !self.returned.is_empty()
     }
 
     pub(super) fn poll_returned(&mut self) -> Option<(SocketAddr, Bytes)> {

@@ -52,19 +52,19 @@ impl World {
     /// Sets whether a host has tunnels, from its next start on. Without them it treats every member that UDP doesn't
     /// reach like a Go member.
     pub fn set_tunnels(&mut self, host: HostId, has_tunnels: bool) {
-        self.hosts[host.index()].link_limits.has_tunnels = has_tunnels;
+        self.hosts[host.index()].has_tunnels = has_tunnels;
     }
 
     /// Sets the limit on a host's file descriptors, from its next start on. The default is 1,024. Links use up to half
     /// of them for outbound connections, and a quarter for inbound ones. Tunnels use a sixteenth in each direction.
     pub fn set_descriptors(&mut self, host: HostId, limit: usize) {
-        self.hosts[host.index()].link_limits.descriptors = limit;
+        self.hosts[host.index()].descriptors = limit;
     }
 
     /// Sets the limit on the memory of a host's calls, from its next start on. Real nodes have 64 MiB. With less, a
     /// test reaches the limit with smaller calls.
     pub fn set_call_memory(&mut self, host: HostId, bytes: usize) {
-        self.hosts[host.index()].link_limits.memory = bytes;
+        self.hosts[host.index()].call_memory = Some(bytes);
     }
 
     /// Passes each message and frame that a host writes to a connection to `interceptor`, and sends its result instead.
