@@ -16,17 +16,17 @@ use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::net::tcp::listener::Listener;
-use gossip_core::net::udp::packets::Packets;
-use gossip_core::pool::api::action::UserMessage;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::config::Config;
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::dial::dial;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
-use gossip_core::swim::node::Member;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::net::tcp::listener::Listener;
+use gossip_core::internal::net::udp::packets::Packets;
+use gossip_core::internal::pool::api::action::UserMessage;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::config::Config;
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::dial::dial;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
+use gossip_core::internal::swim::node::Member;
 use gossip_testing::{comes_true, eventually, uninterrupted};
 use socket2::{Domain, Socket, Type};
 

@@ -7,13 +7,13 @@ mod counting;
 
 use std::sync::Arc;
 
-use gossip_core::wire::compress::Coder;
-use gossip_core::wire::keyring::Key;
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::limits::DATAGRAM_DECOMPRESSED_MAX;
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::packet::{self, Scratch};
-use gossip_core::wire::stream::FrameReader;
+use gossip_core::internal::wire::compress::Coder;
+use gossip_core::internal::wire::keyring::Key;
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::limits::DATAGRAM_DECOMPRESSED_MAX;
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::packet::{self, Scratch};
+use gossip_core::internal::wire::stream::FrameReader;
 
 use counting::allocated;
 

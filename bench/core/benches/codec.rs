@@ -4,14 +4,14 @@ use std::borrow::Cow;
 use std::hint::black_box;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use gossip_core::wire::compound;
-use gossip_core::wire::decode::decode;
-use gossip_core::wire::encode::{encode, encode_alive};
-use gossip_core::wire::keyring::Key;
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::message::{Alive, Message};
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::packet::{self, Scratch};
+use gossip_core::internal::wire::compound;
+use gossip_core::internal::wire::decode::decode;
+use gossip_core::internal::wire::encode::{encode, encode_alive};
+use gossip_core::internal::wire::keyring::Key;
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::message::{Alive, Message};
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::packet::{self, Scratch};
 
 fn alive() -> Alive<'static> {
     Alive {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::wire::encode::encode;
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::message::{Ack, Message};
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::packet::{self, Scratch};
-use gossip_core::wire::stream::{FrameReader, frame};
+use gossip_core::internal::wire::encode::encode;
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::message::{Ack, Message};
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::packet::{self, Scratch};
+use gossip_core::internal::wire::stream::{FrameReader, frame};
 
 use crate::measure::tell;
 use crate::records::state;

@@ -2,9 +2,9 @@
 
 use std::net::Ipv4Addr;
 
-use gossip_core::wire::encode::encode_node_record;
-use gossip_core::wire::message::NodeRecord;
-use gossip_core::wire::push_pull::begin_state;
+use gossip_core::internal::wire::encode::encode_node_record;
+use gossip_core::internal::wire::message::NodeRecord;
+use gossip_core::internal::wire::push_pull::begin_state;
 
 /// A push/pull in its plain form: `count` members, all at `ip(number)` and this port.
 pub(crate) fn state(join: bool, count: u32, port: u16, ip: impl Fn(u32) -> Ipv4Addr) -> Vec<u8> {

@@ -1,4 +1,4 @@
 //! Any datagram, plain and encrypted, through every layer.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| gossip_core::wire::fuzz::datagram(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| gossip_core::internal::wire::fuzz::datagram(bytes));

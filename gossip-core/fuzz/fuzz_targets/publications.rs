@@ -2,5 +2,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    gossip_core::pool::fuzz::publications(bytes);
+    gossip_core::internal::pool::fuzz::publications(bytes);
 });

@@ -2,5 +2,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|input: (u8, &[u8])| {
-    gossip_core::wire::fuzz::stream(input.1, usize::from(input.0).max(1));
+    gossip_core::internal::wire::fuzz::stream(input.1, usize::from(input.0).max(1));
 });

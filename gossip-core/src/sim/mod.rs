@@ -4,9 +4,9 @@
 //!
 //! ```
 //! use std::time::Duration;
-//! use gossip_core::pool::api::config::PoolConfig;
+//! use gossip_core::PoolConfig;
 //! use gossip_core::sim::seed::for_each_seed;
-//! use gossip_core::swim::node::State;
+//! use gossip_core::State;
 //!
 //! for_each_seed(1, |world| {
 //!     let nodes = world.spawn(5, &PoolConfig::local(1)); // n000 to n004, 10.0.0.1:7946 and up

@@ -3,10 +3,10 @@
 use std::fmt::Write;
 use std::fs;
 
-use gossip_core::base::settings::{ConfigKey, Kind};
-use gossip_core::pool::api::settings::KEYS as POOL_KEYS;
-use gossip_core::runtime::config::KEYS as NODE_KEYS;
-use gossip_core::runtime::metrics::table;
+use gossip_core::internal::base::settings::{ConfigKey, Kind};
+use gossip_core::internal::pool::api::settings::KEYS as POOL_KEYS;
+use gossip_core::internal::runtime::config::KEYS as NODE_KEYS;
+use gossip_core::internal::runtime::metrics::table;
 use gossip_core::{Config, ConnectSettings, PoolConfig, Refusal};
 
 use crate::text::{between, read, root};

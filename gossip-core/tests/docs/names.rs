@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use gossip_core::pool::api::settings::KEYS as POOL_KEYS;
-use gossip_core::runtime::config::KEYS as NODE_KEYS;
-use gossip_core::runtime::metrics::table;
+use gossip_core::internal::pool::api::settings::KEYS as POOL_KEYS;
+use gossip_core::internal::runtime::config::KEYS as NODE_KEYS;
+use gossip_core::internal::runtime::metrics::table;
 use gossip_core::{CheckKind, Config, Finding, Gossip, PathState, PoolConfig};
 
 use crate::pages::pages;

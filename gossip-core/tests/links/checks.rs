@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gossip_core::pool::api::stats::Stats;
+use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::{Refusal, Time};
 
 use crate::findings::{Check, Findings};

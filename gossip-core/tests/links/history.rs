@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::rng::Rng;
+use gossip_core::internal::base::rng::Rng;
 use gossip_core::{Headers, MAX_HEADERS, MAX_HEADERS_LEN, MAX_REQUEST_LEN, Refusal, Time};
 
 use crate::plan::{Host, PlannedCall, Response, Setup};

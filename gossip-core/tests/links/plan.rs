@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use gossip_core::base::rng::Rng;
+use gossip_core::internal::base::rng::Rng;
 use gossip_core::{BroadcastMode, Key, Keyring, MAX_REQUEST_LEN, PoolConfig};
 
 use crate::forgery::Forgery;

@@ -7,9 +7,9 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gossip_core::pool::api::request::OutgoingRequest;
-use gossip_core::pool::api::stats::Stats;
-use gossip_core::pool::machine::Task as Command;
+use gossip_core::internal::pool::api::request::OutgoingRequest;
+use gossip_core::internal::pool::api::stats::Stats;
+use gossip_core::internal::pool::machine::Task as Command;
 use gossip_core::sim::app::{GuestEvent, Script};
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::link::{Latency, Quality};

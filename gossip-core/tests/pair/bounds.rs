@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Action, Asks, Reply};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::machine::{Machine, Received};
-use gossip_core::swim::node::State;
-use gossip_core::wire::encode::encode;
-use gossip_core::wire::message::{Alive, Dead, IndirectPing, Message, Suspect};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Action, Asks, Reply};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::machine::{Machine, Received};
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::encode::encode;
+use gossip_core::internal::wire::message::{Alive, Dead, IndirectPing, Message, Suspect};
 
 use crate::hosts::{Hosts, addr, joined, names};
 

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
-use gossip_core::base::limit::Limiter;
-use gossip_core::base::time::Time;
+use gossip_core::internal::base::limit::Limiter;
+use gossip_core::internal::base::time::Time;
 use gossip_core::{PoolConfig, Put};
 
 use crate::hosts::{Hosts, joined};

@@ -1,15 +1,15 @@
 //! Garbage of every kind: each is counted under its own reason, and changes nothing else.
 
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::Asks;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::machine::{Identity, Machine, Received};
-use gossip_core::wire::compress::Coder;
-use gossip_core::wire::keyring::{Key, Keyring};
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::limits::DATAGRAM_DECOMPRESSED_MAX;
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::packet::{self, Scratch};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::Asks;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::wire::compress::Coder;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::limits::DATAGRAM_DECOMPRESSED_MAX;
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::packet::{self, Scratch};
 
 use crate::hosts::addr;
 

@@ -4,14 +4,14 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip_core::base::ids::{AskId, ExchangeId, TaskId};
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Action, Asks, Notice, Outcome, Question};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::exchange::{Exchange, ExchangeError, ExchangeInput, ExchangeNews, Opening};
-use gossip_core::pool::machine::{Identity, Machine, Received};
-use gossip_core::swim::node::State;
-use gossip_core::wire::nonce::Nonces;
+use gossip_core::internal::base::ids::{AskId, ExchangeId, TaskId};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Action, Asks, Notice, Outcome, Question};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::exchange::{Exchange, ExchangeError, ExchangeInput, ExchangeNews, Opening};
+use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::nonce::Nonces;
 
 use crate::turns::LoneTables;
 

@@ -21,15 +21,15 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::addr::Target;
-use gossip_core::base::name::NodeName;
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Action, Asks, Delivery, Notice, Outcome, Question, Reply};
-use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::pool::machine::{Identity, Machine, Received};
-use gossip_core::swim::node::State;
-use gossip_core::wire::nonce::Nonces;
+use gossip_core::internal::base::addr::Target;
+use gossip_core::internal::base::name::NodeName;
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Action, Asks, Delivery, Notice, Outcome, Question, Reply};
+use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::nonce::Nonces;
 
 use hosts::{Hosts, addr, joined, names};
 

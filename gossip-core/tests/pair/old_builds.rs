@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::machine::Received;
-use gossip_core::wire::encode::{encode, encode_node_record};
-use gossip_core::wire::message::{Alive, Message, NodeRecord, feature};
-use gossip_core::wire::push_pull::begin_state;
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::wire::encode::{encode, encode_node_record};
+use gossip_core::internal::wire::message::{Alive, Message, NodeRecord, feature};
+use gossip_core::internal::wire::push_pull::begin_state;
 use gossip_core::{BroadcastMode, Notice, PoolConfig, State};
 
 use crate::capture;

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use gossip_core::base::addr::Target;
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Action, Delivery, Outcome};
-use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::api::migration::{Migration, MigrationOptions, Step};
-use gossip_core::pool::api::stats::Stats;
-use gossip_core::pool::exchange::{ExchangeError, Opening, Refusal};
-use gossip_core::pool::machine::Machine;
-use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::internal::base::addr::Target;
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Action, Delivery, Outcome};
+use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::internal::pool::api::migration::{Migration, MigrationOptions, Step};
+use gossip_core::internal::pool::api::stats::Stats;
+use gossip_core::internal::pool::exchange::{ExchangeError, Opening, Refusal};
+use gossip_core::internal::pool::machine::Machine;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 
 use crate::hosts::{Hosts, addr, joined};
 

@@ -4,17 +4,19 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Action, Asks, Notice};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::machine::{Identity, Machine, Received};
-use gossip_core::swim::node::State;
-use gossip_core::wire::compound;
-use gossip_core::wire::encode::encode;
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::message::{Ack, Alive, Dead, IndirectPing, Message, Nack, Ping, Source, Suspect};
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::packet::{self, Scratch};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Action, Asks, Notice};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::compound;
+use gossip_core::internal::wire::encode::encode;
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::message::{
+    Ack, Alive, Dead, IndirectPing, Message, Nack, Ping, Source, Suspect,
+};
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::packet::{self, Scratch};
 
 use crate::hosts::addr;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::pool::api::request::Rejection;
+use gossip_core::internal::pool::api::request::Rejection;
 use gossip_core::sim::{HostId, World};
 use gossip_core::{CheckKind, Diagnosis, Explanation, Finding, Outcome, PoolConfig, TopicStats};
 

@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Action, Notice, Outcome};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::exchange::{ExchangeNews, Opening};
-use gossip_core::pool::machine::Received;
-use gossip_core::wire::compound;
-use gossip_core::wire::encode::encode;
-use gossip_core::wire::message::{Alive, Message};
-use gossip_core::wire::step::{StepAnswer, StepStatus, members_hash};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Action, Notice, Outcome};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::exchange::{ExchangeNews, Opening};
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::wire::compound;
+use gossip_core::internal::wire::encode::encode;
+use gossip_core::internal::wire::message::{Alive, Message};
+use gossip_core::internal::wire::step::{StepAnswer, StepStatus, members_hash};
 use gossip_core::{Migration, MigrationOptions};
 
 use crate::hosts::{Host, Hosts, addr, joined};

@@ -7,9 +7,9 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::{Host, is_closed, muxed, prefix};
-use gossip_core::base::ids::PoolId;
-use gossip_core::mux::listener::ListenerName;
-use gossip_core::net::tcp::listener::{ListenOptions, Listener};
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::mux::listener::ListenerName;
+use gossip_core::internal::net::tcp::listener::{ListenOptions, Listener};
 use gossip_testing::eventually;
 
 /// How often each owner comes and goes.

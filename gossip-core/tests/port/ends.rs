@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use crate::support::{Host, NEVER, accept, rest, take};
 use bytes::Bytes;
-use gossip_core::base::ids::PoolId;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::net::error::WaitError;
-use gossip_core::net::port::PoolPort;
-use gossip_core::net::tcp::listener::Listener;
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::net::error::WaitError;
+use gossip_core::internal::net::port::PoolPort;
+use gossip_core::internal::net::tcp::listener::Listener;
 use gossip_testing::eventually;
 
 /// A port with an owner of each kind, which looks at one connection at a time.

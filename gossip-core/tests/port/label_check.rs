@@ -6,10 +6,10 @@ mod support;
 
 use std::net::UdpSocket;
 
-use gossip_core::mux::prefix::Framing;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::wire::encode::encode_ping;
-use gossip_core::wire::message::Ping;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::wire::encode::encode_ping;
+use gossip_core::internal::wire::message::Ping;
 use gossip_testing::uninterrupted;
 use support::{PATIENCE, eventually, names, node, quick, started_with};
 

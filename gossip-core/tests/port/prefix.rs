@@ -5,10 +5,10 @@ use std::net::Shutdown;
 use std::thread;
 
 use crate::support::{Host, NEVER, PATIENCE, SOON, accept, is_closed, muxed, prefix, rest, take};
-use gossip_core::mux::listener::ListenerName;
-use gossip_core::net::error::WaitError;
-use gossip_core::net::tcp::listener::ListenOptions;
-use gossip_core::net::wait::queue::QueueStats;
+use gossip_core::internal::mux::listener::ListenerName;
+use gossip_core::internal::net::error::WaitError;
+use gossip_core::internal::net::tcp::listener::ListenOptions;
+use gossip_core::internal::net::wait::queue::QueueStats;
 use gossip_testing::eventually;
 
 #[test]

@@ -1,9 +1,9 @@
 //! DNS and QUIC choose their first bytes at random, so they may begin like a pool's prefix.
 
-use gossip_core::base::ids::PoolId;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::mux::routes::{Owner, Routes, Routing};
-use gossip_core::net::error::NetError;
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::mux::routes::{Owner, Routes, Routing};
+use gossip_core::internal::net::error::NetError;
 use gossip_testing::uninterrupted;
 
 use crate::support::{Host, PATIENCE};

@@ -4,7 +4,7 @@ use std::env;
 use std::net::IpAddr;
 use std::process::Command;
 
-use gossip_core::net::address::source::{source_towards, stable};
+use gossip_core::internal::net::address::source::{source_towards, stable};
 use gossip_testing::eventually;
 
 const SETUP: &str = r#"

@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::ids::{ListenerId, PoolId};
-use gossip_core::base::time::Time;
-use gossip_core::mux::listener::ListenerName;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::net::inbound::{Datagram, InboundStream};
-use gossip_core::net::port::{PoolPort, Port, PortConfig};
-use gossip_core::net::tcp::listener::{ListenOptions, Listener};
-use gossip_core::net::wait::clock::TimeSource;
+use gossip_core::internal::base::ids::{ListenerId, PoolId};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::mux::listener::ListenerName;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::net::inbound::{Datagram, InboundStream};
+use gossip_core::internal::net::port::{PoolPort, Port, PortConfig};
+use gossip_core::internal::net::tcp::listener::{ListenOptions, Listener};
+use gossip_core::internal::net::wait::clock::TimeSource;
 use gossip_testing::uninterrupted;
 use tokio::runtime::Runtime;
 

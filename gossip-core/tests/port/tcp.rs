@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use crate::support::{Host, NEVER, PATIENCE, SOON, accept, is_closed, muxed, rest, take};
 use bytes::Bytes;
-use gossip_core::base::ids::PoolId;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::net::error::WaitError;
-use gossip_core::net::tcp::listener::ListenOptions;
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::net::error::WaitError;
+use gossip_core::internal::net::tcp::listener::ListenOptions;
 use gossip_testing::{eventually, uninterrupted};
 
 #[test]

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use crate::support::{Host, PATIENCE};
 use bytes::Bytes;
-use gossip_core::base::ids::PoolId;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::net::error::{NetError, WaitError};
-use gossip_core::net::port::PortConfig;
-use gossip_core::net::udp::packets::Packets;
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::net::error::{NetError, WaitError};
+use gossip_core::internal::net::port::PortConfig;
+use gossip_core::internal::net::udp::packets::Packets;
 use gossip_testing::{eventually, uninterrupted};
 
 /// The bytes of the next datagram.

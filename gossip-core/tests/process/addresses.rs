@@ -9,10 +9,10 @@ use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use gossip_core::base::settings;
-use gossip_core::runtime::config::{Config, KEYS};
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
+use gossip_core::internal::base::settings;
+use gossip_core::internal::runtime::config::{Config, KEYS};
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
 use gossip_testing::uninterrupted;
 use support::{PATIENCE, Recorder, eventually, join, loopback, member, names, quick};
 

@@ -11,8 +11,8 @@ use std::ops::RangeInclusive;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use gossip_core::mux::listener::ListenerName;
-use gossip_core::net::tcp::listener::{ListenOptions, Listener};
+use gossip_core::internal::mux::listener::ListenerName;
+use gossip_core::internal::net::tcp::listener::{ListenOptions, Listener};
 use gossip_core::{Config, Gossip, PoolConfig};
 use gossip_testing::eventually;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

@@ -11,15 +11,15 @@ use std::net::TcpListener;
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::base::ids::PoolId;
-use gossip_core::base::time::Time;
-use gossip_core::mux::listener::ListenerName;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::net::error::{NetError, WaitError};
-use gossip_core::net::port::{Port, PortConfig};
-use gossip_core::net::tcp::dial::dial;
-use gossip_core::net::tcp::listener::ListenOptions;
-use gossip_core::net::wait::clock::TimeSource;
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::mux::listener::ListenerName;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::net::error::{NetError, WaitError};
+use gossip_core::internal::net::port::{Port, PortConfig};
+use gossip_core::internal::net::tcp::dial::dial;
+use gossip_core::internal::net::tcp::listener::ListenOptions;
+use gossip_core::internal::net::wait::clock::TimeSource;
 use gossip_testing::eventually;
 use support::{Host, PATIENCE, accept, is_closed, listener_id, muxed, take, ticking};
 

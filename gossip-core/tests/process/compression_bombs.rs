@@ -14,17 +14,17 @@ use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::addr::NodeAddr;
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Asks, UserMessage};
-use gossip_core::pool::exchange::own_state::{Known, OwnState};
-use gossip_core::pool::exchange::{Exchange, Opening};
-use gossip_core::swim::node::{Meta, Node, State, Versions};
-use gossip_core::wire::compound;
-use gossip_core::wire::compress::Coder;
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::limits::{STREAMS_HELD_MAX, USER_STATE_MAX};
-use gossip_core::wire::nonce::Nonces;
+use gossip_core::internal::base::addr::NodeAddr;
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Asks, UserMessage};
+use gossip_core::internal::pool::exchange::own_state::{Known, OwnState};
+use gossip_core::internal::pool::exchange::{Exchange, Opening};
+use gossip_core::internal::swim::node::{Meta, Node, State, Versions};
+use gossip_core::internal::wire::compound;
+use gossip_core::internal::wire::compress::Coder;
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::limits::{STREAMS_HELD_MAX, USER_STATE_MAX};
+use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::{Config, Delegate, Gossip, Member, Pool, PoolConfig, PoolId};
 use gossip_testing::eventually;
 

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use gossip_core::runtime::pool::ADDRS_PER_SEED;
+use gossip_core::internal::runtime::pool::ADDRS_PER_SEED;
 use gossip_core::{Config, Error, ExchangeError, Gossip, Pool, PoolConfig, SeedError};
 use simple_dns::rdata::{A, AAAA, CNAME, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, RCODE, ResourceRecord};

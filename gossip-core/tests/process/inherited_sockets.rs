@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::net::inherited::Sockets;
-use gossip_core::runtime::config::Config;
-use gossip_core::runtime::gossip::Gossip;
+use gossip_core::internal::net::inherited::Sockets;
+use gossip_core::internal::runtime::config::Config;
+use gossip_core::internal::runtime::gossip::Gossip;
 use gossip_core::{Listener, WaitError};
 use socket2::{Domain, SockRef, Socket, Type};
 use support::{PATIENCE, Recorder, eventually, join, loopback, member, names, quick, started};

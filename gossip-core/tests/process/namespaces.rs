@@ -16,7 +16,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use gossip_core::net::address::source::AdvertisedSource;
+use gossip_core::internal::net::address::source::AdvertisedSource;
 use gossip_core::{Config, Finding, Gossip, LogLevel, Pool, PoolConfig, Record};
 use gossip_testing::uninterrupted;
 use support::{PATIENCE, eventually, join, loopback, on_message, started};

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
-use gossip_core::pool::api::action::Asks;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::config::Config;
-use gossip_core::runtime::events::Events;
-use gossip_core::runtime::gossip::Gossip;
+use gossip_core::internal::pool::api::action::Asks;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::config::Config;
+use gossip_core::internal::runtime::events::Events;
+use gossip_core::internal::runtime::gossip::Gossip;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

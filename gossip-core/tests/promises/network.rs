@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gossip_core::Time;
-use gossip_core::base::rng::Rng;
+use gossip_core::internal::base::rng::Rng;
 use gossip_core::sim::HostId;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, Rule};
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip_core::base::rng::Rng;
+use gossip_core::internal::base::rng::Rng;
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::guest::{Failure, GuestEvent};
 use gossip_core::sim::{HostId, World};

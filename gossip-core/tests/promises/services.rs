@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::api::request::IncomingRequest;
+use gossip_core::internal::pool::api::request::IncomingRequest;
 
 use crate::checks::servers;
 use crate::manual::{millis, secs};

@@ -4,14 +4,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::time::Time;
-use gossip_core::pool::exchange::{Exchange, ExchangeError, ExchangeNews, Opening, Refusal, Verdict};
-use gossip_core::wire::encode::encode_user_header;
-use gossip_core::wire::keyring::{Key, Keyring};
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::message::{Ticket, UserHeader};
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::stream::{self, Frame, FrameReader};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::exchange::{
+    Exchange, ExchangeError, ExchangeNews, Opening, Refusal, Verdict,
+};
+use gossip_core::internal::wire::encode::encode_user_header;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::message::{Ticket, UserHeader};
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::stream::{self, Frame, FrameReader};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const DEADLINE: Time = Time::from_nanos(5_000_000_000);

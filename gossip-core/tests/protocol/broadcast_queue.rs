@@ -1,8 +1,8 @@
 //! The broadcast queue in cases that the recordings of Go don't cover, because Go loses messages there.
 
 use bytes::Bytes;
-use gossip_core::base::ids::TaskId;
-use gossip_core::swim::broadcast::{BroadcastQueue, Room, Subject};
+use gossip_core::internal::base::ids::TaskId;
+use gossip_core::internal::swim::broadcast::{BroadcastQueue, Room, Subject};
 
 /// Room for `parts` messages of any size.
 fn room(parts: usize) -> Room {

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use gossip_core::base::settings::{self, ConfigKey, Kind, Range};
-use gossip_core::pool::api::settings::KEYS as POOL_KEYS;
-use gossip_core::runtime::config::KEYS as NODE_KEYS;
+use gossip_core::internal::base::settings::{self, ConfigKey, Kind, Range};
+use gossip_core::internal::pool::api::settings::KEYS as POOL_KEYS;
+use gossip_core::internal::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::{Config, ConfigError, PoolConfig};
 
 /// Fields of a debug print, at its first level.

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::addr::NodeAddr;
-use gossip_core::base::time::Time;
-use gossip_core::pool::exchange::own_state::{Known, OwnState};
-use gossip_core::pool::exchange::{Exchange, ExchangeError, ExchangeNews, Opening};
-use gossip_core::swim::node::{Meta, Node, State, Versions};
-use gossip_core::wire::budget::Budget;
-use gossip_core::wire::error::Refused;
-use gossip_core::wire::keyring::{Key, Keyring};
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::limits::USER_MESSAGE_MAX;
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::push_pull::begin_state;
-use gossip_core::wire::stream::{self, Frame, FrameReader};
+use gossip_core::internal::base::addr::NodeAddr;
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::exchange::own_state::{Known, OwnState};
+use gossip_core::internal::pool::exchange::{Exchange, ExchangeError, ExchangeNews, Opening};
+use gossip_core::internal::swim::node::{Meta, Node, State, Versions};
+use gossip_core::internal::wire::budget::Budget;
+use gossip_core::internal::wire::error::Refused;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::limits::USER_MESSAGE_MAX;
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::push_pull::begin_state;
+use gossip_core::internal::wire::stream::{self, Frame, FrameReader};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

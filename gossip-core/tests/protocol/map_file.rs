@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use gossip_core::pool::machine::map_file::{MapFileError, RestoredMap};
+use gossip_core::internal::pool::machine::map_file::{MapFileError, RestoredMap};
 use gossip_core::{PoolConfig, PoolId, Time};
 
 /// Every later version must read this file. Don't change it: a new format gets a sample of its own.

@@ -1,6 +1,6 @@
 //! The bytes of a worker's journal. `MAP-FILE.md` describes them.
 
-use gossip_core::pool::fuzz::journal;
+use gossip_core::internal::pool::fuzz::journal;
 
 /// Every later version must read this file. Don't change it: a new format gets a sample of its own.
 pub(crate) const SAMPLE: &[u8] = include_bytes!("../vectors/map-journal-1");

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Action, Asks, Notice};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::migration::{MigrationKind, RemoteMigration, Step, StepRefusal};
-use gossip_core::pool::exchange::ExchangeNews;
-use gossip_core::pool::machine::{Identity, Machine};
-use gossip_core::wire::keyring::{Key, Keyring};
-use gossip_core::wire::message::Ticket;
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::step::{StepAnswer, StepRequest, StepStatus, Token, seal_token};
-use gossip_core::wire::stream;
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Action, Asks, Notice};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::migration::{MigrationKind, RemoteMigration, Step, StepRefusal};
+use gossip_core::internal::pool::exchange::ExchangeNews;
+use gossip_core::internal::pool::machine::{Identity, Machine};
+use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::internal::wire::message::Ticket;
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::step::{StepAnswer, StepRequest, StepStatus, Token, seal_token};
+use gossip_core::internal::wire::stream;
 use zeroize::Zeroizing;
 
 const UNKNOWN: Token = [0; 12];

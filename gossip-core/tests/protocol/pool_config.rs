@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::swim::node::Versions;
-use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::swim::node::Versions;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 
 const fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use gossip_core::pool::api::rendezvous::first_owners;
-use gossip_core::swim::node::Meta;
+use gossip_core::internal::pool::api::rendezvous::first_owners;
+use gossip_core::internal::swim::node::Meta;
 use gossip_core::{Member, Node, State, Versions, owners};
 
 fn member(name: &[u8]) -> Member {

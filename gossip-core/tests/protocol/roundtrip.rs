@@ -5,20 +5,20 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use gossip_core::wire::decode::{decode, decode_node_record, decode_push_pull_header};
-use gossip_core::wire::encode::{encode, encode_node_record, encode_push_pull_header};
-use gossip_core::wire::error::Refused;
-use gossip_core::wire::keyring::{Key, Keyring};
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::message::{
+use gossip_core::internal::wire::decode::{decode, decode_node_record, decode_push_pull_header};
+use gossip_core::internal::wire::encode::{encode, encode_node_record, encode_push_pull_header};
+use gossip_core::internal::wire::error::Refused;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::message::{
     Ack, Addressee, Alive, Blob, Dead, IndirectPing, Message, Nack, NodeRecord, Ping, PushPullHeader, Source,
     Suspect, Text, Ticket,
 };
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::packet::{self, Scratch};
-use gossip_core::wire::push_pull::begin_state;
-use gossip_core::wire::stream::{self, Frame, FrameReader};
-use gossip_core::wire::{compound, fuzz};
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::packet::{self, Scratch};
+use gossip_core::internal::wire::push_pull::begin_state;
+use gossip_core::internal::wire::stream::{self, Frame, FrameReader};
+use gossip_core::internal::wire::{compound, fuzz};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;

@@ -1,11 +1,11 @@
 //! The decision table of `design/WIRE.md`, row by row.
 
 use bytes::Bytes;
-use gossip_core::base::ids::PoolId;
-use gossip_core::mux::listener::ListenerName;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::mux::routes::Routing::{Owned, Undecided};
-use gossip_core::mux::routes::{MoreBytes, Owner, RouteError, Routes, Routing, Stray, listener_id};
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::mux::listener::ListenerName;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::mux::routes::Routing::{Owned, Undecided};
+use gossip_core::internal::mux::routes::{MoreBytes, Owner, RouteError, Routes, Routing, Stray, listener_id};
 
 const NATIVE: Routing = Owned { owner: Owner::Listener(ListenerName::Native), skip: 0 };
 const PACKETS: Routing = Owned { owner: Owner::Packets, skip: 0 };

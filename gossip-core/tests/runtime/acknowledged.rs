@@ -7,15 +7,15 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::pool::api::action::Delivery;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::exchange::ExchangeError;
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
-use gossip_core::wire::decode::decode_user_header;
-use gossip_core::wire::message::Ticket;
-use gossip_core::wire::stream::encode_user;
+use gossip_core::internal::pool::api::action::Delivery;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::exchange::ExchangeError;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
+use gossip_core::internal::wire::decode::decode_user_header;
+use gossip_core::internal::wire::message::Ticket;
+use gossip_core::internal::wire::stream::encode_user;
 use gossip_core::{Config, Operation};
 
 use super::descriptors;

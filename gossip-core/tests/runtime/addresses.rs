@@ -4,12 +4,12 @@ use std::io::{Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use gossip_core::base::addr::Target;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::runtime::config::{Config, KEYS};
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::gossip::Gossip;
+use gossip_core::internal::base::addr::Target;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::runtime::config::{Config, KEYS};
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::gossip::Gossip;
 
 use super::support::*;
 
@@ -84,7 +84,8 @@ fn a_host_name_is_not_a_valid_bind_address() {
     let mut config = Config::default();
 
     for text in ["localhost", "example.com", "*", "1.2.3", "1.2.3.4:5", "[::1"] {
-        let error = gossip_core::base::settings::set(KEYS, &mut config, "bind_addr", text).unwrap_err();
+        let error =
+            gossip_core::internal::base::settings::set(KEYS, &mut config, "bind_addr", text).unwrap_err();
         assert_eq!(error.first().field, "bind_addr");
     }
 

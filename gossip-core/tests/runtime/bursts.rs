@@ -7,11 +7,11 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
 use bytes::Bytes;
-use gossip_core::base::ids::PoolId;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
-use gossip_core::wire::stream::encode_user;
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
+use gossip_core::internal::wire::stream::encode_user;
 use gossip_core::{Call, Operation};
 use socket2::{Domain, Socket, Type};
 

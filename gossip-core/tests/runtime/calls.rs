@@ -7,12 +7,12 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::addr::Target;
-use gossip_core::pool::api::action::Delivery;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::pool::Pool;
+use gossip_core::internal::base::addr::Target;
+use gossip_core::internal::pool::api::action::Delivery;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::pool::Pool;
 use gossip_core::{Call, Operation, Output};
 use gossip_core::{CallResult, Event, Events, WaitError};
 

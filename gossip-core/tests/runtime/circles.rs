@@ -4,10 +4,10 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Barrier, Mutex, OnceLock};
 use std::time::Duration;
 
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
 
 use super::support::*;
 

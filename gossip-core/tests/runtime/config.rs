@@ -4,13 +4,13 @@ use std::net::{TcpListener, UdpSocket};
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::mux::listener::ListenerName;
-use gossip_core::mux::prefix::Framing;
-use gossip_core::net::tcp::listener::ListenOptions;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::config::{Config, KEYS};
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::gossip::Gossip;
+use gossip_core::internal::mux::listener::ListenerName;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::net::tcp::listener::ListenOptions;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::config::{Config, KEYS};
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::gossip::Gossip;
 
 use super::support::*;
 
@@ -69,7 +69,8 @@ fn everything_that_is_wrong_is_reported_at_once() {
 fn addresses_given_as_text_must_parse() {
     let mut config = Config::default();
 
-    let error = gossip_core::base::settings::set(KEYS, &mut config, "bind_addr", "300.1.1.1").unwrap_err();
+    let error =
+        gossip_core::internal::base::settings::set(KEYS, &mut config, "bind_addr", "300.1.1.1").unwrap_err();
 
     assert_eq!(
         error.to_string(),

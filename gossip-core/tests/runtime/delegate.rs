@@ -5,15 +5,15 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use gossip_core::Operation;
-use gossip_core::pool::api::action::{Asks, UserMessage};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::exchange::{ExchangeError, Refusal};
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
-use gossip_core::swim::node::Member;
-use gossip_core::wire::keyring::Key;
+use gossip_core::internal::pool::api::action::{Asks, UserMessage};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::exchange::{ExchangeError, Refusal};
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
+use gossip_core::internal::swim::node::Member;
+use gossip_core::internal::wire::keyring::Key;
 use gossip_core::{EventKind, EventKinds};
 
 use super::support::*;

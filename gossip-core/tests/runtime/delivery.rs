@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::pool::exchange::ExchangeError;
+use gossip_core::internal::pool::exchange::ExchangeError;
 use gossip_core::{Asks, Error, Event, EventKind, EventKinds, Events, Gossip, Notice, Pool};
 
 use super::support::*;

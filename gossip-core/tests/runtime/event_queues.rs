@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::join;
-use gossip_core::base::addr::NodeAddr;
-use gossip_core::swim::node::Meta;
+use gossip_core::internal::base::addr::NodeAddr;
+use gossip_core::internal::swim::node::Meta;
 use gossip_core::{
     Asks, Delegate, Event, Events, Member, Node, Notice, PoolId, QueueStats, State, Versions, WaitError,
 };
@@ -25,7 +25,7 @@ fn addr() -> SocketAddr {
 }
 
 fn message(text: &'static str) -> Notice {
-    let mut message = gossip_core::pool::samples::message();
+    let mut message = gossip_core::internal::pool::samples::message();
     (message.bytes, message.reliable) = (text.into(), true);
     Notice::Message(message)
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use gossip_core::runtime::config::Config;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
+use gossip_core::internal::runtime::config::Config;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
 use gossip_core::{Key, Keyring, PoolConfig};
 
 use super::support::*;

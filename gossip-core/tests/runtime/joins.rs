@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::pool::api::action::UserMessage;
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::pool::Pool;
+use gossip_core::internal::pool::api::action::UserMessage;
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::pool::Pool;
 
 use super::support::*;
 

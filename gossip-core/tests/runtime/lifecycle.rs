@@ -7,11 +7,11 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::Operation;
-use gossip_core::base::ids::PoolId;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::config::Config;
-use gossip_core::runtime::error::Error;
-use gossip_core::wire::keyring::Key;
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::config::Config;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::wire::keyring::Key;
 
 use super::descriptors;
 use super::support::*;

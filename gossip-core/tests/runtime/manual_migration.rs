@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::mux::prefix::Framing;
-use gossip_core::pool::api::action::Asks;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
-use gossip_core::swim::node::Member;
-use gossip_core::wire::keyring::Key;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::pool::api::action::Asks;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
+use gossip_core::internal::swim::node::Member;
+use gossip_core::internal::wire::keyring::Key;
 
 use super::support::*;
 

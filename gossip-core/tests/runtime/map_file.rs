@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gossip_core::runtime::map_file;
+use gossip_core::internal::runtime::map_file;
 use gossip_core::{Delegate, Error, Gossip, MapChange, Pool, PoolConfig, PoolId, Put};
 
 use super::support::*;

@@ -4,13 +4,13 @@ use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
-use gossip_core::base::addr::Target;
-use gossip_core::base::ids::PoolId;
-use gossip_core::pool::api::action::Asks;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::error::Error;
-use gossip_core::swim::node::{Member, State};
+use gossip_core::internal::base::addr::Target;
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::pool::api::action::Asks;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::swim::node::{Member, State};
 
 use super::support::*;
 

@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
 
-use gossip_core::base::ids::PoolId;
-use gossip_core::pool::api::action::{Asks, Delivery};
-use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::pool::exchange::{ExchangeError, Refusal};
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::events::Events;
-use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::pool::api::action::{Asks, Delivery};
+use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::pool::exchange::{ExchangeError, Refusal};
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::events::Events;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 
 use super::support::*;
 

@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gossip_core::Asks;
-use gossip_core::base::ids::PoolId;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::metric_label::RESERVED;
-use gossip_core::runtime::config::Config;
-use gossip_core::runtime::events::Events;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::metrics::table::{self, MetricKind};
-use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::internal::base::ids::PoolId;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::metric_label::RESERVED;
+use gossip_core::internal::runtime::config::Config;
+use gossip_core::internal::runtime::events::Events;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::metrics::table::{self, MetricKind};
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 
 use super::exposition::Exposition;
 use super::support::*;

@@ -6,18 +6,18 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::base::name::NodeName;
-use gossip_core::pool::api::action::{Delivery, UserMessage};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::migration::{
+use gossip_core::internal::base::name::NodeName;
+use gossip_core::internal::pool::api::action::{Delivery, UserMessage};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::migration::{
     Migrated, Migration, MigrationOptions, MigrationReport, RemoteMigration, Step, StepRefusal, Trouble,
 };
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::error::Error;
-use gossip_core::runtime::gossip::Gossip;
-use gossip_core::runtime::pool::Pool;
-use gossip_core::swim::node::Member;
-use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::runtime::gossip::Gossip;
+use gossip_core::internal::runtime::pool::Pool;
+use gossip_core::internal::swim::node::Member;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::{Operation, Output};
 
 use super::support::*;

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::pool::api::action::{Asks, Notice, UserMessage};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::pool::Pool;
-use gossip_core::swim::node::{Member, State};
+use gossip_core::internal::pool::api::action::{Asks, Notice, UserMessage};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::pool::Pool;
+use gossip_core::internal::swim::node::{Member, State};
 use gossip_core::{Gossip, PoolId, QueueStats};
 
 use super::support::*;

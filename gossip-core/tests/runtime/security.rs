@@ -4,9 +4,9 @@ use std::io::Write;
 use std::net::TcpStream;
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::runtime::error::Error;
-use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::runtime::error::Error;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 
 use super::descriptors;
 use super::support::*;

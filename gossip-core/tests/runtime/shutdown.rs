@@ -8,11 +8,11 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::mux::listener::ListenerName;
-use gossip_core::net::error::WaitError;
-use gossip_core::net::wait::queue::QueueStats;
-use gossip_core::runtime::delegate::Delegate;
-use gossip_core::runtime::error::Error;
+use gossip_core::internal::mux::listener::ListenerName;
+use gossip_core::internal::net::error::WaitError;
+use gossip_core::internal::net::wait::queue::QueueStats;
+use gossip_core::internal::runtime::delegate::Delegate;
+use gossip_core::internal::runtime::error::Error;
 use gossip_testing::uninterrupted;
 
 use super::support::*;
@@ -186,7 +186,7 @@ fn a_running_callback_is_waited_for_and_none_comes_after() {
         }
     }
     impl Delegate for Slow {
-        fn notify_msg(&self, _: &gossip_core::pool::api::action::UserMessage) {
+        fn notify_msg(&self, _: &gossip_core::internal::pool::api::action::UserMessage) {
             self.check();
             let _ = self.begun.lock().unwrap().send(());
             let _ = self.released.lock().unwrap().recv();

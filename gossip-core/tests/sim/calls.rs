@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::machine::Task;
+use gossip_core::internal::pool::machine::Task;
 use gossip_core::sim::{BroadcastId, HostId, World};
 use gossip_core::{CommandError, ExchangeError, Outcome, PoolConfig, State, Step};
 

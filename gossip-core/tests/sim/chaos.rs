@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::pool::api::labels::Labels;
-use gossip_core::pool::api::migration::{Migration, MigrationOptions, Step};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::pool::api::labels::Labels;
+use gossip_core::internal::pool::api::migration::{Migration, MigrationOptions, Step};
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::app::{Habit, Script};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Bursts, Quality};
 use gossip_core::sim::world::World;
-use gossip_core::wire::keyring::{Key, Keyring};
 use gossip_core::{Framing, Time};
 
 use crate::for_each_seed;

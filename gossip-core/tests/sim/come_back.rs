@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::swim::node::State;
 use gossip_core::sim::app::News;
-use gossip_core::swim::node::State;
 
 use crate::{cluster, for_each_seed};
 

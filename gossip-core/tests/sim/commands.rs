@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 
 use crate::{cluster, for_each_seed};

@@ -4,7 +4,7 @@ use std::env;
 use std::process::Command;
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::report::Report;
 use gossip_core::sim::seed::seeds;

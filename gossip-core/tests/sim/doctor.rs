@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::base::addr::Target;
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::diagnosis::{CheckKind, CheckResult, Diagnosis, Finding};
-use gossip_core::pool::api::error::CommandError;
+use gossip_core::internal::base::addr::Target;
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::diagnosis::{CheckKind, CheckResult, Diagnosis, Finding};
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
-use gossip_core::wire::keyring::{Key, Keyring};
 
 use crate::for_each_seed;
 

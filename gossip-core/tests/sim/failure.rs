@@ -5,9 +5,9 @@ mod together;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::swim::node::State;
 use gossip_core::sim::bounds;
-use gossip_core::swim::node::State;
 
 use crate::{cluster, for_each_seed};
 

@@ -6,14 +6,14 @@ mod successors;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use gossip_core::mux::prefix::Framing;
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::exchange::ExchangeError;
+use gossip_core::internal::mux::prefix::Framing;
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::internal::pool::exchange::ExchangeError;
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::app::{Habit, Script};
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
-use gossip_core::wire::keyring::{Key, Keyring};
 
 use crate::{cluster, for_each_seed};
 
@@ -285,7 +285,7 @@ fn nodes_with_different_labels_or_keys_never_join() {
         PoolConfig { label: b"away".as_slice().into(), ..home.clone() },
         PoolConfig { keyring: keyring(2, 16), ..home.clone() },
         PoolConfig { keyring: Keyring::default(), ..home.clone() },
-        PoolConfig { id: gossip_core::base::ids::PoolId(2), ..home.clone() },
+        PoolConfig { id: gossip_core::internal::base::ids::PoolId(2), ..home.clone() },
     ];
     for stranger in strangers {
         for_each_seed(1, |world| {

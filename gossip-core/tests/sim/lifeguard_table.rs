@@ -9,12 +9,12 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::swim::node::State;
 use gossip_core::sim::app::{MemberEvent, News};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::protection::Protection;
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
 
 const SECOND: Duration = Duration::from_secs(1);
 const MEMBERS: usize = 128;

@@ -50,7 +50,7 @@ mod workers;
 
 use std::cell::Cell;
 
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::seed;
 use gossip_core::sim::world::World;

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::pool::api::labels::Labels;
-use gossip_core::pool::machine::Machine;
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::pool::api::labels::Labels;
+use gossip_core::internal::pool::machine::Machine;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
-use gossip_core::wire::keyring::{Key, Keyring};
 
 use crate::{cluster, for_each_seed};
 

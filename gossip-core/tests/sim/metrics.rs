@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use gossip_core::BroadcastMode;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::stats::Stats;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::stats::Stats;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
-use gossip_core::wire::keyring::{Key, Keyring};
 
 use crate::for_each_seed;
 

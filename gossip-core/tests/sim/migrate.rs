@@ -3,21 +3,21 @@
 
 use std::time::Duration;
 
-use gossip_core::base::ids::TaskId;
-use gossip_core::base::name::NodeName;
-use gossip_core::pool::api::action::{Delivery, Outcome};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::pool::api::migration::{
+use gossip_core::internal::base::ids::TaskId;
+use gossip_core::internal::base::name::NodeName;
+use gossip_core::internal::pool::api::action::{Delivery, Outcome};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::pool::api::migration::{
     Migration, MigrationKind, MigrationOptions, MigrationReport, Missing, RemoteMigration, Step, StepRefusal,
     Trouble,
 };
-use gossip_core::pool::exchange::ExchangeError;
+use gossip_core::internal::pool::exchange::ExchangeError;
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
-use gossip_core::wire::keyring::{Key, Keyring};
 
 use crate::for_each_seed;
 

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::exchange::ExchangeError;
-use gossip_core::pool::machine::Received;
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::exchange::ExchangeError;
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::encode::{encode_alive, encode_dead, encode_suspect};
+use gossip_core::internal::wire::message::{Alive, Dead, Suspect};
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
-use gossip_core::wire::encode::{encode_alive, encode_dead, encode_suspect};
-use gossip_core::wire::message::{Alive, Dead, Suspect};
 
 use crate::for_each_seed;
 

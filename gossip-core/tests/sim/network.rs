@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use gossip_core::base::rng::Rng;
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::base::rng::Rng;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::bounds;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Bursts, Latency, Quality};
-use gossip_core::swim::node::State;
-use gossip_core::wire::keyring::{Key, Keyring};
 
 use crate::{cluster, for_each_seed};
 

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::swim::node::State;
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
 
 use crate::chaos::starve;
 use crate::{cluster, for_each_seed};

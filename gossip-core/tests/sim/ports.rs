@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use gossip_core::Framing;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::labels::Labels;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::labels::Labels;
+use gossip_core::internal::swim::node::State;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
 
 use crate::for_each_seed;
 

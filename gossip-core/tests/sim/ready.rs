@@ -9,7 +9,7 @@ mod seeds;
 
 use std::time::Duration;
 
-use gossip_core::pool::machine::Task;
+use gossip_core::internal::pool::machine::Task;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;

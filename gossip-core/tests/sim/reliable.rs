@@ -4,17 +4,17 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use gossip_core::base::ids::TaskId;
-use gossip_core::pool::api::action::{Delivery, Outcome};
-use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::api::stats::Stats;
-use gossip_core::pool::exchange::{ExchangeError, IDLE_TIMEOUT, Refusal};
+use gossip_core::internal::base::ids::TaskId;
+use gossip_core::internal::pool::api::action::{Delivery, Outcome};
+use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::internal::pool::api::stats::Stats;
+use gossip_core::internal::pool::exchange::{ExchangeError, IDLE_TIMEOUT, Refusal};
+use gossip_core::internal::wire::keyring::Key;
 use gossip_core::sim::app::Script;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
-use gossip_core::wire::keyring::Key;
 
 use crate::for_each_seed;
 

@@ -4,15 +4,15 @@ mod situations;
 
 use std::time::Duration;
 
-use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::machine::Received;
+use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::encode::encode_alive;
+use gossip_core::internal::wire::message::Alive;
 use gossip_core::sim::app::{Habit, News, Script};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
-use gossip_core::wire::encode::encode_alive;
-use gossip_core::wire::message::Alive;
 use gossip_testing::Progress;
 
 use crate::{cluster, for_each_seed};

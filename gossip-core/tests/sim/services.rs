@@ -12,7 +12,7 @@ mod to_all;
 
 use std::time::Duration;
 
-use gossip_core::pool::machine::Task;
+use gossip_core::internal::pool::machine::Task;
 use gossip_core::sim::{HostId, World};
 use gossip_core::{BroadcastMode, MAX_ANNOUNCED_TOPICS, PoolConfig};
 

@@ -6,18 +6,18 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use gossip_core::base::name::NodeName;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::machine::Received;
+use gossip_core::internal::base::name::NodeName;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::encode::encode_alive;
+use gossip_core::internal::wire::message::Alive;
 use gossip_core::sim::app::{Habit, News, Script};
 use gossip_core::sim::bounds;
 use gossip_core::sim::fabric::{Packet, PacketFate};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
-use gossip_core::wire::encode::encode_alive;
-use gossip_core::wire::message::Alive;
 
 use crate::{cluster, for_each_seed};
 

@@ -1,10 +1,10 @@
 //! Ends the turns of a machine that is alone in its node, and has no subscriptions.
 
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::publication::SubscriptionId;
-use gossip_core::pool::api::selection::Progress;
-use gossip_core::pool::machine::crashes::{WatchTable, Watcher};
-use gossip_core::pool::machine::{HostTables, Machine};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::publication::SubscriptionId;
+use gossip_core::internal::pool::api::selection::Progress;
+use gossip_core::internal::pool::machine::crashes::{WatchTable, Watcher};
+use gossip_core::internal::pool::machine::{HostTables, Machine};
 
 #[derive(Default)]
 pub(crate) struct LoneTables(WatchTable);

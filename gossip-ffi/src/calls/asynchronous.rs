@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use bytes::Bytes;
 use gossip_core::Operation;
-use gossip_core::runtime::buffers;
+use gossip_core::internal::runtime::buffers;
 
 use crate::boundary::entry::{cancellable, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};

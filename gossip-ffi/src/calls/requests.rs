@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 
 use bytes::Bytes;
-use gossip_core::runtime::buffers;
+use gossip_core::internal::runtime::buffers;
 use gossip_core::{Error, MAX_REQUEST_LEN, Member, Pool, RequestEnd};
 
 use crate::boundary::entry::cancellable;

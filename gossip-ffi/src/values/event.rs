@@ -583,7 +583,7 @@ pub extern "C" fn gossip_event_free(event: Option<Box<gossip_event_t>>) {
 
 #[cfg(test)]
 mod tests {
-    use gossip_core::pool::samples;
+    use gossip_core::internal::pool::samples;
 
     use super::*;
     use crate::values::event_type::kinds_of;

@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 use std::slice;
 
-use gossip_core::pool::api::rendezvous::first_owners;
+use gossip_core::internal::pool::api::rendezvous::first_owners;
 
 use crate::boundary::entry::or_on_panic;
 use crate::boundary::pointers::{bytes, list};

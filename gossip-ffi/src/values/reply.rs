@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::sync::PoisonError;
 
 use bytes::Bytes;
-use gossip_core::runtime::{buffers, set_own_handler};
+use gossip_core::internal::runtime::{buffers, set_own_handler};
 use gossip_core::{Answer, MAX_REQUEST_LEN, Reply};
 
 use crate::boundary::entry::{or_on_panic, uncancellable};

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use gossip_core::Error;
-use gossip_core::runtime::dial::dial_checked;
+use gossip_core::internal::runtime::dial::dial_checked;
 use pyo3::prelude::*;
 
 use crate::operation::Connection;

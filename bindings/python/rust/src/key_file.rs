@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use gossip_core::runtime::key_file::{self, SecretAccess};
+use gossip_core::internal::runtime::key_file::{self, SecretAccess};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;

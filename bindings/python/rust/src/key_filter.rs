@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use gossip_core::Events as CoreEvents;
-use gossip_core::runtime::events::key_filter::{KeyFilter as CoreKeyFilter, KeyWatch as CoreKeyWatch};
+use gossip_core::internal::runtime::events::key_filter::{
+    KeyFilter as CoreKeyFilter, KeyWatch as CoreKeyWatch,
+};
 use pyo3::prelude::*;
 
 use crate::fork::PerProcess;

@@ -1,6 +1,6 @@
 //! The check of a `map_file`, for `gossip agent --check`.
 
-use gossip_core::runtime::map_file;
+use gossip_core::internal::runtime::map_file;
 use pyo3::prelude::*;
 
 use crate::payload::Payload;

@@ -1,6 +1,6 @@
 //! `_core.MapRange`: finds the entries of a prefix that have changed, so that a watch converts only those.
 
-use gossip_core::pool::api::map::range::{MapRange as CoreMapRange, Splice};
+use gossip_core::internal::pool::api::map::range::{MapRange as CoreMapRange, Splice};
 use pyo3::prelude::*;
 
 use crate::map::MapView;

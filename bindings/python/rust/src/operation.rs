@@ -4,8 +4,8 @@ use std::net::TcpStream;
 use std::os::fd::{IntoRawFd, RawFd};
 
 use bytes::Bytes;
-use gossip_core::pool::api::publication::OutgoingPublication;
-use gossip_core::pool::api::request::{Callee, OutgoingRequest, RequestToAll};
+use gossip_core::internal::pool::api::publication::OutgoingPublication;
+use gossip_core::internal::pool::api::request::{Callee, OutgoingRequest, RequestToAll};
 use gossip_core::{
     CommandError, Delivery, Error, MigrationProgress, Operation as CoreOperation, Output, RequestEnd, Target,
 };

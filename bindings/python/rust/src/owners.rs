@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use gossip_core::pool::api::rendezvous::first_owners;
+use gossip_core::internal::pool::api::rendezvous::first_owners;
 use pyo3::exceptions::PyTypeError;
 use pyo3::intern;
 use pyo3::prelude::*;

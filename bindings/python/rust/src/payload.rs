@@ -4,9 +4,9 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use gossip_core::mux::listener::MAX_PREFIX;
-use gossip_core::runtime::buffers;
-use gossip_core::wire::limits::{LABEL_MAX, META_MAX, USER_MESSAGE_MAX};
+use gossip_core::internal::mux::listener::MAX_PREFIX;
+use gossip_core::internal::runtime::buffers;
+use gossip_core::internal::wire::limits::{LABEL_MAX, META_MAX, USER_MESSAGE_MAX};
 use gossip_core::{CommandError, Error, MAP_VALUE_MAX, MAX_PUBLICATION_LEN, MAX_REQUEST_LEN, USER_STATE_MAX};
 use pyo3::buffer::PyBuffer;
 use pyo3::prelude::*;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_core::Operation as CoreOperation;
-use gossip_core::runtime::NewSubscription;
+use gossip_core::internal::runtime::NewSubscription;
 use gossip_core::{Event, Events as CoreEvents, Notice, PoolId, WaitError};
 use pyo3::prelude::*;
 use pyo3::types::{PyList, PyString, PyTuple};

@@ -4,7 +4,7 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::runtime::set_own_handler;
+use gossip_core::internal::runtime::set_own_handler;
 use gossip_core::{
     Error, Event, Events, Headers, Pool, Responder as CoreResponder, Server as CoreServer, UserMessage,
     WaitError,

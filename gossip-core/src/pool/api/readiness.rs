@@ -15,7 +15,7 @@ pub enum Readiness {
 }
 
 impl Readiness {
-    /// Reads the outcome of [`Machine::wait_ready`](crate::Machine::wait_ready). `None` if it was cancelled.
+    /// Reads the outcome of a wait for readiness. `None` if it was cancelled.
     pub fn of(outcome: &Outcome) -> Option<Self> {
         match outcome {
             Outcome::Join(report) if report.reached.is_empty() => Some(Self::Alone),

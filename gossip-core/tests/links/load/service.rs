@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::pool::api::request::OutgoingRequest;
+use gossip_core::internal::pool::api::request::OutgoingRequest;
 use gossip_core::sim::app::Script;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, IncomingRequest, RequestError, RequestId, World};

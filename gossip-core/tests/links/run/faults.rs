@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::Time;
-use gossip_core::base::rng::Rng;
-use gossip_core::pool::api::migration::Step as Stage;
+use gossip_core::internal::base::rng::Rng;
+use gossip_core::internal::pool::api::migration::Step as Stage;
 use gossip_core::sim::fabric::{Packet, PacketFate};
 
 use super::{Item, Run, Task};

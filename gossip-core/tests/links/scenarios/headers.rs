@@ -1,7 +1,7 @@
 //! Headers on the ways of a request that the campaign doesn't take, and beside a receiver that can't read them.
 
 use bytes::Bytes;
-use gossip_core::pool::api::request::{OutgoingRequest, RequestToAll};
+use gossip_core::internal::pool::api::request::{OutgoingRequest, RequestToAll};
 use gossip_core::sim::{HostId, Rejection, RequestError, World};
 use gossip_core::{Headers, MAX_HEADERS_LEN, PoolConfig, Refusal, TaskId};
 

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::net::{TcpStream, UdpSocket};
 use std::time::Duration;
 
-use gossip_core::wire::keyring::Key;
+use gossip_core::internal::wire::keyring::Key;
 use gossip_core::{Config, Gossip, Keyring, Listener, LogLevel, Packets, PoolConfig, Put};
 
 use super::support::*;

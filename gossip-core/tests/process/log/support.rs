@@ -4,7 +4,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gossip_core::wire::keyring::Key;
+use gossip_core::internal::wire::keyring::Key;
 use gossip_core::{Config, Delegate, Gossip, LogLevel, LogSink, Pool, PoolConfig, Record, UserMessage};
 pub(crate) use gossip_testing::eventually;
 

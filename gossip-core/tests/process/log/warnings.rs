@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{TcpStream, UdpSocket};
 use std::sync::Arc;
 
-use gossip_core::wire::keyring::Key;
+use gossip_core::internal::wire::keyring::Key;
 use gossip_core::{Asks, Config, Delegate, LogLevel, Member, PoolConfig, PoolId};
 
 use super::support::*;

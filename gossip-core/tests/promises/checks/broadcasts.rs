@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use gossip_core::base::ids::BroadcastId;
+use gossip_core::internal::base::ids::BroadcastId;
 use gossip_core::sim::HostId;
 use gossip_core::{CommandError, Time, UserMessage};
 

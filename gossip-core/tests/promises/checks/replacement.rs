@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::api::request::RequestId;
+use gossip_core::internal::pool::api::request::RequestId;
 use gossip_core::sim::HostId;
 use gossip_core::sim::guest::GuestEvent;
 use gossip_core::{Outcome, Put, State, owners};

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::machine::Task;
+use gossip_core::internal::pool::machine::Task;
 use gossip_core::sim::HostId;
 use gossip_core::{Outcome, PoolConfig, Put, Readiness, TaskId};
 

@@ -6,14 +6,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::base::addr::NodeAddr;
-use gossip_core::base::time::Time;
-use gossip_core::pool::exchange::own_state::{Known, OwnState};
-use gossip_core::pool::exchange::{Exchange, ExchangeNews};
-use gossip_core::swim::node::{Meta, Node, State, Versions};
-use gossip_core::wire::encode::encode;
-use gossip_core::wire::message::{Ack, Message};
-use gossip_core::wire::packet::{self, Scratch};
+use gossip_core::internal::base::addr::NodeAddr;
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::exchange::own_state::{Known, OwnState};
+use gossip_core::internal::pool::exchange::{Exchange, ExchangeNews};
+use gossip_core::internal::swim::node::{Meta, Node, State, Versions};
+use gossip_core::internal::wire::encode::encode;
+use gossip_core::internal::wire::message::{Ack, Message};
+use gossip_core::internal::wire::packet::{self, Scratch};
 use serde_json::{Value, json};
 
 use super::vector::{Vector, each_of, golden_nonces, to_hex};

@@ -9,14 +9,14 @@ mod vector;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gossip_core::wire::compress::Coder;
-use gossip_core::wire::label;
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::packet::{self, Scratch};
-use gossip_core::wire::push_pull::begin_state;
-use gossip_core::wire::seal::{self, Sealing};
-use gossip_core::wire::stream::{self, Frame, FrameReader};
-use gossip_core::wire::{compound, decode};
+use gossip_core::internal::wire::compress::Coder;
+use gossip_core::internal::wire::label;
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::packet::{self, Scratch};
+use gossip_core::internal::wire::push_pull::begin_state;
+use gossip_core::internal::wire::seal::{self, Sealing};
+use gossip_core::internal::wire::stream::{self, Frame, FrameReader};
+use gossip_core::internal::wire::{compound, decode};
 use serde_json::Value;
 
 use record::{decoded, encoded, node_fields, normal};

@@ -2,16 +2,16 @@
 
 use std::borrow::Cow;
 
-use gossip_core::wire::compress::Compressed;
-use gossip_core::wire::decode::{
+use gossip_core::internal::wire::compress::Compressed;
+use gossip_core::internal::wire::decode::{
     decode_ack, decode_alive, decode_dead, decode_error_reply, decode_indirect_ping, decode_nack,
     decode_node_record, decode_ping, decode_push_pull_header, decode_suspect, decode_user_header,
 };
-use gossip_core::wire::encode::{
+use gossip_core::internal::wire::encode::{
     encode, encode_error_reply, encode_node_record, encode_push_pull_header, encode_user_header,
 };
-use gossip_core::wire::error::Refused;
-use gossip_core::wire::message::{
+use gossip_core::internal::wire::error::Refused;
+use gossip_core::internal::wire::message::{
     Ack, Alive, Blob, Dead, ErrorReply, IndirectPing, Message, Nack, NodeRecord, Ping, PushPullHeader,
     Source, Suspect, Text, UserHeader,
 };

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use gossip_core::wire::keyring::{Key, Keyring};
-use gossip_core::wire::layers::Wire;
-use gossip_core::wire::nonce::Nonces;
+use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::internal::wire::layers::Wire;
+use gossip_core::internal::wire::nonce::Nonces;
 use serde_json::Value;
 
 /// One vector; the accessors panic where the schema says that the key is present.

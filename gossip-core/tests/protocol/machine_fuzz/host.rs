@@ -6,23 +6,23 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 
-use gossip_core::base::addr::Target;
-use gossip_core::base::ids::{ExchangeId, TaskId};
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::action::{Action, Asks, MapFileAction, Question, Reply};
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::descriptors::connection_budgets;
-use gossip_core::pool::api::publication::SubscriptionId;
-use gossip_core::pool::api::request::RequestId;
-use gossip_core::pool::api::selection::Progress;
-use gossip_core::pool::api::stats::Stats;
-use gossip_core::pool::exchange::{Exchange, ExchangeError, Opening, Refusal};
-use gossip_core::pool::machine::crashes::{WatchTable, Watcher};
-use gossip_core::pool::machine::map_file::RestoredMap;
-use gossip_core::pool::machine::{HostTables, Identity, Machine};
-use gossip_core::wire::keyring::{Key, Keyring};
-use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::step::{StepAnswer, Token};
+use gossip_core::internal::base::addr::Target;
+use gossip_core::internal::base::ids::{ExchangeId, TaskId};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::action::{Action, Asks, MapFileAction, Question, Reply};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::descriptors::connection_budgets;
+use gossip_core::internal::pool::api::publication::SubscriptionId;
+use gossip_core::internal::pool::api::request::RequestId;
+use gossip_core::internal::pool::api::selection::Progress;
+use gossip_core::internal::pool::api::stats::Stats;
+use gossip_core::internal::pool::exchange::{Exchange, ExchangeError, Opening, Refusal};
+use gossip_core::internal::pool::machine::crashes::{WatchTable, Watcher};
+use gossip_core::internal::pool::machine::map_file::RestoredMap;
+use gossip_core::internal::pool::machine::{HostTables, Identity, Machine};
+use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::internal::wire::nonce::Nonces;
+use gossip_core::internal::wire::step::{StepAnswer, Token};
 
 /// Longer than anything that a machine waits for.
 const LONG: Duration = Duration::from_secs(3600);

@@ -5,7 +5,7 @@ mod peers;
 mod program;
 mod steps;
 
-use gossip_core::pool::api::stats::Stats;
+use gossip_core::internal::pool::api::stats::Stats;
 
 use host::Host;
 

@@ -9,16 +9,18 @@ use bytes::Bytes;
 use super::host::{Host, peer, read};
 use super::steps::TIMEOUT;
 use gossip_core::Headers;
-use gossip_core::base::ids::ExchangeId;
-use gossip_core::base::name::NodeName;
-use gossip_core::pool::api::rendezvous::fnv1a;
-use gossip_core::pool::exchange::link::LinkInput;
-use gossip_core::pool::exchange::{Exchange, ExchangeInput, Opening};
-use gossip_core::wire::encode::encode;
-use gossip_core::wire::link::{Batch, Head, Hello, LinkRecord, Status, TUNNEL_ACCEPTED, TUNNEL_INSTANCE};
-use gossip_core::wire::message::{Alive, Dead, Message};
-use gossip_core::wire::publications::HIDDEN_TOPIC;
-use gossip_core::wire::watch::WatchRequest;
+use gossip_core::internal::base::ids::ExchangeId;
+use gossip_core::internal::base::name::NodeName;
+use gossip_core::internal::pool::api::rendezvous::fnv1a;
+use gossip_core::internal::pool::exchange::link::LinkInput;
+use gossip_core::internal::pool::exchange::{Exchange, ExchangeInput, Opening};
+use gossip_core::internal::wire::encode::encode;
+use gossip_core::internal::wire::link::{
+    Batch, Head, Hello, LinkRecord, Status, TUNNEL_ACCEPTED, TUNNEL_INSTANCE,
+};
+use gossip_core::internal::wire::message::{Alive, Dead, Message};
+use gossip_core::internal::wire::publications::HIDDEN_TOPIC;
+use gossip_core::internal::wire::watch::WatchRequest;
 
 /// Two of the program, that of publications, and that of reports.
 const TOPICS: [&[u8]; 4] = [b"t0", b"t1", HIDDEN_TOPIC, b""];

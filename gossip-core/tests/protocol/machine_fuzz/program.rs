@@ -6,13 +6,15 @@ use bytes::Bytes;
 
 use super::host::{Host, target};
 use gossip_core::Headers;
-use gossip_core::base::ids::TaskId;
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::pool::api::map::Put;
-use gossip_core::pool::api::publication::{OutgoingPublication, SubjectFilter, Subjects, SubscriptionId};
-use gossip_core::pool::api::request::{Callee, OutgoingRequest, Rejection, RequestToAll};
-use gossip_core::pool::exchange::Refusal;
-use gossip_core::pool::machine::Task;
+use gossip_core::internal::base::ids::TaskId;
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::pool::api::map::Put;
+use gossip_core::internal::pool::api::publication::{
+    OutgoingPublication, SubjectFilter, Subjects, SubscriptionId,
+};
+use gossip_core::internal::pool::api::request::{Callee, OutgoingRequest, Rejection, RequestToAll};
+use gossip_core::internal::pool::exchange::Refusal;
+use gossip_core::internal::pool::machine::Task;
 
 impl Host {
     /// The first byte names the step, and the second is its argument.

@@ -6,19 +6,19 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::host::{Host, PREFIX, key, peer, target};
-use gossip_core::base::ids::{ExchangeId, TaskId};
-use gossip_core::base::time::Time;
-use gossip_core::pool::api::error::CommandError;
-use gossip_core::pool::api::labels::Labels;
-use gossip_core::pool::api::migration::{Migration, MigrationOptions};
-use gossip_core::pool::exchange::{Exchange, ExchangeError};
-use gossip_core::pool::machine::Received;
-use gossip_core::wire::encode::encode;
-use gossip_core::wire::keyring::Key;
-use gossip_core::wire::message::{Ack, Message, MessageType, Ping, Ticket};
-use gossip_core::wire::packet::{self, Scratch};
-use gossip_core::wire::step::{MigrationKind, StepRequest, seal_token};
-use gossip_core::wire::stream;
+use gossip_core::internal::base::ids::{ExchangeId, TaskId};
+use gossip_core::internal::base::time::Time;
+use gossip_core::internal::pool::api::error::CommandError;
+use gossip_core::internal::pool::api::labels::Labels;
+use gossip_core::internal::pool::api::migration::{Migration, MigrationOptions};
+use gossip_core::internal::pool::exchange::{Exchange, ExchangeError};
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::wire::encode::encode;
+use gossip_core::internal::wire::keyring::Key;
+use gossip_core::internal::wire::message::{Ack, Message, MessageType, Ping, Ticket};
+use gossip_core::internal::wire::packet::{self, Scratch};
+use gossip_core::internal::wire::step::{MigrationKind, StepRequest, seal_token};
+use gossip_core::internal::wire::stream;
 
 /// What a command has to end in.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);

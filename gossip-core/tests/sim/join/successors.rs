@@ -1,10 +1,10 @@
 //! `join` waits for members that have restarted or moved.
 
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::machine::Received;
-use gossip_core::swim::node::State;
-use gossip_core::wire::encode::encode;
-use gossip_core::wire::message::{Dead, Message};
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::encode::encode;
+use gossip_core::internal::wire::message::{Dead, Message};
 
 use super::SECOND;
 use crate::{cluster, for_each_seed};

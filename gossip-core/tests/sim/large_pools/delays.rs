@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::base::rng::Rng;
+use gossip_core::internal::base::rng::Rng;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::{HostId, World};
 

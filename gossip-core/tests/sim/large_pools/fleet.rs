@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use gossip_core::pool::machine::Task;
+use gossip_core::internal::pool::machine::Task;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::{HostId, SubscriptionId, World};
 use gossip_core::{PoolConfig, Put, Readiness, TaskId, Time};

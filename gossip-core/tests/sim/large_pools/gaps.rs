@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip_core::pool::machine::Received;
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::wire::encode::encode_alive;
+use gossip_core::internal::wire::message::Alive;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::{self, HostId, World};
-use gossip_core::wire::encode::encode_alive;
-use gossip_core::wire::message::Alive;
 use gossip_core::{PoolConfig, State};
 
 use super::fleet::{MILLISECOND, SECOND};

@@ -2,13 +2,13 @@
 
 use std::net::SocketAddr;
 
-use gossip_core::pool::api::action::{Action, Asks};
-use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
-use gossip_core::pool::machine::{Identity, Machine};
+use gossip_core::internal::pool::api::action::{Action, Asks};
+use gossip_core::internal::pool::exchange::{ExchangeError, ExchangeNews};
+use gossip_core::internal::pool::machine::{Identity, Machine};
+use gossip_core::internal::swim::node::State;
+use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::swim::node::State;
-use gossip_core::wire::nonce::Nonces;
 
 use super::*;
 use crate::for_each_seed;

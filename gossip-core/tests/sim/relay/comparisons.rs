@@ -1,6 +1,6 @@
 //! Comparisons over TCP: a member gets each broadcast or the event, and gets the event only after a loss.
 
-use gossip_core::pool::machine::Received;
+use gossip_core::internal::pool::machine::Received;
 use gossip_core::sim::seed::seeds;
 use gossip_testing::Progress;
 

@@ -9,14 +9,14 @@ mod newcomers;
 
 use std::time::Duration;
 
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::api::stats::Stats;
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
+use gossip_core::internal::pool::api::stats::Stats;
+use gossip_core::internal::swim::node::State;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, RuleGuard};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
-use gossip_core::swim::node::State;
 
 use crate::{cluster, for_each_seed};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use gossip_core::pool::api::request::{Rejection, RequestError};
+use gossip_core::internal::pool::api::request::{Rejection, RequestError};
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Refusal, RequestEnd, TaskId, owners};

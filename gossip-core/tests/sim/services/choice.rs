@@ -1,6 +1,6 @@
 //! Which server gets a call: `sticky_keys`, `prefer_idle_servers`, and the check of a topic's only server.
 
-use gossip_core::pool::api::request::{Rejection, RequestError};
+use gossip_core::internal::pool::api::request::{Rejection, RequestError};
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Refusal, Time};

@@ -1,7 +1,7 @@
 //! The first calls of a new node, and what a call says when it finds no server.
 
 use bytes::Bytes;
-use gossip_core::pool::api::request::RequestError;
+use gossip_core::internal::pool::api::request::RequestError;
 use gossip_core::sim::{HostId, World};
 use gossip_core::{PoolConfig, Refusal};
 

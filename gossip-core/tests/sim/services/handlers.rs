@@ -1,6 +1,6 @@
 //! A leave waits for a handler that the library runs, even if its caller has given up.
 
-use gossip_core::pool::api::request::RequestId;
+use gossip_core::internal::pool::api::request::RequestId;
 use gossip_core::sim::{HostId, World};
 use gossip_core::{Outcome, PoolConfig, Put};
 

@@ -1,6 +1,6 @@
 //! A server that stops with `leave` alone.
 
-use gossip_core::pool::api::request::{Callee, RequestError, RequestId};
+use gossip_core::internal::pool::api::request::{Callee, RequestError, RequestId};
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::{HostId, World};
 use gossip_core::{CommandError, Outcome, PoolConfig, Put, Refusal, State, TaskId};

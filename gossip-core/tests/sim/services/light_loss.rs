@@ -1,6 +1,6 @@
 //! First calls when a packet is lost, or a seed refuses the node.
 
-use gossip_core::pool::api::request::RequestError;
+use gossip_core::internal::pool::api::request::RequestError;
 use gossip_core::sim::{HostId, World};
 use gossip_core::{Key, Keyring, PoolConfig, Refusal, RequestEnd};
 

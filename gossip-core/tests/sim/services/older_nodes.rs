@@ -1,9 +1,9 @@
 //! Records that have passed through a Go node, and so have lost the topics.
 
-use gossip_core::pool::machine::Received;
+use gossip_core::internal::pool::machine::Received;
+use gossip_core::internal::wire::encode::encode_alive;
+use gossip_core::internal::wire::message::{Alive, feature};
 use gossip_core::sim::{HostId, World};
-use gossip_core::wire::encode::encode_alive;
-use gossip_core::wire::message::{Alive, feature};
 
 use super::{SECOND, TOPIC, lists, service};
 use crate::for_each_seed;

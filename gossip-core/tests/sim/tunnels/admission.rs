@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::migration::{Migration, MigrationOptions};
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::migration::{Migration, MigrationOptions};
+use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
-use gossip_core::wire::keyring::{Key, Keyring};
 
 use super::{MINUTE, NOTICED, SECOND, block_all, pool_without_udp, spread_metadata, stats, sum};
 use crate::{cluster, for_each_seed};

@@ -1,9 +1,9 @@
 //! Tunnels don't hide the firewall from operators.
 
-use gossip_core::pool::api::action::Outcome;
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::swim::diagnosis::explanation::PathState;
-use gossip_core::swim::node::State;
+use gossip_core::internal::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::swim::diagnosis::explanation::PathState;
+use gossip_core::internal::swim::node::State;
 
 use super::{MINUTE, SECOND, drop_datagrams, pool_without_udp, stats};
 use crate::{cluster, for_each_seed};

@@ -9,8 +9,8 @@ mod table;
 
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
-use gossip_core::pool::api::stats::Stats;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, RuleGuard};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;

@@ -4,9 +4,9 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::internal::swim::node::State;
 use gossip_core::sim::link::Quality;
-use gossip_core::swim::node::State;
 
 use super::{
     MINUTE, NOTICED, SECOND, block_all, drop_datagrams, pool_without_udp, spread_metadata, stats, sum,

@@ -1,7 +1,7 @@
 //! How long new workers wait beside silent hosts and frozen workers, and what their maps have then.
 
 use bytes::Bytes;
-use gossip_core::pool::api::action::Outcome;
+use gossip_core::internal::pool::api::action::Outcome;
 use gossip_core::sim::fabric::Carrier;
 use gossip_core::sim::link::{Latency, Quality};
 

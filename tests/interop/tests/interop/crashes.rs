@@ -2,8 +2,8 @@
 
 use std::net::UdpSocket;
 
-use gossip_core::wire::encode::encode_crashed;
-use gossip_core::wire::message::Dead;
+use gossip_core::internal::wire::encode::encode_crashed;
+use gossip_core::internal::wire::message::Dead;
 use gossip_interop::{DEADLINE, Event, Release, RustNode, bare, eventually, know, meet, memberlist_or_skip};
 
 #[test]

@@ -1,6 +1,6 @@
 //! Reliable messages: a Go node closes the connection after each, and a Rust node acknowledges them.
 
-use gossip_core::pool::api::config::PoolConfig;
+use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::{Delivery, Error, Refusal};
 use gossip_interop::{DEADLINE, Release, RustNode, bare, keyring, know, memberlist_or_skip};
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use gossip_core::pool::api::request::IncomingRequest;
+use gossip_core::internal::pool::api::request::IncomingRequest;
 use gossip_core::sim::SubscriptionId;
 use gossip_core::sim::guest::GuestEvent;
 use gossip_core::sim::world::World;

@@ -6,14 +6,14 @@
 use std::iter;
 use std::time::Duration;
 
-use gossip_core::pool::api::request::{Rejection, RequestId};
-use gossip_core::pool::machine::{Machine, Task};
-use gossip_core::runtime::{OutcomeReader, metrics};
+use gossip_core::internal::pool::api::request::{Rejection, RequestId};
+use gossip_core::internal::pool::machine::{Machine, Task};
+use gossip_core::internal::runtime::{OutcomeReader, metrics};
 use gossip_core::sim::world::World;
 use gossip_core::sim::{Received, SubscriptionId};
 use gossip_core::{
-    CommandError, Joined, MAX_REQUEST_LEN, Machine, NodeName, Notice, PoolId, PoolStats, Refusal, SeedError,
-    Step, Target, Time,
+    CommandError, Joined, MAX_REQUEST_LEN, NodeName, Notice, PoolId, PoolStats, Refusal, SeedError, Step,
+    Target, Time,
 };
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedStr;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::samples;
+use gossip_core::internal::pool::samples;
 use gossip_core::{Event, Events, Notice, PoolId};
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyTuple};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::api::migration::{Missing, Trouble};
+use gossip_core::internal::pool::api::migration::{Missing, Trouble};
 use gossip_core::sim::HostId;
 use gossip_core::{Key, Keyring, Migration, MigrationOptions, Outcome, PoolConfig};
 
