@@ -292,7 +292,9 @@ fn collect_leaves(node: &Arc<TreeNode>, prefix: &[u8], leaves: &mut Vec<Leaf>) {
             }
         }
         TreeNode::Branch(subtrees, _) if prefix.is_empty() => {
-            subtrees.iter().for_each(|subtree| collect_leaves(&subtree.node, prefix, leaves));
+            for subtree in subtrees.iter() {
+                collect_leaves(&subtree.node, prefix, leaves);
+            }
         }
         TreeNode::Branch(subtrees, heads) => {
             let first = place_of(subtrees, heads, prefix);
