@@ -35,8 +35,8 @@ pub(super) enum EntryFate {
 impl MapTable {
     /// Writes an entry of this node, with a version above that of the entry that it replaces.
     pub(super) fn write(&mut self, now: Time, mut new: EntryFields<'_>) -> Result<MapEntry, CommandError> {
-        let id = if new.is_own { own_id(new.key, new.writer) } else { new.key.to_vec() };
-        let old = self.find(&id, &new);
+        let own = new.is_own.then(|| own_id(new.key, new.writer));
+        let old = self.find(own.as_deref().unwrap_or(new.key), &new);
         let known = old.as_ref().map(MapEntry::fields);
         let freed = old.as_ref().filter(|old| old.fields().value.is_some()).map(MapEntry::cost);
         let limit = self.limit;
