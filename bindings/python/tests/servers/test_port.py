@@ -400,6 +400,11 @@ def test_an_answer_goes_through_the_interface_of_the_question() -> None:
     assert _resolve(_target(("fd00::1", 9, 0, 0))) == ("fd00::1", 9)
 
 
+def test_an_ip_address_is_not_looked_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(socket, "getaddrinfo")
+    assert [_resolve("192.0.2.1:9"), _resolve(("fd00::1", 9))] == [("192.0.2.1", 9), ("fd00::1", 9)]
+
+
 class Core:
     """A packet receiver with a question of a link-local peer."""
 

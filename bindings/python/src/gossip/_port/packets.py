@@ -138,5 +138,16 @@ def _resolve(target: Target, preferred: socket.AddressFamily = socket.AF_INET) -
     if isinstance(target, Member):
         return target.address
     host, port = split(target)
+    if _is_ip_address(host):
+        return host, port
     found = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)
     return host_port(min(found, key=lambda info: info[0] != preferred)[4])
+
+
+def _is_ip_address(host: str) -> bool:
+    """Such a host needs no `getaddrinfo`, which costs as much as sending. The name of an interface does need it."""
+    try:
+        socket.inet_pton(socket.AF_INET6 if ":" in host else socket.AF_INET, host)
+    except (OSError, ValueError):
+        return False
+    return "%" not in host
