@@ -1,6 +1,7 @@
 """A watch shows only states that the map has had, and in their order."""
 
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from queue import SimpleQueue
 from random import Random
 from typing import Any
@@ -90,10 +91,11 @@ def test_events_that_lag_behind_the_map_change_no_state(
     writer, states = Writer(shared, seed), shared.watch(prefix="b")
     assert next(states) == []
 
-    for _ in range(50):
-        before = writer.history[-1]
-        while writer.history[-1] == before:
-            writer.step()
-        changes, oldest = held.get(timeout=DEADLINE)
-        wake(changes, [oldest])
-        assert state_of(next(states)) == writer.history[-1]
+    with ThreadPoolExecutor(1) as reader, closing(states):
+        for _ in range(50):
+            before = writer.history[-1]
+            while writer.history[-1] == before:
+                writer.step()
+            changes, oldest = held.get(timeout=DEADLINE)
+            wake(changes, [oldest])
+            assert state_of(reader.submit(states.__next__).result(DEADLINE)) == writer.history[-1]
