@@ -11,10 +11,11 @@ use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, Barrier};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use gossip_core::{Asks, Config, Error, Event, Events, Gossip, Notice, PoolConfig};
+use gossip_core::{Asks, Config, Delegate, Error, Event, Events, Gossip, Member, Notice, PoolConfig};
 
 const TEST: &str = "with_too_few_threads_a_node_starts_whole_or_not_at_all";
 const CHILD: &str = "GOSSIP_TEST_FEW_THREADS";
@@ -52,9 +53,31 @@ fn node_with_few_threads() {
     if let Err(error) = pool.join(&[format!("localhost:{}", gossip.local_addr().port())], PATIENCE) {
         assert!(error.to_string().contains("temporarily unavailable"), "{error}");
     }
+    scrape_beside_a_hanging_callback(&gossip);
     gossip.leave(PATIENCE).unwrap();
     gossip.shutdown(PATIENCE).unwrap();
     println!("started");
+}
+
+/// Its callback meets the test at the barrier twice: when it has begun, and when it may end.
+struct Hanging(Barrier);
+
+impl Delegate for Hanging {
+    fn notify_join(&self, _: &Member) {
+        self.0.wait();
+        self.0.wait();
+    }
+}
+
+/// The text of the metrics needs a callback thread, and the callback may occupy the only one.
+fn scrape_beside_a_hanging_callback(gossip: &Gossip) {
+    let hanging = Arc::new(Hanging(Barrier::new(2)));
+    let pool = gossip.register_pool(PoolConfig::local(POOLS), Some(hanging.clone())).unwrap();
+    hanging.0.wait();
+
+    pool.all_metrics(Duration::from_millis(100)).unwrap();
+
+    hanging.0.wait();
 }
 
 #[test]

@@ -239,3 +239,38 @@ impl AdvertisedCheck {
         [(first, Finding::AdvertisedUnreachable)].into_iter().chain(own_port.filter(|_| has_failed)).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::pool::api::config::PoolConfig;
+    use crate::pool::exchange::Broken;
+
+    /// The result for a peer that acknowledges pings, and whose connection has this `error` or is still pending.
+    fn result_after(waited: Duration, error: Option<ExchangeError>) -> CheckResult {
+        let mut context = Context::of(PoolConfig { seeds: vec!["10.0.0.2".into()], ..PoolConfig::lan(1) });
+        let node = Node::at(SocketAddr::from(([10, 0, 0, 2], 7947)), "peer".into());
+        let target = SocketAddr::from(([10, 0, 0, 2], 7946));
+        let mut check = AdvertisedCheck::begin(&mut context, node.into(), target, true, Time::ZERO + waited);
+        let round_trip = Duration::from_millis(1);
+        check.advance(&mut context, waited);
+        check.pings().for_each(|ping| ping.rtt = Some(round_trip));
+        check.attempts[0].tcp = error.map(Err);
+
+        check.checks(&context, TargetPath { round_trip, has_all_acks: true })[0].0.result
+    }
+
+    #[test]
+    fn a_silent_connection_counts_only_after_tcp_has_repeated_its_syn() {
+        assert_eq!(result_after(Duration::from_millis(800), None), Unknown);
+        assert_eq!(result_after(Duration::from_millis(1500), None), Failed);
+    }
+
+    #[test]
+    fn a_lack_of_file_descriptors_is_not_blamed_on_the_peer() {
+        let error = |errno| Some(ExchangeError::Connect(Broken { text: String::new(), os_error: Some(errno) }));
+        // EMFILE and EACCES.
+        assert_eq!(result_after(Duration::from_secs(2), error(24)), Unknown);
+        assert_eq!(result_after(Duration::from_secs(2), error(13)), Failed);
+    }
+}
