@@ -61,13 +61,13 @@ fn poll_key(socket: &Watched, cx: &mut Context<'_>) -> Poll<Option<ListenerKey>>
 
 /// What the doors of one seed port are named after.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct DoorName {
     /// The first address of the port.
     pub(super) addr: SocketAddr,
     pub(super) application: u32,
 }
 
-impl Place {
+impl DoorName {
     /// A new socket, and the address of a door.
     fn socket(self, asks: bool) -> io::Result<(Own<Socket>, SockAddr)> {
         if !use_linux() {
@@ -84,7 +84,7 @@ impl Place {
 
 /// The connection of a worker that waits.
 pub(super) struct Ticket {
-    pub(super) place: Place,
+    pub(super) door_name: DoorName,
     pub(super) asks: bool,
     socket: Watched,
     /// The listeners that the holder has closed, and for which this worker has made no offer yet.
@@ -94,10 +94,10 @@ pub(super) struct Ticket {
 
 impl Ticket {
     /// Fails if the holder has no doors. Must be called inside the runtime.
-    pub(super) fn take(place: Place, asks: bool) -> io::Result<Self> {
-        let (socket, door) = place.socket(asks)?;
+    pub(super) fn take(door_name: DoorName, asks: bool) -> io::Result<Self> {
+        let (socket, door) = door_name.socket(asks)?;
         socket.connect(&door)?;
-        Ok(Self { place, asks, socket: readable(socket)?, lacking: Vec::new(), has_offered: false })
+        Ok(Self { door_name, asks, socket: readable(socket)?, lacking: Vec::new(), has_offered: false })
     }
 
     /// Waits for news of the holder. Returns whether it has closed the connection. It is cancel-safe.
@@ -126,15 +126,15 @@ impl Ticket {
 
 /// The holder's side. Dropping it notifies all waiting workers.
 pub(super) struct Doors {
-    pub(super) place: Place,
+    pub(super) door_name: DoorName,
     asking: Door,
     waiting: Door,
 }
 
 impl Doors {
     /// Must be called inside the runtime.
-    pub(super) fn open(place: Place) -> io::Result<Self> {
-        Ok(Self { place, asking: Door::open(place, true)?, waiting: Door::open(place, false)? })
+    pub(super) fn open(door_name: DoorName) -> io::Result<Self> {
+        Ok(Self { door_name, asking: Door::open(door_name, true)?, waiting: Door::open(door_name, false)? })
     }
 
     /// Serves both doors until another process asks for the port, or makes an offer. It is cancel-safe.
@@ -199,8 +199,8 @@ impl Waiter {
 }
 
 impl Door {
-    fn open(place: Place, asks: bool) -> io::Result<Self> {
-        let (socket, door) = place.socket(asks)?;
+    fn open(door_name: DoorName, asks: bool) -> io::Result<Self> {
+        let (socket, door) = door_name.socket(asks)?;
         socket.bind(&door)?;
         socket.listen(WAITERS_MAX as i32)?;
         Ok(Self { listener: readable(socket)?, waiters: Vec::new(), pause: None })

@@ -15,8 +15,8 @@
 //!
 //! `MEMBERSHIP.md` numbers the rules. These go beyond memberlist:
 //! - A node notifies every member when its record changes (`own_changes`, `notifications`), and when it leaves (`leave`).
-//! - In a large pool, members don't gossip what a node has told all of them (`large_pool`).
-//!   If they lack CPU time, they try less and wait longer (`overload`).
+//! - In a large pool, members don't gossip what a node has told all of them (`quiet_updates`).
+//!   If they lack CPU time, they try less and wait longer (`starvation`).
 //! - A node that gets no answer from any member gossips no suspicions (`contact`).
 //! - A failed probe makes a node ping more members, because they may have failed too (`sweep`).
 //! - A node confirms the suspicion of a member that it doesn't list (`unlisted`).
@@ -53,7 +53,6 @@ pub mod effect;
 mod large_pool;
 pub mod node;
 mod notifications;
-mod overload;
 mod own;
 mod pings;
 #[cfg(feature = "sim")]

@@ -73,6 +73,7 @@ impl OwnState {
             Vec::with_capacity((PIECE + GROUP * RECORD_LIKELY).min(self.encoded_len() + RECORD_LIKELY));
         begin_state(join, nodes, self.user_state.len(), &self.relay, &mut piece);
         for group in self.known.chunks(GROUP) {
+            // A prefetch: the processor loads the records of a group together, instead of waiting for each in turn.
             black_box(group.iter().filter_map(|known| known.node.meta.as_bytes().first()).max());
             for known in group.iter() {
                 known.encode(&mut piece);

@@ -16,13 +16,13 @@ pub(super) struct CountedHosts {
     /// The hosts of the other members whose maps have counted, and whether the seeds had their addresses then.
     counted: SmallMap<IpAddr, bool>,
     /// The listed nodes, including this one.
-    places: BTreeMap<NodeName, Place>,
-    /// The version of the member list that `places` reflects.
+    members: BTreeMap<NodeName, MemberHost>,
+    /// The version of the member list that `members` reflects.
     version: Option<u64>,
 }
 
 #[derive(Debug)]
-struct Place {
+struct MemberHost {
     advertised: IpAddr,
     /// The address under which its host counts.
     host: IpAddr,
@@ -37,13 +37,13 @@ impl CountedHosts {
     pub(super) fn follow_members(&mut self, context: &Context, rejoin: &Rejoin) {
         let version = context.swim.version();
         if self.version.replace(version) != Some(version) {
-            self.update_places(context);
+            self.update_members(context);
         }
         // Workers that have started at different times may advertise different addresses of their host.
         let neighbours = rejoin.joined_neighbours().map(|name| (name, context.own_host()));
         for (name, ip) in neighbours.chain(rejoin.seed_port_holders(context)) {
-            let other = self.places.values().find(|place| place.advertised == ip);
-            if let Some((one, other)) = self.places.get(name).zip(other)
+            let other = self.members.values().find(|member| member.advertised == ip);
+            if let Some((one, other)) = self.members.get(name).zip(other)
                 && one.host != other.host
             {
                 self.unite(one.host, other.host);
@@ -51,17 +51,19 @@ impl CountedHosts {
         }
     }
 
-    fn update_places(&mut self, context: &Context) {
+    fn update_members(&mut self, context: &Context) {
         let roster = context.swim.roster();
-        self.places.retain(|name, _| roster.get(name.as_bytes()).is_some());
+        self.members.retain(|name, _| roster.get(name.as_bytes()).is_some());
         for record in roster.iter() {
             let ip = advertised_by(record);
-            let place =
-                self.places.entry(record.node.name.clone()).or_insert(Place { advertised: ip, host: ip });
-            if place.advertised == ip {
+            let member = self
+                .members
+                .entry(record.node.name.clone())
+                .or_insert(MemberHost { advertised: ip, host: ip });
+            if member.advertised == ip {
                 continue;
             }
-            let former = std::mem::replace(place, Place { advertised: ip, host: ip }).host;
+            let former = std::mem::replace(member, MemberHost { advertised: ip, host: ip }).host;
             if context.may_be_worker(record.node.addr.port) {
                 // A worker never restarts under its name, so its whole host has moved.
                 self.unite(former, ip);
@@ -75,13 +77,13 @@ impl CountedHosts {
         if let Some(was_seed) = self.counted.remove(&former) {
             self.counted.entry(host).or_insert(was_seed);
         }
-        for place in self.places.values_mut().filter(|place| place.host == former) {
-            place.host = host;
+        for member in self.members.values_mut().filter(|member| member.host == former) {
+            member.host = host;
         }
     }
 
     pub(super) fn host_of(&self, record: &Record) -> IpAddr {
-        self.places.get(&record.node.name).map_or_else(|| advertised_by(record), |place| place.host)
+        self.members.get(&record.node.name).map_or_else(|| advertised_by(record), |member| member.host)
     }
 
     pub(super) fn add(&mut self, record: &Record, rejoin: &Rejoin) {

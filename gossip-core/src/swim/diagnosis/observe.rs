@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use crate::base::time::Time;
 use crate::swim::diagnosis::explanation::{Acked, Explanation, PathState, Refutations};
+use crate::swim::effect::Way;
 use crate::swim::node::State;
 use crate::swim::swim::Swim;
 
@@ -12,14 +13,20 @@ const REPORTERS_MAX: usize = 8;
 
 impl Swim {
     /// A datagram came from `from`, which may be the address of the member `name`. Returns its state, if it is known.
-    pub(in crate::swim) fn heard_from(&mut self, now: Time, name: &[u8], from: SocketAddr) -> Option<State> {
+    pub(in crate::swim) fn heard_from(
+        &mut self,
+        now: Time,
+        name: &[u8],
+        from: SocketAddr,
+        way: Way,
+    ) -> Option<State> {
         let record = self.roster.get_mut(name);
         if record.as_ref().is_none_or(|record| !record.state.is_live()) {
             self.alarms.observations.on_ping(now, name);
         }
         let record = record?;
         if record.node.addr.socket_addr() == from {
-            record.note_heard(now, self.probes.way());
+            record.note_heard(now, way);
         }
         Some(record.state)
     }

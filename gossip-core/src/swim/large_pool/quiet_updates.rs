@@ -16,6 +16,7 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::Body;
+use crate::swim::large_pool::Spreading;
 use crate::swim::node::{Node, State};
 use crate::swim::pings::{About, AddressCheck, Notification, PingFor, Subject};
 use crate::swim::roster::Record;
@@ -38,34 +39,6 @@ const STRAGGLERS_MAX: usize = 128;
 /// with a steady stream of updates.
 const QUIET_PROBES: u32 = 10;
 
-#[derive(Debug, Default)]
-pub(super) struct LargePool {
-    is_large: bool,
-    has_dead: bool,
-    /// The version of the member list at the last count, and the earliest time for the next.
-    counted: (u64, Time),
-    /// The current datagram has a ping or an ack, so it isn't a round of gossip.
-    is_probe: bool,
-    /// The hashes of the names of new members that the others already know, and until when.
-    expected: HashMap<u64, Spreading>,
-    expected_until: Time,
-    /// The rounds of gossip that dead members still get because of quiet updates.
-    rounds_for_dead: usize,
-    /// The timers that are left for early repeats, and for the call for gossip after them.
-    repeats_left: u32,
-    /// The queue's mark at the last removal of old quiet updates, and the time of the next.
-    aged: (u64, Time),
-}
-
-/// How a node passes an announcement on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Spreading {
-    Gossip,
-    Quiet,
-    /// It is from the list of a new node's seed, so the other members already have it.
-    None,
-}
-
 impl Swim {
     /// Whether the rules for large pools apply: there are more than 16 members, none is a Go node, and the settings of
     /// gossip are those of a preset.
@@ -74,7 +47,7 @@ impl Swim {
     }
 
     /// Begins an input.
-    pub(super) fn review_pool_size(&mut self, now: Time) {
+    pub(in crate::swim) fn review_pool_size(&mut self, now: Time) {
         let pool = &mut self.large_pool;
         pool.is_probe = false;
         if now > pool.expected_until && pool.expected.capacity() > 0 {
@@ -115,7 +88,7 @@ impl Swim {
         self.is_large_pool() && !self.has_loud_updates() && self.roster.live_at(to).is_some()
     }
 
-    pub(super) fn count_round_for_dead(&mut self) {
+    pub(in crate::swim) fn count_round_for_dead(&mut self) {
         self.large_pool.rounds_for_dead = self.large_pool.rounds_for_dead.saturating_sub(1);
     }
 
@@ -178,14 +151,14 @@ impl Swim {
     }
 
     /// A node that has joined this one can't greet the members if its datagrams don't arrive.
-    pub(super) fn check_joiner_heard(&mut self, name: &NodeName) {
+    pub(in crate::swim) fn check_joiner_heard(&mut self, name: &NodeName) {
         if self.roster.get(name.as_bytes()).is_some_and(|record| record.heard == Time::ZERO) {
             self.broadcasts.set_quiet(name.as_bytes(), false);
         }
     }
 
     /// Call it once for an announcement that is accepted, before the record changes.
-    pub(super) fn spreading_of(&mut self, alive: &Alive<'_>) -> Spreading {
+    pub(in crate::swim) fn spreading_of(&mut self, alive: &Alive<'_>) -> Spreading {
         let expected = &mut self.large_pool.expected;
         match self.roster.get(&alive.node) {
             None if expected.is_empty() => Spreading::Gossip,
@@ -210,7 +183,7 @@ impl Swim {
     }
 
     /// Whether a leave message comes from the live member that leaves, which tells all members itself.
-    pub(super) fn is_own_goodbye(&self, from: Option<SocketAddr>, dead: &Dead<'_>) -> bool {
+    pub(in crate::swim) fn is_own_goodbye(&self, from: Option<SocketAddr>, dead: &Dead<'_>) -> bool {
         let is_sender = |record: &Record| {
             record.state.is_live()
                 && record.incarnation <= dead.incarnation
@@ -220,19 +193,19 @@ impl Swim {
     }
 
     /// Whether all members have had the report of this node's crash. Each worker then forgets the node by itself.
-    pub(super) fn is_known_crash(&self, name: &[u8]) -> bool {
+    pub(in crate::swim) fn is_known_crash(&self, name: &[u8]) -> bool {
         self.is_large_pool() && self.roster.last_known(name).and_then(Record::death) == Some(Death::Crash)
     }
 
     /// This node has begun to greet or notify all members. No gossip will make up for a lost datagram, so the node repeats
     /// it sooner than it would in a small pool.
-    pub(super) fn repeat_early(&mut self, now: Time) {
+    pub(in crate::swim) fn repeat_early(&mut self, now: Time) {
         if std::mem::replace(&mut self.large_pool.repeats_left, EARLY_REPEATS + 1) == 0 {
             self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
         }
     }
 
-    pub(super) fn repeat_for_stragglers(&mut self, now: Time) {
+    pub(in crate::swim) fn repeat_for_stragglers(&mut self, now: Time) {
         // With hundreds of members, the first notifications are still being sent.
         if !self.notifications.due.is_empty() {
             self.timers.set(now + self.change_pause() / 4, SwimTimer::EarlyRepeat);
@@ -252,7 +225,7 @@ impl Swim {
         });
         let stragglers: Vec<_> = stragglers.collect();
         self.large_pool.repeats_left -= 1;
-        if stragglers.is_empty() || self.has_announced_leave() || self.is_overloaded(now) {
+        if stragglers.is_empty() || self.has_announced_leave() || self.is_starved(now) {
             self.large_pool.repeats_left = 0;
         } else if self.large_pool.repeats_left == 0 {
             // This node may not reach them at all. To the other members this is a refutation, which they gossip.
@@ -270,7 +243,7 @@ impl Swim {
     }
 
     /// A member doesn't acknowledge this node's leave, so a few others are asked to ping it. Their pings carry the leave.
-    pub(super) fn relay_goodbye(&mut self, now: Time, member: &Arc<Node>) {
+    pub(in crate::swim) fn relay_goodbye(&mut self, now: Time, member: &Arc<Node>) {
         if self.is_large_pool() {
             let seq = self.expect_ack(PingFor::Contact, Some(now + self.tuning.probe_timeout));
             self.ask_helpers(seq, member, false);

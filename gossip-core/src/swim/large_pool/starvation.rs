@@ -9,9 +9,10 @@
 use std::time::Duration;
 
 use crate::base::time::Time;
+use crate::swim::large_pool::Starvation;
 use crate::swim::swim::Swim;
 
-/// One or two pauses aren't overload.
+/// One or two pauses aren't starvation.
 const DELAYS_MIN: u32 = 3;
 
 /// The delays are forgotten after so many probe intervals without another.
@@ -24,56 +25,48 @@ const WAIT_FACTOR: u32 = 8;
 /// The longest extra wait, in probe intervals.
 const WAIT_PROBES_MAX: u32 = 60;
 
-#[derive(Debug, Default)]
-pub(super) struct Overload {
-    delays: u32,
-    last_delay: Time,
-    /// The two longest recent delays. Both shrink by a quarter with each further one.
-    longest: Duration,
-    second_longest: Duration,
-}
-
 impl Swim {
     /// Begins an input, and counts a delay if a timer is overdue by half of `probe_timeout`.
-    pub(super) fn note_delay(&mut self, now: Time) {
+    pub(in crate::swim) fn note_delay(&mut self, now: Time) {
         if !self.is_large_pool() {
             return;
         }
         let Some(due) = self.poll_timeout(false) else { return };
-        let delay = now.since(due.max(self.overload.last_delay));
+        let delay = now.since(due.max(self.large_pool.starvation.last_delay));
         if delay <= self.tuning.probe_timeout / 2 {
             return;
         }
         if !self.remembers_delays(due) {
-            self.overload = Overload::default();
+            self.large_pool.starvation = Starvation::default();
         }
-        let (longest, second_longest) = (self.overload.longest * 3 / 4, self.overload.second_longest * 3 / 4);
-        self.overload = Overload {
-            delays: self.overload.delays.saturating_add(1),
+        let (longest, second_longest) =
+            (self.large_pool.starvation.longest * 3 / 4, self.large_pool.starvation.second_longest * 3 / 4);
+        self.large_pool.starvation = Starvation {
+            delays: self.large_pool.starvation.delays.saturating_add(1),
             last_delay: now,
             longest: longest.max(delay),
             second_longest: second_longest.max(longest.min(delay)),
         };
     }
 
-    pub(crate) fn is_overloaded(&self, now: Time) -> bool {
-        self.is_large_pool() && self.overload.delays >= DELAYS_MIN && self.remembers_delays(now)
+    pub(crate) fn is_starved(&self, now: Time) -> bool {
+        self.is_large_pool() && self.large_pool.starvation.delays >= DELAYS_MIN && self.remembers_delays(now)
     }
 
-    /// How much longer than usual this node waits for a response. It is zero unless the node is overloaded.
+    /// How much longer than usual this node waits for a response. It is zero unless the node is starved.
     pub(crate) fn extra_wait(&self, now: Time) -> Duration {
-        if !self.is_overloaded(now) {
+        if !self.is_starved(now) {
             return Duration::ZERO;
         }
         // One long pause says nothing about the next response.
-        let wait = self.overload.second_longest.saturating_mul(WAIT_FACTOR);
+        let wait = self.large_pool.starvation.second_longest.saturating_mul(WAIT_FACTOR);
         wait.min(self.tuning.probe_interval * WAIT_PROBES_MAX)
     }
 
-    /// When the overload ends, unless a timer is late again. The checks of a failure look again then, so that a node that
+    /// When the starvation ends, unless a timer is late again. The checks of a failure look again then, so that a node that
     /// has recovered doesn't finish a long wait.
-    pub(super) fn overload_end(&self) -> Time {
-        self.overload.last_delay + self.tuning.probe_interval * KEPT_PROBES
+    pub(in crate::swim) fn starvation_end(&self) -> Time {
+        self.large_pool.starvation.last_delay + self.tuning.probe_interval * KEPT_PROBES
     }
 
     /// How long this node waits for the ack of a ping.
@@ -82,6 +75,6 @@ impl Swim {
     }
 
     fn remembers_delays(&self, time: Time) -> bool {
-        time < self.overload_end()
+        time < self.starvation_end()
     }
 }

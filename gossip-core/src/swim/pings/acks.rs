@@ -3,14 +3,21 @@
 use std::net::SocketAddr;
 
 use crate::base::time::Time;
-use crate::swim::effect::{Body, Effect};
+use crate::swim::effect::{Body, Effect, Way};
 use crate::swim::pings::{LeavePing, PingFor};
 use crate::swim::swim::Swim;
 use crate::wire::message::{Ack, Nack};
 
 impl Swim {
     /// Handles an ack that was read from the socket at `received`.
-    pub fn handle_ack(&mut self, now: Time, received: Time, from: SocketAddr, ack: &Ack<'_>) {
+    pub(crate) fn handle_ack(
+        &mut self,
+        now: Time,
+        received: Time,
+        from: SocketAddr,
+        way: Way,
+        ack: &Ack<'_>,
+    ) {
         // The application and other members can make this node ping any address, even its own.
         if !matches!(
             self.pings.get(ack.seq),
@@ -22,12 +29,14 @@ impl Swim {
             self.pings.get(ack.seq)
             && let Some(record) = self.roster.get_mut(node.name.as_bytes())
         {
-            record.note_heard(now, self.probes.way());
+            record.note_heard(now, way);
         }
         match self.pings.get(ack.seq) {
             None => self.counters.acks_unmatched += 1,
-            Some(PingFor::Probe) => self.probe_answered(now, received, from, ack),
-            Some(PingFor::EndedProbe(name)) => self.late_response(now, received, from, &name.clone(), true),
+            Some(PingFor::Probe) => self.probe_answered(now, received, from, way, ack),
+            Some(PingFor::EndedProbe(name)) => {
+                self.late_response(now, received, from, way, &name.clone(), true)
+            }
             Some(PingFor::Contact) => {}
             Some(PingFor::Report(name)) => self.report_answered(now, &name.clone()),
             Some(PingFor::Sweep(_)) => self.sweep_answered(ack.seq),
@@ -52,10 +61,10 @@ impl Swim {
     }
 
     /// Handles a nack: a helper got no response from the member that it was asked to ping.
-    pub fn handle_nack(&mut self, now: Time, from: SocketAddr, nack: Nack) {
+    pub(crate) fn handle_nack(&mut self, now: Time, from: SocketAddr, way: Way, nack: Nack) {
         match self.pings.get(nack.seq) {
             Some(PingFor::Probe) => self.probe_nacked(from),
-            Some(PingFor::EndedProbe(name)) => self.late_response(now, now, from, &name.clone(), false),
+            Some(PingFor::EndedProbe(name)) => self.late_response(now, now, from, way, &name.clone(), false),
             _ => return self.counters.acks_unmatched += 1,
         }
         self.answered_by(now, from);

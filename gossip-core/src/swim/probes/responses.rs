@@ -12,7 +12,7 @@ use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::arrivals::address_check::PENDING_PINGS;
-use crate::swim::effect::Body;
+use crate::swim::effect::{Body, Way};
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
 use crate::swim::roster::Record;
@@ -25,12 +25,19 @@ const RELAYS_MAX: usize = 1024;
 
 impl Swim {
     /// Handles a ping. `payload` goes into the ack.
-    pub fn handle_ping(&mut self, now: Time, from: SocketAddr, ping: &Ping<'_>, payload: Option<Bytes>) {
+    pub(crate) fn handle_ping(
+        &mut self,
+        now: Time,
+        from: SocketAddr,
+        way: Way,
+        ping: &Ping<'_>,
+        payload: Option<Bytes>,
+    ) {
         if !self.is_first_ping() {
             return;
         }
         self.note_probe();
-        let state = self.heard_from(now, &ping.source.node, from);
+        let state = self.heard_from(now, &ping.source.node, from, way);
         if !ping.node.is_empty() && *ping.node != *self.name.as_bytes() {
             self.counters.pings_misdirected += 1;
             return;
@@ -56,7 +63,7 @@ impl Swim {
         } else {
             Body::Welcome { seq, boot_id }
         };
-        self.post_for_ping(to, ack);
+        self.post_for_ping(to, way, ack);
         if state == Some(State::Suspect) {
             self.remind_suspect(&ping.source.node, from);
         }
@@ -99,7 +106,13 @@ impl Swim {
     }
 
     /// Handles another member's request to ping a node.
-    pub fn handle_indirect_ping(&mut self, now: Time, from: SocketAddr, ping: &IndirectPing<'_>) {
+    pub(crate) fn handle_indirect_ping(
+        &mut self,
+        now: Time,
+        from: SocketAddr,
+        way: Way,
+        ping: &IndirectPing<'_>,
+    ) {
         if !self.is_first_ping() {
             return;
         }
@@ -109,7 +122,7 @@ impl Swim {
             self.counters.facts_invalid += 1;
             return;
         };
-        self.heard_from(now, &ping.source.node, from);
+        self.heard_from(now, &ping.source.node, from, way);
         if self.pings.for_members() >= RELAYS_MAX {
             self.counters.relays_refused += 1;
             return;
@@ -130,7 +143,7 @@ impl Swim {
         let member = self.roster.get(&ping.node).filter(|record| record.state != State::Left);
         let member = member.map(|record| &record.node);
         if let Some(node) = member.filter(|node| node.addr.socket_addr() == target).cloned() {
-            self.post_for_ping(target, Body::Ping { seq, node: node.name.clone() });
+            self.post_for_ping(target, way, Body::Ping { seq, node: node.name.clone() });
         }
     }
 

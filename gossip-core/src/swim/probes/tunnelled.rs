@@ -11,15 +11,6 @@ use crate::swim::probes::Probe;
 use crate::swim::swim::Swim;
 
 impl Swim {
-    /// Notes how the datagram of the current input has arrived.
-    pub(crate) fn set_way(&mut self, way: Way) {
-        self.probes.way = way;
-    }
-
-    pub(in crate::swim) fn is_input_tunnelled(&self) -> bool {
-        self.probes.way == Way::Tunnel
-    }
-
     /// Whether `body` is the ping of a probe, and no earlier probe has shown that UDP doesn't reach that member.
     pub(crate) fn is_first_probe_without_udp(&self, to: SocketAddr, body: &Body) -> bool {
         let is_probe = matches!(body, Body::Ping { seq, .. } if self.is_probe(to, *seq));

@@ -181,7 +181,7 @@ impl Swim {
         // The suspicion has to reach the member, and the refutation has to come back.
         let earliest = self.roster.get(name.as_bytes()).map_or(now, |record| record.since + extra * 2);
         if now < earliest {
-            return self.postpone(name, earliest.min(self.overload_end()));
+            return self.postpone(name, earliest.min(self.starvation_end()));
         }
         if let Some(until) = self.suspicions.contact.lost_until {
             return if now < until { self.postpone(name, until) } else { self.declare_all_dead(now) };

@@ -146,7 +146,7 @@ impl Swim {
         let incarnation = report.dead.incarnation;
         self.post_to(&node, Body::PingSuspect { seq, node: name.clone(), incarnation });
         let (usual, longer) = (now + self.tuning.probe_timeout / TRIES, now + self.ack_timeout(now) / TRIES);
-        let deadline = longer.min(self.overload_end()).max(usual);
+        let deadline = longer.min(self.starvation_end()).max(usual);
         self.pings.insert(seq, PingFor::Report(name.clone()), Some(deadline));
         self.suspicions.reports.insert(name.clone(), report);
     }

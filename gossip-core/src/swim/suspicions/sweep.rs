@@ -74,7 +74,7 @@ impl Swim {
         self.tuning.guards.verify_reports
             && !self.tuning.probe_interval.is_zero()
             && !self.has_left()
-            && !self.is_overloaded(now)
+            && !self.is_starved(now)
     }
 
     fn extend_sweep(&mut self, now: Time, count: usize) {

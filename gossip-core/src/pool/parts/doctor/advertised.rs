@@ -268,7 +268,8 @@ mod tests {
 
     #[test]
     fn a_lack_of_file_descriptors_is_not_blamed_on_the_peer() {
-        let error = |errno| Some(ExchangeError::Connect(Broken { text: String::new(), os_error: Some(errno) }));
+        let error =
+            |errno| Some(ExchangeError::Connect(Broken { text: String::new(), os_error: Some(errno) }));
         // EMFILE and EACCES.
         assert_eq!(result_after(Duration::from_secs(2), error(24)), Unknown);
         assert_eq!(result_after(Duration::from_secs(2), error(13)), Failed);

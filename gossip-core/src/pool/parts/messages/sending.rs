@@ -54,7 +54,7 @@ pub(crate) struct Sending {
     turns: Turns<PendingMessage>,
     running: BTreeMap<ExchangeId, PendingMessage>,
     /// Where the message of each command is.
-    places: BTreeMap<TaskId, Place>,
+    stages: BTreeMap<TaskId, SendingStage>,
     /// Idle connections, the latest last.
     idle: Vec<(ExchangeId, SocketAddr)>,
     /// How many slots were ever used, and those that are free. See [`receipts`](super::receipts).
@@ -65,7 +65,7 @@ pub(crate) struct Sending {
 }
 
 #[derive(Debug)]
-enum Place {
+enum SendingStage {
     /// It waits for its turn.
     Queued(SocketAddr),
     Running(ExchangeId),
@@ -150,10 +150,10 @@ impl Sending {
         let addr = to.addr;
         let pending =
             PendingMessage { task, to, message, ticket, deadline, sent, reuses: false, closed: (0, None) };
-        self.places.insert(task, Place::Queued(addr));
+        self.stages.insert(task, SendingStage::Queued(addr));
         self.turns.wait(addr, task, pending);
         self.send_queued(context);
-        if let Some(Place::Queued(_)) = self.places.get(&task) {
+        if let Some(SendingStage::Queued(_)) = self.stages.get(&task) {
             context.timers.set(deadline, Timer::TaskEnd(task));
         }
     }
@@ -204,7 +204,7 @@ impl Sending {
 
     /// The timeout of a message has expired while it wasn't in progress.
     fn time_out(&mut self, context: &mut Context, task: TaskId) {
-        self.places.remove(&task);
+        self.stages.remove(&task);
         context.stats.sends_failed += 1;
         context.finish(task, Outcome::Failed(ExchangeError::Timeout));
     }
@@ -240,13 +240,13 @@ impl Sending {
     }
 
     fn begin(&mut self, id: ExchangeId, pending: PendingMessage) {
-        self.places.insert(pending.task, Place::Running(id));
+        self.stages.insert(pending.task, SendingStage::Running(id));
         self.running.insert(id, pending);
     }
 
     fn end(&mut self, id: ExchangeId) -> Option<PendingMessage> {
         let pending = self.running.remove(&id)?;
-        self.places.remove(&pending.task);
+        self.stages.remove(&pending.task);
         Some(pending)
     }
 
@@ -355,7 +355,7 @@ impl Sending {
         let task = pending.task;
         let at = pending.deadline.min(context.now() + wait);
         context.timers.set(at, Timer::TaskEnd(task));
-        self.places.insert(task, Place::Paused(pending.into()));
+        self.stages.insert(task, SendingStage::Paused(pending.into()));
     }
 
     pub(crate) fn on_idle_end(&mut self, id: ExchangeId) {
@@ -364,10 +364,10 @@ impl Sending {
 
     /// The caller of `task` has given up.
     pub(crate) fn cancel(&mut self, context: &mut Context, task: TaskId) {
-        let pending = match self.places.remove(&task) {
-            Some(Place::Queued(to)) => return drop(self.turns.take(to, task)),
-            Some(Place::Paused(pending)) => *pending,
-            Some(Place::Running(id)) => {
+        let pending = match self.stages.remove(&task) {
+            Some(SendingStage::Queued(to)) => return drop(self.turns.take(to, task)),
+            Some(SendingStage::Paused(pending)) => *pending,
+            Some(SendingStage::Running(id)) => {
                 context.close(id);
                 let Some(pending) = self.running.remove(&id) else { return };
                 pending
@@ -380,14 +380,14 @@ impl Sending {
 
     /// The pause of a message is over, or its timeout has expired before it was sent.
     pub(crate) fn on_timer(&mut self, context: &mut Context, task: TaskId) {
-        match self.places.remove(&task) {
-            Some(Place::Paused(pending)) if context.now() < pending.deadline => {
+        match self.stages.remove(&task) {
+            Some(SendingStage::Paused(pending)) if context.now() < pending.deadline => {
                 context.stats.sends_retried += 1;
                 return self.start(context, *pending);
             }
-            Some(Place::Paused(pending)) => self.end_turn(&pending),
-            Some(Place::Queued(to)) => drop(self.turns.take(to, task)),
-            Some(Place::Running(_)) | None => {}
+            Some(SendingStage::Paused(pending)) => self.end_turn(&pending),
+            Some(SendingStage::Queued(to)) => drop(self.turns.take(to, task)),
+            Some(SendingStage::Running(_)) | None => {}
         }
         self.time_out(context, task);
         self.send_queued(context);
@@ -465,7 +465,7 @@ mod tests {
         assert_eq!((id, error), (tasks[40], ExchangeError::Timeout));
         // Each cancelled message makes room for the next.
         tasks.iter().rev().for_each(|task| sending.cancel(&mut context, *task));
-        assert!(sending.places.is_empty() && sending.running.is_empty());
+        assert!(sending.stages.is_empty() && sending.running.is_empty());
         assert!(sending.turns.next().is_none());
     }
 }

@@ -16,9 +16,11 @@ use crate::pool::api::action::Action;
 use crate::pool::context::{Context, Doubts, SILENT_SEED_WAIT, TaskKind, target};
 use crate::swim::node::State;
 
-/// A pool in which no seed is a member is that eager too, for the time that the restart of a host may take. New nodes
-/// would join the restarted seed, and miss the pool. A pool whose `min_hosts` follows the seeds stays eager for good,
-/// because the only seed host waits for it no longer after a long absence.
+/// The time that the restart of a host may take. For so long, a pool in which no seed is a member tries its seeds as often
+/// as a node that is alone. Otherwise new nodes would join the restarted seed, and miss the pool.
+///
+/// A pool whose `min_hosts` follows the seeds never slows down. The only seed host waits just briefly for a running pool,
+/// however long that host has been away.
 const RESTART_TIME: Duration = Duration::from_secs(300);
 
 /// If nothing is missing, names and load balancers are checked once in this many `reconnect_interval`s.

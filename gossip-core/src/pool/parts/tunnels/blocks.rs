@@ -12,8 +12,7 @@ use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::context::Context;
-use crate::pool::parts::tunnels::outbound::OPENING_TIMEOUTS;
-use crate::pool::parts::tunnels::probe_timeout;
+use crate::pool::parts::tunnels::timing::{OPENING_TIMEOUTS, probe_timeout};
 use crate::swim::effect::Body;
 use crate::swim::node::State;
 

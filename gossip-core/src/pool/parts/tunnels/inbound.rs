@@ -1,6 +1,6 @@
 //! The tunnels that other nodes have opened to this one: rule 7 of `design/TUNNELS.md`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 
 use crate::base::ids::ExchangeId;
@@ -8,7 +8,6 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Descriptors, Purpose};
 use crate::pool::exchange::link::LinkInput;
-use crate::pool::parts::tunnels::Inputs;
 use crate::wire::keyring::Key;
 use crate::wire::link::{Batch, Hello, TUNNEL_ACCEPTED};
 
@@ -66,7 +65,7 @@ impl Inbound {
         id: ExchangeId,
         hello: Hello,
         key: Option<Key>,
-        inputs: &mut Inputs,
+        inputs: &mut VecDeque<(ExchangeId, LinkInput)>,
     ) {
         let Some(peer) = context.inbound(id).map(|stream| stream.peer) else { return };
         // The keys may have changed since the connection was accepted.
@@ -88,7 +87,7 @@ impl Inbound {
         context: &mut Context,
         id: ExchangeId,
         batch: &Batch,
-        inputs: &mut Inputs,
+        inputs: &mut VecDeque<(ExchangeId, LinkInput)>,
     ) -> Option<Sender> {
         let first = self.welcomed.remove(&id);
         let is_first_frame = first.is_some();
@@ -157,7 +156,7 @@ mod tests {
     /// The sender of the first frame on a connection from [`PEER`], whose hello has the address `claimed`.
     fn sender(config: PoolConfig, claimed: &str) -> (String, bool) {
         let key = config.keyring.keys().first().cloned();
-        let (context, inputs) = (&mut Context::of(config), &mut Inputs::new());
+        let (context, inputs) = (&mut Context::of(config), &mut VecDeque::new());
         let mut inbound = Inbound::new(Descriptors::new(4));
         let id = context.add_stream(Purpose::Inbound, PEER.into());
         let hello = Hello {

@@ -15,6 +15,7 @@
 mod blocks;
 mod inbound;
 mod outbound;
+mod timing;
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -31,18 +32,12 @@ use crate::pool::exchange::link::{LinkInput, LinkNews};
 use crate::pool::parts::tunnels::blocks::Blocks;
 use crate::pool::parts::tunnels::inbound::Inbound;
 use crate::pool::parts::tunnels::outbound::Outbound;
+use crate::pool::parts::tunnels::timing::CONSENT_FOR;
 use crate::swim::effect::{Body, OutgoingPacket};
-use crate::swim::tuning::PAUSE_MIN;
 use crate::wire::link::{LinkRecord, TUNNEL_ACCEPTED, TUNNEL_INSTANCE};
 
 /// How long the datagrams for a node that has declined a tunnel stay on UDP. If that changes, it opens a tunnel itself.
 const DECLINED_FOR: Duration = Duration::from_secs(300);
-
-/// How long an answer of `allow_tcp_ping` is valid.
-const CONSENT_FOR: Duration = Duration::from_secs(5);
-
-/// Instructions for connections, which the host hasn't taken yet.
-type Inputs = VecDeque<(ExchangeId, LinkInput)>;
 
 /// The datagrams of one frame.
 #[derive(Debug)]
@@ -56,7 +51,8 @@ pub(crate) struct Tunnels {
     blocks: Blocks,
     outbound: Outbound,
     inbound: Inbound,
-    inputs: Inputs,
+    /// Instructions for connections, which the host hasn't taken yet.
+    inputs: VecDeque<(ExchangeId, LinkInput)>,
     /// Something has changed since the last flush.
     is_dirty: bool,
 }
@@ -69,7 +65,7 @@ impl Tunnels {
             blocks: Blocks::default(),
             outbound: Outbound::new(outbound),
             inbound: Inbound::new(inbound),
-            inputs: Inputs::new(),
+            inputs: VecDeque::new(),
             is_dirty: false,
         }
     }
@@ -305,11 +301,6 @@ impl Tunnels {
         stats.tunnels_inbound = self.inbound.len() as u64;
         stats.tunnel_bytes = self.outbound.bytes() as u64;
     }
-}
-
-/// The unit of all short times here. The setting may be zero, and a timer must not fire without a pause.
-fn probe_timeout(context: &Context) -> Duration {
-    context.config.probe_timeout.max(PAUSE_MIN)
 }
 
 /// Whatever turns off TCP pings of a node turns off its tunnel too. `outbound.rs` asks the application.

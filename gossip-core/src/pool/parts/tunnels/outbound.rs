@@ -17,12 +17,9 @@ use crate::pool::api::action::Question;
 use crate::pool::context::{Context, Descriptors, Purpose};
 use crate::pool::exchange::Opening;
 use crate::pool::exchange::link::{LinkInput, TUNNEL_IDLE_MAX};
-use crate::pool::parts::tunnels::{CONSENT_FOR, Inputs, probe_timeout};
+use crate::pool::parts::tunnels::timing::{CONSENT_FOR, OPENING_TIMEOUTS, probe_timeout};
 use crate::wire::headers::Headers;
 use crate::wire::link::{Batch, Head, Hello, LinkRecord, TUNNEL_INSTANCE};
-
-/// How many times `probe_timeout` a tunnel may take to open. With `lan`, TCP can repeat one lost SYN in that time.
-pub(super) const OPENING_TIMEOUTS: u32 = 4;
 
 /// How many times `probe_timeout` the receiver may be silent while datagrams are unconfirmed.
 const CONFIRMING_TIMEOUTS: u32 = 2;
@@ -262,7 +259,11 @@ impl Outbound {
     }
 
     /// Writes the frames, and opens and closes connections. Returns when there is more to do.
-    pub(super) fn flush(&mut self, context: &mut Context, inputs: &mut Inputs) -> Time {
+    pub(super) fn flush(
+        &mut self,
+        context: &mut Context,
+        inputs: &mut VecDeque<(ExchangeId, LinkInput)>,
+    ) -> Time {
         if self.next_review <= context.now() {
             self.close_expired(context);
         }
