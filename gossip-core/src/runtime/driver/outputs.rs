@@ -15,6 +15,7 @@ use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeNews, Openi
 use crate::runtime::driver::input::{Input, Requester};
 use crate::runtime::driver::{Driver, nonces};
 use crate::runtime::events::subscriber::PendingNotice;
+use crate::runtime::node::hairpin::Hairpin;
 use crate::runtime::node::pool::PoolInner;
 
 impl Driver {
@@ -30,12 +31,13 @@ impl Driver {
         }
     }
 
+    pub(super) fn hairpin(&self) -> Option<&Hairpin> {
+        if self.address.is_behind_nat() { self.shared.resources.hairpin.as_ref() } else { None }
+    }
+
     /// The address to which this node sends what is meant for `to`.
     fn route(&self, to: SocketAddr) -> SocketAddr {
-        match &self.shared.resources.hairpin {
-            Some(hairpin) if self.address.is_behind_nat() => hairpin.route(to),
-            _ => to,
-        }
+        self.hairpin().map_or(to, |hairpin| hairpin.route(to))
     }
 
     #[inline(never)]

@@ -36,10 +36,19 @@ impl Hairpin {
     /// The address that leads to `to`. This node's own port and the seed port stay as they are, so that the doctor tests
     /// the way that other hosts use.
     pub(crate) fn route(&self, to: SocketAddr) -> SocketAddr {
-        let is_neighbour = to.ip() == self.advertised.ip()
-            && self.worker_ports.contains(&to.port())
-            && ![self.advertised.port(), self.seed_port].contains(&to.port());
-        if is_neighbour { SocketAddr::new(self.local, to.port()) } else { to }
+        self.replace(to, self.advertised.ip(), self.local)
+    }
+
+    /// The address under which the pool lists the sender of a datagram that came `from` there.
+    pub(crate) fn listed(&self, from: SocketAddr) -> SocketAddr {
+        self.replace(from, self.local, self.advertised.ip())
+    }
+
+    fn replace(&self, addr: SocketAddr, old: IpAddr, new: IpAddr) -> SocketAddr {
+        let is_neighbour = addr.ip() == old
+            && self.worker_ports.contains(&addr.port())
+            && ![self.advertised.port(), self.seed_port].contains(&addr.port());
+        if is_neighbour { SocketAddr::new(new, addr.port()) } else { addr }
     }
 }
 
@@ -55,7 +64,9 @@ mod tests {
         };
         let pool = PoolConfig { cidrs_allowed: vec![cidr.parse().unwrap()], ..PoolConfig::lan(1) };
         let hairpin = Hairpin::new(&config, &pool, &[bound.parse().unwrap()])?;
-        Some(hairpin.route(to.parse().unwrap()).to_string())
+        let routed = hairpin.route(to.parse().unwrap());
+        assert_eq!(hairpin.listed(routed).to_string(), to);
+        Some(routed.to_string())
     }
 
     #[test]
