@@ -1,5 +1,6 @@
 //! A subscriber that responds over UDP, but that no batch reaches, learns of its losses.
 
+use gossip_core::PoolConfig;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, RuleGuard};
 use gossip_core::sim::{World, for_each_seed};
 
@@ -27,7 +28,7 @@ fn each_expired_publication_is_reported_while_tcp_is_still_blocked() {
 
             for _ in 0..2 {
                 publish(world, publisher, "dropped", b"");
-                world.run_for(20 * SECOND);
+                world.run_for(25 * SECOND);
                 assert_eq!(read(world, subscriber, id), ["lost"]);
             }
 
@@ -77,5 +78,28 @@ fn a_short_outage_of_tcp_loses_nothing_and_reports_nothing() {
         world.run_for(30 * SECOND);
 
         assert_eq!(read(world, subscriber, id), ["late"]);
+    });
+}
+
+#[test]
+fn a_report_does_not_give_up_a_batch_that_is_still_on_its_way() {
+    for_each_seed(3, |world| {
+        let hosts = world.spawn(2, &PoolConfig::wan(1));
+        world.join_all(&hosts);
+        world.run_until_agreed();
+        let id = subscribe(world, hosts[1], ALL);
+        publish(world, hosts[0], "first", b"");
+        assert_eq!(read(world, hosts[1], id), ["first"]);
+        // Longer than a publication is kept, and shorter than `tcp_timeout`.
+        let stall = world.rule(|packet: &Packet<'_>| match packet.carrier {
+            Carrier::Stream => PacketFate::Deliver(15 * SECOND),
+            Carrier::Datagram => PacketFate::Pass,
+        });
+
+        publish(world, hosts[0], "late", b"");
+        world.run_for(16 * SECOND);
+        drop(stall);
+
+        assert_eq!(read(world, hosts[1], id), ["late"]);
     });
 }

@@ -12,7 +12,7 @@ const LOG_REPORT: u8 = 2;
 pub(crate) struct LogReport {
     /// The random number of the publisher's process.
     pub(crate) instance: u64,
-    /// The number of the oldest publication in the log, and the number after that of the latest.
+    /// The number of the oldest publication that may still arrive, and the number after that of the latest.
     pub(crate) start: u64,
     pub(crate) end: u64,
     /// The age of the publication before `start`.

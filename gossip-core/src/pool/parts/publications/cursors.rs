@@ -249,7 +249,7 @@ impl Cursors {
             let (data, sent) = log.batch(context, cursor.next, receiver, cursor.distance.batch_size(limits));
             cursor.distance.on_batch(sent.at, sent.size, sent.end < log.end);
             (cursor.sent, cursor.question_due, cursor.answered) = (sent, sent.at + ASKED_AFTER, None);
-            cursor.reports.on_batch(sent.at);
+            cursor.reports.on_batch(sent.at, log);
             let purpose = Purpose::Batch(name.clone());
             cursor.attempts.open = Some(calls.begin(context, purpose, vec![name.clone()], data));
             due = due.min(cursor.question_due);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::base::time::Time;
 use crate::pool::context::Context;
-use crate::wire::publications::{Batch, Group, Interest, LogReport, Omission, Records, size_of_records};
+use crate::wire::publications::{Batch, Group, Interest, Omission, Records, size_of_records};
 
 /// How long a publication is kept.
 pub(super) const KEPT_FOR: Duration = Duration::from_secs(10);
@@ -41,7 +41,7 @@ pub(super) struct Log {
     /// The sum of the sizes of all entries so far.
     appended: u64,
     /// When the entry that was dropped last had been made.
-    dropped_made: Time,
+    pub(super) dropped_made: Time,
 }
 
 impl Log {
@@ -84,11 +84,6 @@ impl Log {
         if self.entries.is_empty() {
             self.entries.shrink_to(4);
         }
-    }
-
-    pub(super) fn report(&self, context: &Context) -> LogReport {
-        let age_before = context.now().since(self.dropped_made);
-        LogReport { instance: context.instance(), start: self.start(), end: self.end, age_before }
     }
 
     /// Encodes the wanted part of the entries from the number `next` on, as far as it fits `limit`. The first wanted one

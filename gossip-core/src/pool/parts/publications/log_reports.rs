@@ -6,6 +6,7 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::pool::parts::publications::log::Log;
+use crate::wire::publications::LogReport;
 
 /// The silence before the first report, and the longest pause between two. The pause doubles, because all members of an
 /// overloaded pool are silent.
@@ -17,11 +18,24 @@ const LAST_PAUSE: Duration = Duration::from_secs(8);
 pub(super) struct LogReports {
     /// The time of the next report, and the pause before it. `None` while the member responds.
     next: Option<(Time, Duration)>,
+    /// The start of the log at the latest batch. That batch may still arrive, so later gaps aren't certain yet.
+    start: LogStart,
+}
+
+#[derive(Debug, Default)]
+struct LogStart {
+    number: u64,
+    /// When the publication before it was made.
+    dropped_made: Time,
 }
 
 impl LogReports {
-    pub(super) fn on_batch(&mut self, now: Time) {
-        self.next.get_or_insert((now + FIRST_PAUSE, FIRST_PAUSE));
+    pub(super) fn on_batch(&mut self, now: Time, log: &Log) {
+        let (due, _) = self.next.get_or_insert((now + FIRST_PAUSE, FIRST_PAUSE));
+        if log.start() > self.start.number {
+            *due = (*due).min(now + FIRST_PAUSE);
+        }
+        self.start = LogStart { number: log.start(), dropped_made: log.dropped_made };
     }
 
     pub(super) fn on_response(&mut self) {
@@ -39,14 +53,15 @@ impl LogReports {
     ) -> Time {
         let Some((due, pause)) = &mut self.next else { return Time::FAR };
         // A member that has had a batch reports the end of this process by itself, so only a gap is news to it.
-        let has_news = if acknowledged == 0 { log.end > 1 } else { acknowledged < log.start() };
+        let has_news = if acknowledged == 0 { log.end > 1 } else { acknowledged < self.start.number };
         if !has_news {
             return Time::FAR;
         }
         let now = context.now();
         if *due <= now {
-            let report = log.report(context).encode();
-            context.swim.send_log_report(now, member, report);
+            let (start, age_before) = (self.start.number, now.since(self.start.dropped_made));
+            let report = LogReport { instance: context.instance(), start, end: log.end, age_before };
+            context.swim.send_log_report(now, member, report.encode());
             *pause = LAST_PAUSE.min(2 * *pause);
             *due = now + *pause;
         }
