@@ -24,6 +24,10 @@ const OBSERVED_MAX: usize = 64;
 /// fails after the first response.
 const FAILURES_TO_REPORT: u32 = 3;
 
+/// The least time between two refusals that count. A member that drains refuses connections too, and still responds over
+/// UDP. Kubernetes gives it 30 s by default.
+const REFUSAL_INTERVAL: Duration = Duration::from_secs(30);
+
 /// How long a failure counts as evidence of the present.
 const RECENT: Duration = Duration::from_secs(90);
 
@@ -77,8 +81,10 @@ impl TcpFailures {
         let Some(failures) = self.0.get_mut(&peer).filter(is_same_series) else {
             return self.begin(peer, Failures { boot_id, count: 1, counted: now, has_stalled });
         };
-        // A refused connection is repeated within milliseconds, as while the member shuts down.
-        if responded <= failures.counted || now.since(failures.counted) < context.config.tcp_timeout / 2 {
+        // Connections that were open at the same time count once.
+        let is_refusal = matches!(error, ExchangeError::Connect(broken) if broken.is_refusal());
+        let interval = if is_refusal { REFUSAL_INTERVAL } else { context.config.tcp_timeout / 2 };
+        if responded <= failures.counted || now.since(failures.counted) < interval {
             return;
         }
         *failures = Failures { boot_id, count: failures.count.saturating_add(1), counted: now, has_stalled };
@@ -86,7 +92,7 @@ impl TcpFailures {
             context.stats.tcp_failures += 1;
             warn_limited!(
                 context.limiter, now, "a member answers over udp but not over tcp",
-                hint: "check the firewalls of both hosts, and the mtu between them: the two exchange no calls, publications or large values of the map",
+                hint: "unless that member is shutting down, check the firewalls of both hosts, and the mtu between them: the two exchange no calls, publications or large values of the map",
                 member = %name, addr = %peer, %error
             );
         }
