@@ -24,15 +24,12 @@ pub(super) struct OwnListeners {
     open: HashSet<ListenerKey>,
     /// The latest come last.
     closed: VecDeque<ListenerKey>,
-    /// The worker has given the seed port away because of a closed listener, and has opened none since.
-    pub(super) has_given_way: bool,
 }
 
 impl OwnListeners {
     pub(super) fn on_opened(&mut self, key: ListenerKey) {
         self.open.insert(key);
         self.closed.retain(|closed| *closed != key);
-        self.has_given_way = false;
     }
 
     pub(super) fn on_closed(&mut self, key: ListenerKey) {
@@ -51,9 +48,13 @@ impl OwnListeners {
         self.closed.iter().copied().collect()
     }
 
-    /// Whether this worker wants the seed port from a holder that has closed this listener. Two workers that have closed
-    /// different listeners would otherwise hand it to and fro.
-    pub(super) fn stands_in_for(&self, key: ListenerKey) -> bool {
-        self.open.contains(&key) && !self.has_given_way
+    pub(super) fn is_open(&self, key: ListenerKey) -> bool {
+        self.open.contains(&key)
+    }
+
+    /// Whether this worker has closed no listener but those that the holder of the seed port has closed too. Otherwise the
+    /// port would go to a worker that drains, or to and fro.
+    pub(super) fn has_closed_only(&self, is_closed_at_holder: impl Fn(ListenerKey) -> bool) -> bool {
+        self.closed.iter().copied().all(is_closed_at_holder)
     }
 }

@@ -22,7 +22,7 @@ use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::io::unix::AsyncFd;
 use tokio::time::{Sleep, sleep};
 
-use crate::net::own_listeners::{CLOSED_MAX, ListenerKey};
+use crate::net::own_listeners::{CLOSED_MAX, ListenerKey, OwnListeners};
 use crate::net::peer_user::PeerUser;
 use crate::net::wait::readable::readable;
 
@@ -87,9 +87,8 @@ pub(super) struct Ticket {
     pub(super) door_name: DoorName,
     pub(super) asks: bool,
     socket: Watched,
-    /// The listeners that the holder has closed, and for which this worker has made no offer yet.
-    lacking: Vec<ListenerKey>,
-    has_offered: bool,
+    /// The listeners that the holder has closed, each with whether this worker has made an offer for it.
+    lacking: Vec<(ListenerKey, bool)>,
 }
 
 impl Ticket {
@@ -97,30 +96,36 @@ impl Ticket {
     pub(super) fn take(door_name: DoorName, asks: bool) -> io::Result<Self> {
         let (socket, door) = door_name.socket(asks)?;
         socket.connect(&door)?;
-        Ok(Self { door_name, asks, socket: readable(socket)?, lacking: Vec::new(), has_offered: false })
+        Ok(Self { door_name, asks, socket: readable(socket)?, lacking: Vec::new() })
     }
 
     /// Waits for news of the holder. Returns whether it has closed the connection. It is cancel-safe.
     pub(super) async fn has_ended(&mut self) -> bool {
         let Some(key) = poll_fn(|cx| poll_key(&self.socket, cx)).await else { return true };
+        self.lacking.retain(|(known, _)| *known != key);
         if self.lacking.len() == CLOSED_MAX {
             self.lacking.remove(0);
         }
-        self.lacking.push(key);
+        self.lacking.push((key, false));
         false
     }
 
-    /// Offers to take the port if this worker `stands_in_for` a listener that the holder has closed.
-    pub(super) fn offer(&mut self, stands_in_for: impl Fn(ListenerKey) -> bool) {
-        for key in self.lacking.extract_if(.., |key| stands_in_for(*key)) {
-            send_key(&self.socket, key);
-            self.has_offered = true;
+    /// Offers to take the port if this worker can stand in for a listener that the holder has closed.
+    pub(super) fn offer(&mut self, own: &OwnListeners) {
+        if !own.has_closed_only(|key| self.lacking.iter().any(|(lacking, _)| *lacking == key)) {
+            return;
+        }
+        for (key, has_offered) in &mut self.lacking {
+            if !*has_offered && own.is_open(*key) {
+                send_key(&self.socket, *key);
+                *has_offered = true;
+            }
         }
     }
 
     /// Whether the holder has closed a listener, and this worker can't stand in for it.
     pub(super) fn is_unfit(&self) -> bool {
-        !self.has_offered && !self.lacking.is_empty()
+        !self.lacking.is_empty() && self.lacking.iter().all(|(_, has_offered)| !has_offered)
     }
 }
 

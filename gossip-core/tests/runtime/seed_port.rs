@@ -248,19 +248,18 @@ fn a_holder_keeps_the_port_if_no_worker_has_the_listener_that_it_has_closed() {
 }
 
 #[test]
-fn two_workers_that_have_closed_different_listeners_do_not_hand_the_port_to_and_fro() {
+fn a_worker_that_drains_does_not_get_the_port_for_another_listener() {
     let host = Host::new();
-    let (_first, closed, _probes) = server_with_probes(&host);
-    let (second, clients, probes) = server_with_probes(&host);
+    let (holder, clients, closed_probes) = server_with_probes(&host);
+    let (_draining, closed_clients, _probes) = server_with_probes(&host);
     eventually("the second asks", || tickets(&host, "ask") == 1);
 
-    probes.close();
-    closed.close();
+    closed_clients.close();
+    closed_probes.close();
 
-    eventually("the second has the port", || second.holds_seed_port() && tickets(&host, "ask") == 1);
     for _ in 0..20 {
         let _client = request(seed_port(&host), b"*1");
         clients.accept(Some(PATIENCE)).unwrap();
     }
-    assert!(second.holds_seed_port());
+    assert!(holder.holds_seed_port());
 }
