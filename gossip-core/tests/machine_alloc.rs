@@ -16,7 +16,7 @@ use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::pool::machine::{Identity, Machine, Received};
 use gossip_core::internal::wire::encode::encode;
 use gossip_core::internal::wire::layers::Wire;
-use gossip_core::internal::wire::message::{Ack, Alive, Dead, Message, Ping, Source, Suspect};
+use gossip_core::internal::wire::message::{Ack, Alive, Dead, Message, Ping, PingSource, Suspect};
 use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::internal::wire::packet::{self, Scratch};
 use gossip_core::internal::wire::{compound, keyring::Key, keyring::Keyring};
@@ -128,7 +128,8 @@ fn a_packet_that_changes_nothing_allocates_nothing() {
         sealed
     };
     let known = b"node-0001.example".as_slice();
-    let source = Source { addr: Some(Cow::Borrowed(&[10, 1, 0, 1])), port: 7946, node: Cow::Borrowed(known) };
+    let source =
+        PingSource { addr: Some(Cow::Borrowed(&[10, 1, 0, 1])), port: 7946, node: Cow::Borrowed(known) };
     let idle = [
         encoded(&Message::Ping(Ping { seq: 7, node: Cow::Borrowed(b"self"), source, ..Ping::default() })),
         encoded(&Message::Ack(Ack { seq: 99, payload: None, boot_id: 0, sum: 0 })),

@@ -27,7 +27,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Asynchronous calls", &["calls/asynchronous", "values/result"]),
     ("Interrupting blocked calls", &["calls/interrupt"]),
     ("Keys and labels", &["calls/keyring", "calls/labels", "calls/migration", "values/migration"]),
-    ("Your own TCP protocols", &["calls/listener", "calls/listeners", "calls/dial"]),
+    ("Your own TCP protocols", &["calls/listener", "calls/listener_list", "calls/dial"]),
     ("Your own UDP protocols", &["calls/packets"]),
     ("Troubleshooting", &["calls/diagnose", "values/explanation", "values/diagnosis"]),
     ("Counters and metrics", &["calls/stats", "values/stats"]),

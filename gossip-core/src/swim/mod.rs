@@ -14,7 +14,7 @@
 //! slowly ([`awareness`]), and a suspicion lasts long unless several nodes confirm it (`suspicions::timeout`).
 //!
 //! `MEMBERSHIP.md` numbers the rules. These go beyond memberlist:
-//! - A node notifies every member when its record changes (`own_changes`, `notifications`), and when it leaves (`leave`).
+//! - A node notifies every member when its record changes (`own_changes`, `notifications`), and when it leaves (`goodbye`).
 //! - In a large pool, members don't gossip what a node has told all of them (`quiet_updates`).
 //!   If they lack CPU time, they try less and wait longer (`starvation`).
 //! - A node that gets no answer from any member gossips no suspicions (`contact`).

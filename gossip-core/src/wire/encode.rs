@@ -2,8 +2,8 @@
 
 use super::link::{CAN_READ_HEADERS, Hello, Welcome};
 use super::message::{
-    Ack, Alive, Dead, ErrorReply, IndirectPing, Message, MessageType, Nack, NodeRecord, Ping, PushPullHeader,
-    Source, Suspect, UserHeader, blob_bytes,
+    Ack, Alive, Dead, ErrorReply, IndirectPing, Message, MessageType, Nack, NodeRecord, Ping, PingSource,
+    PushPullHeader, Suspect, UserHeader, blob_bytes,
 };
 use super::msgpack::write::Writer;
 use super::watch::WatchRequest;
@@ -189,15 +189,15 @@ pub fn encode_user_header(header: &UserHeader<'_>, out: &mut Vec<u8>) {
 }
 
 /// Which fields are written, address, name and port: Go leaves out empty ones.
-fn is_present(source: &Source<'_>) -> [bool; 3] {
+fn is_present(source: &PingSource<'_>) -> [bool; 3] {
     [!blob_bytes(&source.addr).is_empty(), !source.node.is_empty(), source.port != 0]
 }
 
-fn source_fields(source: &Source<'_>) -> u8 {
+fn source_fields(source: &PingSource<'_>) -> u8 {
     is_present(source).map(u8::from).iter().sum()
 }
 
-fn source<'a>(record: Writer<'a>, source: &Source<'_>) -> Writer<'a> {
+fn source<'a>(record: Writer<'a>, source: &PingSource<'_>) -> Writer<'a> {
     let [addr, node, port] = is_present(source);
     record
         .only_if(addr, |record| record.blob("SourceAddr", &source.addr))

@@ -83,7 +83,7 @@ impl MessageType {
 
 /// The sender of a ping, which gets the answer. memberlist before 0.2.0 leaves it out.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Source<'a> {
+pub struct PingSource<'a> {
     /// 4 or 16 bytes.
     pub addr: Blob<'a>,
     /// The sender's advertised port.
@@ -100,7 +100,7 @@ pub struct Ping<'a> {
     /// The receiver; empty for any node.
     pub node: Text<'a>,
     /// Where the ack goes.
-    pub source: Source<'a>,
+    pub source: PingSource<'a>,
     /// The sender's encoded announcement, or nothing. memberlist skips it.
     pub alive: Text<'a>,
 }
@@ -126,7 +126,7 @@ pub struct IndirectPing<'a> {
     /// Asks for a nack if the target does not answer.
     pub nack: bool,
     /// Where the ack or nack goes.
-    pub source: Source<'a>,
+    pub source: PingSource<'a>,
 }
 
 /// The response to a ping.

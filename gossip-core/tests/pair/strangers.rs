@@ -13,7 +13,7 @@ use gossip_core::internal::wire::compound;
 use gossip_core::internal::wire::encode::encode;
 use gossip_core::internal::wire::layers::Wire;
 use gossip_core::internal::wire::message::{
-    Ack, Alive, Dead, IndirectPing, Message, Nack, Ping, Source, Suspect,
+    Ack, Alive, Dead, IndirectPing, Message, Nack, Ping, PingSource, Suspect,
 };
 use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::internal::wire::packet::{self, Scratch};
@@ -139,8 +139,8 @@ fn probing() -> PoolConfig {
     PoolConfig { gossip_interval: Duration::ZERO, push_pull_interval: Duration::ZERO, ..PoolConfig::lan(1) }
 }
 
-fn source(ip: &[u8], name: &'static str) -> Source<'static> {
-    Source { addr: Some(ip.to_vec().into()), port: 9999, node: name.as_bytes().into() }
+fn source(ip: &[u8], name: &'static str) -> PingSource<'static> {
+    PingSource { addr: Some(ip.to_vec().into()), port: 9999, node: name.as_bytes().into() }
 }
 
 #[test]
@@ -222,7 +222,7 @@ fn a_ping_is_answered_by_the_family_that_it_came_by() {
     let mut lone = Lone::among(2, probing());
     // n1 advertises its IPv4 address, and sends from its IPv6 one.
     let named =
-        Source { addr: Some([10, 0, 0, 1].as_slice().into()), port: 7946, node: b"n1".as_slice().into() };
+        PingSource { addr: Some([10, 0, 0, 1].as_slice().into()), port: 7946, node: b"n1".as_slice().into() };
     let ping = |seq| {
         Message::Ping(Ping { seq, node: b"n0".as_slice().into(), source: named.clone(), ..Ping::default() })
     };

@@ -11,8 +11,8 @@ use gossip_core::internal::wire::error::Refused;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::internal::wire::layers::Wire;
 use gossip_core::internal::wire::message::{
-    Ack, Addressee, Alive, Blob, Dead, IndirectPing, Message, Nack, NodeRecord, Ping, PushPullHeader, Source,
-    Suspect, Text, Ticket,
+    Ack, Addressee, Alive, Blob, Dead, IndirectPing, Message, Nack, NodeRecord, Ping, PingSource,
+    PushPullHeader, Suspect, Text, Ticket,
 };
 use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::internal::wire::packet::{self, Scratch};
@@ -182,9 +182,9 @@ fn blob() -> impl Strategy<Value = Blob<'static>> {
 }
 
 /// Absent and empty sources are written alike, so only one of the two is read back.
-fn source() -> impl Strategy<Value = Source<'static>> {
+fn source() -> impl Strategy<Value = PingSource<'static>> {
     let addr = option::of(vec(any::<u8>(), 1..17).prop_map(Cow::Owned));
-    (addr, any::<u16>(), text()).prop_map(|(addr, port, node)| Source { addr, port, node })
+    (addr, any::<u16>(), text()).prop_map(|(addr, port, node)| PingSource { addr, port, node })
 }
 
 /// A message that is a record.

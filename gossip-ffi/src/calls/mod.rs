@@ -13,7 +13,7 @@ pub mod join;
 pub mod keyring;
 pub mod labels;
 pub mod listener;
-pub mod listeners;
+pub mod listener_list;
 pub mod log;
 pub mod map;
 pub mod migration;

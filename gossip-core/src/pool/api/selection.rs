@@ -18,7 +18,7 @@ pub struct Selection {
     pub(crate) sender: NodeName,
     pub(crate) records: Bytes,
     /// One for each record, and at least one.
-    pub(crate) places: Vec<Place>,
+    pub(crate) places: Vec<RecordPlace>,
     /// The position of the batch's first record.
     pub(crate) base: u64,
     /// The filter's next selection. Through it, one item of a queue can stand for many batches. Only the machine sets
@@ -30,7 +30,7 @@ pub struct Selection {
 
 /// Where a record is.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Place {
+pub(crate) struct RecordPlace {
     /// Its index in the batch.
     pub(crate) index: u32,
     /// Its offset in `records`.

@@ -81,7 +81,8 @@ interruptible!(
             self.await_merges(deadline).await;
         }
         if readiness == Readiness::Incomplete
-            && let Ok(Some(addr)) = self.0.with_machine(|machine, _| Ok(machine.application_that_ended_wait())).await
+            && let Ok(Some(addr)) =
+                self.0.with_machine(|machine, _| Ok(machine.application_that_ended_wait())).await
         {
             return Err(worker::other_application(addr, own_host::is_keyless(self.config())).into());
         }

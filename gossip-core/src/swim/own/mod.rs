@@ -2,7 +2,7 @@
 
 mod announce;
 mod deaths;
-mod leave;
+mod goodbye;
 mod stage;
 
 use std::sync::Arc;

@@ -18,7 +18,7 @@ use crate::swim::pings::PingFor;
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
 use crate::swim::updates::alive::NAME_ACCEPTED;
-use crate::wire::message::{ASKS_IF_LISTED, IndirectPing, Ping, Source, blob_bytes};
+use crate::wire::message::{ASKS_IF_LISTED, IndirectPing, Ping, PingSource, blob_bytes};
 
 /// Pings for other members at a time.
 const RELAYS_MAX: usize = 1024;
@@ -92,7 +92,7 @@ impl Swim {
     /// of that name; else to the sender. Go answers any named address, so that third parties can be
     /// flooded. A node with IPv4 and IPv6 names one address only; its sender address may be the only
     /// one that this node can reach.
-    fn reply_address(&self, from: SocketAddr, source: &Source<'_>) -> SocketAddr {
+    fn reply_address(&self, from: SocketAddr, source: &PingSource<'_>) -> SocketAddr {
         let Some(ip) = WireIp::from_bytes(blob_bytes(&source.addr)).filter(|_| source.port != 0) else {
             return from;
         };

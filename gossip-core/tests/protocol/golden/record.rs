@@ -12,8 +12,8 @@ use gossip_core::internal::wire::encode::{
 };
 use gossip_core::internal::wire::error::Refused;
 use gossip_core::internal::wire::message::{
-    Ack, Alive, Blob, Dead, ErrorReply, IndirectPing, Message, Nack, NodeRecord, Ping, PushPullHeader,
-    Source, Suspect, Text, UserHeader,
+    Ack, Alive, Blob, Dead, ErrorReply, IndirectPing, Message, Nack, NodeRecord, Ping, PingSource,
+    PushPullHeader, Suspect, Text, UserHeader,
 };
 use serde_json::{Value, json};
 
@@ -133,7 +133,7 @@ pub(crate) fn normal(fields: &Value, like: &Value) -> Value {
     Value::Object(like.iter().map(one).collect())
 }
 
-fn with_source(source: &Source<'_>, mut fields: Value) -> Value {
+fn with_source(source: &PingSource<'_>, mut fields: Value) -> Value {
     fields["SourceAddr"] = blob(&source.addr);
     fields["SourcePort"] = json!(source.port);
     fields["SourceNode"] = text(&source.node);
@@ -181,9 +181,9 @@ impl Fields<'_> {
         Some(value.strip_prefix("hex:").map_or_else(|| value.as_bytes().to_vec(), hex))
     }
 
-    fn source(&self) -> Source<'static> {
+    fn source(&self) -> PingSource<'static> {
         let (addr, port, node) = (self.blob("SourceAddr"), self.port("SourcePort"), self.text("SourceNode"));
-        Source { addr, port, node }
+        PingSource { addr, port, node }
     }
 
     fn ping(&self) -> Ping<'static> {

@@ -19,7 +19,7 @@ pub(super) type Holder = (Option<u64>, Arc<str>);
 
 /// Where the result of a call goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Source {
+pub(super) enum CallSource {
     /// To a call of this node.
     Own(TaskId),
     Link {
@@ -28,7 +28,7 @@ pub(super) enum Source {
     },
 }
 
-impl Source {
+impl CallSource {
     pub(super) fn link(self) -> Option<u64> {
         if let Self::Link { link, .. } = self { Some(link) } else { None }
     }
@@ -36,7 +36,7 @@ impl Source {
 
 #[derive(Debug)]
 pub(super) struct Arrival {
-    pub(super) source: Source,
+    pub(super) source: CallSource,
     /// `None` for a message.
     pub(super) topic: Option<ShortBytes>,
     pub(super) deadline: Time,

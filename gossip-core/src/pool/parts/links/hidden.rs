@@ -9,7 +9,7 @@ use crate::base::ids::TaskId;
 use crate::base::queue_map::QueueMap;
 use crate::pool::api::request::{RequestError, RequestId};
 use crate::pool::context::Context;
-use crate::pool::parts::links::arrival::Source;
+use crate::pool::parts::links::arrival::CallSource;
 
 #[derive(Debug)]
 pub(crate) enum HiddenNews {
@@ -22,11 +22,11 @@ pub(crate) enum HiddenNews {
 #[derive(Debug, Default)]
 pub(super) struct HiddenCalls {
     pub(super) news: VecDeque<HiddenNews>,
-    pub(super) callers: QueueMap<RequestId, Source>,
+    pub(super) callers: QueueMap<RequestId, CallSource>,
 }
 
 impl HiddenCalls {
-    pub(super) fn on_request(&mut self, context: &mut Context, source: Source, data: Bytes) {
+    pub(super) fn on_request(&mut self, context: &mut Context, source: CallSource, data: Bytes) {
         let id = RequestId(context.next_id());
         self.callers.insert(id, source);
         self.news.push_back(HiddenNews::Request(id, data));

@@ -12,7 +12,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::stats::Stats;
 use crate::pool::exchange::{Refusal, Verdict};
-use crate::pool::parts::links::arrival::{Arrival, LinkResult, Source};
+use crate::pool::parts::links::arrival::{Arrival, CallSource, LinkResult};
 use crate::pool::parts::links::output::Env;
 use crate::pool::parts::links::shares::Shares;
 use crate::wire::link::Status;
@@ -36,7 +36,7 @@ pub(super) struct Inbox {
 
 #[derive(Debug)]
 struct Delivered {
-    source: Source,
+    source: CallSource,
     deadline: Time,
     bytes: usize,
 }
@@ -123,7 +123,7 @@ impl Inbox {
     }
 }
 
-fn end_message(env: &mut Env<'_>, source: Source, verdict: Verdict) {
+fn end_message(env: &mut Env<'_>, source: CallSource, verdict: Verdict) {
     let result = match verdict {
         Ok(()) => {
             env.context.stats.messages_taken += 1;

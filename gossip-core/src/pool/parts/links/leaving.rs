@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::pool::context::{CallOwner, Context, LeaveWork, TaskKind};
-use crate::pool::parts::links::arrival::Source;
+use crate::pool::parts::links::arrival::CallSource;
 use crate::pool::parts::links::dispatch::Dispatch;
 use crate::pool::parts::links::inbound::Inbound;
 use crate::pool::parts::links::output::Env;
@@ -119,8 +119,8 @@ impl Links {
     /// Whether a caller is still waiting for the response to a request that the application has.
     pub(crate) fn owes_replies(&self, now: Time) -> bool {
         self.dispatch.sources_waiting(now).any(|(source, deadline)| match source {
-            Source::Own(task) => self.outbound.is_open(task),
-            Source::Link { link, .. } => self.inbound.is_caller_waiting(link, Some(deadline), now),
+            CallSource::Own(task) => self.outbound.is_open(task),
+            CallSource::Link { link, .. } => self.inbound.is_caller_waiting(link, Some(deadline), now),
         })
     }
 

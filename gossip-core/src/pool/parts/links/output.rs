@@ -9,7 +9,7 @@ use crate::pool::api::report_format::ReportKind;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::context::{CallOwner, Context};
 use crate::pool::exchange::link::LinkInput;
-use crate::pool::parts::links::arrival::{LinkResult, Source};
+use crate::pool::parts::links::arrival::{CallSource, LinkResult};
 use crate::pool::parts::links::call::{Call, UnservedCall};
 use crate::pool::parts::links::hidden::HiddenCalls;
 
@@ -32,7 +32,7 @@ pub(crate) enum LinkAction {
 #[derive(Debug)]
 pub(crate) struct AskedReport {
     pub(crate) kind: ReportKind,
-    pub(super) source: Source,
+    pub(super) source: CallSource,
     pub(super) deadline: Time,
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Output {
     /// Calls by topic that have no server left to try.
     pub(super) unserved: VecDeque<(TaskId, UnservedCall)>,
     /// The results of calls that have arrived at this node.
-    pub(super) results: VecDeque<(Source, LinkResult)>,
+    pub(super) results: VecDeque<(CallSource, LinkResult)>,
     /// How many of them are reports, or will be.
     pub(super) reports: usize,
     pub(super) hidden: HiddenCalls,

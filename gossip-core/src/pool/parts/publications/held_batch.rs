@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::base::time::Time;
 use crate::pool::api::request::RequestId;
-use crate::pool::api::selection::{Place, Selection};
+use crate::pool::api::selection::{RecordPlace, Selection};
 use crate::pool::parts::publications::subject_index::{AudienceId, SubjectIndex};
 use crate::wire::publications::{Batch, Record};
 
@@ -90,7 +90,7 @@ impl HeldBatch {
                     add_run(subject, start..index);
                     (subject, start) = (record.subject, index.max(seen));
                 }
-                places.push(Place { index: index as u32, offset: offset as u32, made });
+                places.push(RecordPlace { index: index as u32, offset: offset as u32, made });
             }
         }
         add_run(subject, start..places.len());
@@ -105,7 +105,7 @@ impl HeldBatch {
         runs.chunk_by(|one, other| one.0 == other.0).filter_map(share).collect()
     }
 
-    fn select(&self, all: &[Place], runs: &[Run]) -> Selection {
+    fn select(&self, all: &[RecordPlace], runs: &[Run]) -> Selection {
         let count = runs.iter().map(|(_, run)| run.len()).sum();
         // A part is copied. Otherwise a few queued publications could keep many whole batches in memory.
         let (records, places) = if count == all.len() {
@@ -117,13 +117,13 @@ impl HeldBatch {
         Selection { sender, records, places, base: 0, next: OnceLock::new(), follows: None }
     }
 
-    fn copy(&self, all: &[Place], runs: &[Run], count: usize) -> (Bytes, Vec<Place>) {
+    fn copy(&self, all: &[RecordPlace], runs: &[Run], count: usize) -> (Bytes, Vec<RecordPlace>) {
         let offset = |index: usize| all.get(index).map_or(self.records.len(), |place| place.offset as usize);
         let len = runs.iter().map(|(_, run)| offset(run.end) - offset(run.start)).sum();
         let (mut records, mut places) = (Vec::with_capacity(len), Vec::with_capacity(count));
         for (_, run) in runs {
             let omitted = (offset(run.start) - records.len()) as u32;
-            let moved = |place: &Place| Place { offset: place.offset - omitted, ..*place };
+            let moved = |place: &RecordPlace| RecordPlace { offset: place.offset - omitted, ..*place };
             places.extend(all.get(run.clone()).unwrap_or_default().iter().map(moved));
             records
                 .extend_from_slice(self.records.get(offset(run.start)..offset(run.end)).unwrap_or_default());

@@ -20,13 +20,13 @@ const LISTED_WITHIN: Duration = Duration::from_secs(10);
 /// By their instances.
 #[derive(Debug, Default)]
 pub(super) struct Sources {
-    by_instance: BTreeMap<u64, Source>,
+    by_instance: BTreeMap<u64, PublicationSource>,
     /// When they are compared with the member list next.
     pub(super) review_due: Time,
 }
 
 #[derive(Debug)]
-pub(super) struct Source {
+pub(super) struct PublicationSource {
     name: NodeName,
     hint: HintAccount,
     /// The number of the next publication that this node hasn't seen.
@@ -47,7 +47,7 @@ enum SourceState {
     Gone,
 }
 
-impl Source {
+impl PublicationSource {
     fn is_open(&self) -> bool {
         matches!(self.state, SourceState::Unlisted | SourceState::Listed)
     }
@@ -55,13 +55,18 @@ impl Source {
 
 impl Sources {
     /// Finds or adds a source. `None` if there are too many open ones.
-    pub(super) fn insert(&mut self, now: Time, instance: u64, name: &NodeName) -> Option<&mut Source> {
+    pub(super) fn insert(
+        &mut self,
+        now: Time,
+        instance: u64,
+        name: &NodeName,
+    ) -> Option<&mut PublicationSource> {
         if self.by_instance.len() >= SOURCES_MAX && !self.by_instance.contains_key(&instance) {
             let closed = self.by_instance.iter().filter(|(_, source)| !source.is_open());
             let (&oldest, _) = closed.min_by_key(|(_, source)| source.heard)?;
             self.by_instance.remove(&oldest);
         }
-        let new = || Source {
+        let new = || PublicationSource {
             name: name.clone(),
             hint: HintAccount::NEW,
             next: 1,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::pool::parts::links::overload::place::{Place, outlasts};
+use crate::pool::parts::links::overload::place::{QueuePlace, outlasts};
 
 /// The duration is the timeout that was missed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(super) enum QueueState {
 }
 
 /// Whether a request has a much shorter timeout than the missed one. Its failure must change nothing for the others.
-pub(super) fn is_impatient(state: QueueState, place: &Place) -> bool {
+pub(super) fn is_impatient(state: QueueState, place: &QueuePlace) -> bool {
     matches!(state, QueueState::Shedding(missed) | QueueState::Blocked(missed) if outlasts(missed, place.timeout))
 }
 
@@ -43,7 +43,7 @@ impl Queue {
     }
 
     /// How long a request may wait in this `state`.
-    pub(super) fn patience(&self, state: QueueState, place: &Place) -> Duration {
+    pub(super) fn patience(&self, state: QueueState, place: &QueuePlace) -> Duration {
         let spare = place.timeout.saturating_sub(self.handling);
         // A quiet caller must outlast the requests ahead of its own.
         let part = if place.is_quiet { spare / 4 * 3 } else { spare / 2 };
@@ -54,20 +54,20 @@ impl Queue {
         }
     }
 
-    pub(super) fn on_refusal(&mut self, now: Time, state: QueueState, place: &Place) {
+    pub(super) fn on_refusal(&mut self, now: Time, state: QueueState, place: &QueuePlace) {
         if !is_impatient(state, place) {
             self.refused = Some((now, place.timeout));
         }
     }
 
     /// A handler that has begun a younger request than the withdrawn one shows that the queue is still read.
-    pub(super) fn on_late(&mut self, place: &Place) {
+    pub(super) fn on_late(&mut self, place: &QueuePlace) {
         if place.arrived > self.unread {
             self.unread = Time::ZERO;
         }
     }
 
-    pub(super) fn on_answer(&mut self, took: Duration, place: &Place) {
+    pub(super) fn on_answer(&mut self, took: Duration, place: &QueuePlace) {
         self.handling = if place.ahead == 0 { took } else { self.handling.min(took) };
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::{Dispatch, OpenRequest};
 use crate::base::time::Time;
 use crate::pool::exchange::Refusal;
-use crate::pool::parts::links::arrival::{Arrival, Holder, LinkResult, Source};
+use crate::pool::parts::links::arrival::{Arrival, CallSource, Holder, LinkResult};
 use crate::pool::parts::links::counting;
 use crate::pool::parts::links::output::Env;
 use crate::pool::parts::links::shares::Shares;
@@ -100,7 +100,7 @@ impl Dispatch {
     pub(in crate::pool::parts::links) fn sources_waiting(
         &self,
         now: Time,
-    ) -> impl Iterator<Item = (Source, Time)> {
+    ) -> impl Iterator<Item = (CallSource, Time)> {
         self.delaying_leave(now).map(|request| (request.source, request.deadline))
     }
 
