@@ -100,10 +100,10 @@ def test_lines_of_publications() -> None:
         pieces: list[bytes] = []
         async with asyncio.timeout(DEADLINE):
             while sum(piece.count(b"\n") for piece in pieces) < len(VALUES):
-                pieces.append(await publication_lines(events, 500))
+                pieces.append(await publication_lines(events, lambda: "now", 500))
             events.close()
             with pytest.raises(gossip.ClosedError):
-                await publication_lines(events, 500)
+                await publication_lines(events, lambda: "now", 500)
         return pieces
 
     with gossip.Gossip(config('é"😀')) as node:
@@ -117,9 +117,8 @@ def test_lines_of_publications() -> None:
     assert all(len(piece) - len(piece.splitlines()[-1]) <= 500 for piece in pieces)
     for line, sent in zip(b"".join(pieces).splitlines(), expected, strict=True):
         assert isinstance(sent, gossip.Publication)
-        time = time_of(datetime.fromisoformat(json.loads(line)["time"]).timestamp())
         assert line == compact(
-            {"time": time, "event": "publication", "pool": 1, "subject": AWKWARD, "sender": sent.sender}
+            {"time": "now", "event": "publication", "pool": 1, "subject": AWKWARD, "sender": sent.sender}
             | {"headers": dict(sent.headers), "size": len(sent.data)}
             | {"data_base64": base64.b64encode(sent.data).decode()}
         )

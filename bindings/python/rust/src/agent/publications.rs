@@ -1,6 +1,6 @@
 //! The events of a subscription as lines of JSON.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use gossip_core::{Event, Publication, WaitError};
 use pyo3::prelude::*;
@@ -15,10 +15,10 @@ use crate::{errors, wait};
 pub(crate) fn take_publication_lines<'py>(
     py: Python<'py>,
     events: &Events,
+    now: &str,
     size: usize,
 ) -> PyResult<Option<Bound<'py, PyBytes>>> {
     let queue = events.queue()?;
-    let now = SystemTime::now();
     let mut json = Json::default();
     while json.as_bytes().len() < size {
         // One at a time, because each may have 1 MiB.
@@ -31,8 +31,8 @@ pub(crate) fn take_publication_lines<'py>(
     Ok(Some(PyBytes::new(py, json.as_bytes())))
 }
 
-fn line(json: &mut Json, time: SystemTime, event: &Event) -> PyResult<()> {
-    json.raw(r#"{"time":"#).time(time);
+fn line(json: &mut Json, time: &str, event: &Event) -> PyResult<()> {
+    json.raw(r#"{"time":"#).text(time);
     match event {
         Event::Published { source, publication } => {
             describe(json.raw(r#","event":"publication","pool":"#).plain(source.pool.0), publication);

@@ -111,7 +111,7 @@ async def _next_lines(events: aio.Subscription[Received]) -> bytes:
     """About `CHUNK` bytes of events. The others stay in the subscription, which is bounded and reports losses."""
     try:
         async with asyncio.timeout(HEARTBEAT):
-            return await publication_lines(events, CHUNK)
+            return await publication_lines(events, now, CHUNK)
     except TimeoutError:
         return b"\n"
 
