@@ -1,5 +1,5 @@
 //! The reports on metrics and on lost members. They share their topic and their rows with the
-//! [report on topics](super::topic_format). `design/LINKS.md` has the format.
+//! report on topics (`topic_format`). `design/LINKS.md` has the format.
 
 use bytes::{Buf, BufMut};
 
