@@ -62,6 +62,8 @@ impl Driver {
 
     /// Tells the machine what has changed outside it without a message to the driver.
     fn pass_last_inputs(&mut self, now: Time) {
+        // Other pools may have opened connections during this turn.
+        self.pass_descriptor_limits();
         if self.address.is_check_due(now) {
             self.review_own_addresses(now);
             self.address.check(now, &mut self.machine);
@@ -79,6 +81,12 @@ impl Driver {
         self.review_journal(now);
         if self.stopping {
             self.machine.stop();
+        }
+    }
+
+    pub(super) fn pass_descriptor_limits(&mut self) {
+        if let Some(limits) = self.descriptors.take_limits() {
+            self.machine.allow_connections(limits);
         }
     }
 

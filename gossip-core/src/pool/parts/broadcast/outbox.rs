@@ -97,11 +97,11 @@ impl Outbox {
         Some((to, crc, taken))
     }
 
-    /// At most [`BYTES_MAX`].
     pub(crate) fn is_empty(&self) -> bool {
         self.receivers.is_empty()
     }
 
+    /// At most [`BYTES_MAX`].
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
