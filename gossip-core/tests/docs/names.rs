@@ -102,3 +102,11 @@ fn every_name_with_the_prefix_of_the_library_exists() {
     names.retain(|(_, name)| !name.ends_with('_') && !known.contains(name.as_str()));
     assert!(names.is_empty(), "no function, type, setting or metric has these names: {names:?}");
 }
+
+#[test]
+fn the_names_of_wire_that_the_manual_shows_are_public() {
+    use gossip_core::wire::{label, limits};
+
+    assert_eq!((limits::META_MAX, limits::LABEL_MAX), (512, 255));
+    assert_eq!(label::split(b"\xf4\x04shop!"), Ok((&b"shop"[..], &b"!"[..])));
+}

@@ -47,7 +47,7 @@ class BaseMap(MutableMapping[str, bytes]):
     """The methods for shared entries and for this node's own entries.
 
     Entries can disappear between two calls, so `items`, `values`, `pop`, `popitem` and `clear` read only once.
-    An iterator has the keys of the moment at which it was created.
+    An iterator has the keys of the moment at which it was created. Until it ends, it keeps that moment's values in memory.
     """
 
     _is_own = False
