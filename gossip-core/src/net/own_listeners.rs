@@ -44,8 +44,10 @@ impl OwnListeners {
         self.open.is_empty()
     }
 
-    pub(super) fn closed(&self) -> Vec<ListenerKey> {
-        self.closed.iter().copied().collect()
+    /// The closed listeners, and as many of the `wanted` ones as this worker lacks, within the same limit.
+    pub(super) fn missing(&self, wanted: &[ListenerKey]) -> Vec<ListenerKey> {
+        let lacking = wanted.iter().filter(|key| !self.open.contains(key) && !self.closed.contains(key));
+        self.closed.iter().chain(lacking).copied().take(CLOSED_MAX).collect()
     }
 
     pub(super) fn is_open(&self, key: ListenerKey) -> bool {
@@ -56,5 +58,24 @@ impl OwnListeners {
     /// port would go to a worker that drains, or to and fro.
     pub(super) fn has_closed_only(&self, is_closed_at_holder: impl Fn(ListenerKey) -> bool) -> bool {
         self.closed.iter().copied().all(is_closed_at_holder)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_worker_misses_what_it_has_closed_and_what_it_has_never_had() {
+        let [open, closed, other] = [1, 2, 3].map(|byte| ListenerKey([byte; 4]));
+        let mut listeners = OwnListeners::default();
+        listeners.on_opened(open);
+        listeners.on_opened(closed);
+        listeners.on_closed(closed);
+
+        assert_eq!(listeners.missing(&[open, closed, other]), [closed, other]);
+
+        listeners.on_opened(closed);
+        assert_eq!(listeners.missing(&[]), []);
     }
 }

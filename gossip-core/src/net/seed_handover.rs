@@ -110,9 +110,14 @@ impl Ticket {
         false
     }
 
+    /// The listeners that the holder has closed.
+    pub(super) fn lacking(&self) -> impl Iterator<Item = ListenerKey> {
+        self.lacking.iter().map(|(key, _)| *key)
+    }
+
     /// Offers to take the port if this worker can stand in for a listener that the holder has closed.
     pub(super) fn offer(&mut self, own: &OwnListeners) {
-        if !own.has_closed_only(|key| self.lacking.iter().any(|(lacking, _)| *lacking == key)) {
+        if !own.has_closed_only(|key| self.lacking().any(|lacking| lacking == key)) {
             return;
         }
         for (key, has_offered) in &mut self.lacking {
