@@ -137,6 +137,10 @@ def test_uvicorn_starts_and_stops_while_the_pool_is_not_ready(host: Host) -> Non
     assert server.process.wait(10) == 0 and "Traceback" not in server.output
 
 
+# MkDocs installs watchdog. Flask would then use it, and miss the change of time that the test makes.
+WITHOUT_WATCHDOG = 'import sys\nsys.modules["watchdog"] = sys.modules["watchdog.observers"] = None\n'
+
+
 @pytest.mark.parametrize("name", ["fastapi", "flask", "django"])
 def test_a_reloader_has_no_node_in_its_parent(host: Host, name: str) -> None:
     need(name)
@@ -144,7 +148,7 @@ def test_a_reloader_has_no_node_in_its_parent(host: Host, name: str) -> None:
     pool.map["tea"] = pool.map["price/tea"] = b"4"
     source, command = {
         "fastapi": (first_program(host), "uvicorn shop:app --reload --port={port}"),
-        "flask": (COMMON + FLASK, "flask --app=shop run --debug --no-debugger --port={port}"),
+        "flask": (WITHOUT_WATCHDOG + COMMON + FLASK, "flask --app=shop run --debug --no-debugger --port={port}"),
         "django": (COMMON + DJANGO, "django runserver --settings=shop 127.0.0.1:{port}"),
     }[name]
     server, port = start(host, source, command)
