@@ -1,12 +1,12 @@
 //! Compares what each subscription has read with what was published.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use gossip_core::Time;
 
 use crate::campaign::Outcome;
-use crate::process::{Fate, Key, Process, ROOM, Reading};
+use crate::process::{Fate, Key, Made, Process, ROOM, Reading};
 use crate::run::Run;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -112,6 +112,7 @@ impl Findings {
         is_healthy: bool,
     ) -> BTreeMap<Key, usize> {
         let (mut places, mut latest, mut last_alarm) = (BTreeMap::new(), BTreeMap::new(), None);
+        let mut subjects = BTreeSet::new();
         self.expect(Check::Contents, reading.damaged.is_none(), || format!("{:?}", reading.damaged));
         for (place, &(at, key)) in reading.events.iter().enumerate() {
             let what = || format!("at {at:?}, process {reader} reads {key:?}");
@@ -128,13 +129,21 @@ impl Findings {
             self.expect(Check::OnceAndInOrder, previous < Some(index), what);
             if let Some(previous) = previous.filter(|it| last_alarm < Some(places[&(publisher, *it)])) {
                 let mut between = run.processes[publisher].made.iter().take(index).skip(previous + 1);
-                let has_gap = between.any(|it| it.succeeded == Some(true) && reading.wants(it.subject));
+                // The subscriptions of a shared queue begin one after the other, perhaps in different turns.
+                let has_begun = |it: &Made| {
+                    !reading.is_shared
+                        || it.order > reading.after
+                        || subjects.contains(&(publisher, it.subject))
+                };
+                let has_gap = between
+                    .any(|it| it.succeeded == Some(true) && reading.wants(it.subject) && has_begun(it));
                 self.expect(Check::NoSilentGap, !has_gap, what);
             }
             if is_healthy {
                 self.expect(Check::NoHistory, made.ended + IN_TRANSIT > reading.called, what);
             }
             places.insert((publisher, index), place);
+            subjects.insert((publisher, made.subject));
         }
         places
     }

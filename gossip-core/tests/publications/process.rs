@@ -44,6 +44,8 @@ pub struct Reading {
     id: SubscriptionId,
     task: Option<TaskId>,
     pub subjects: Subjects<'static>,
+    /// It has a subscription for each subject.
+    pub is_shared: bool,
     pub called: Time,
     /// The order of the moment at which `subscribe` returned.
     pub after: u64,
@@ -123,6 +125,7 @@ impl Process {
             id,
             task: Some(task),
             subjects,
+            is_shared: false,
             called: world.now(),
             after: u64::MAX,
             until: Time::FAR,
@@ -140,7 +143,7 @@ impl Process {
     pub fn subscribe_to_each(&mut self, world: &mut World, pace: (Duration, usize)) {
         self.subscribe(world, Subjects::Exact(SUBJECTS[0]), pace);
         let reading = self.readings.last_mut().unwrap();
-        reading.subjects = Subjects::Prefix("");
+        (reading.subjects, reading.is_shared) = (Subjects::Prefix(""), true);
         for subject in &SUBJECTS[1..] {
             reading.task = Some(
                 world.subscribe_with_queue(self.host, Subjects::Exact(subject), Some(reading.id)).unwrap().1,
