@@ -71,17 +71,19 @@ impl Machine {
 
     /// Such a worker keeps the file current, and writes the note when it leaves. A frozen one does neither.
     fn is_running_neighbour(&self, record: &Record, leave_begun: Time) -> bool {
-        let has_taken_map = self.map.as_ref().and_then(|map| map.is_ready_heir(&record.node.name)).is_some();
         self.context.is_local_worker_addr(record.node.addr.socket_addr())
-            && (has_taken_map || record.last_heard() >= leave_begun)
+            && (self.has_taken_map(record) || record.last_heard() >= leave_begun)
     }
 
-    /// Whether this member is on another host, and has been running and ready during the leave. A member that is still
-    /// starting may be behind itself, and both hosts would then wait for a third.
+    /// Whether this member is on another host, and has been running during the leave. One that is still starting counts
+    /// if it has taken the map, because it can then become ready and write without this host.
     fn keeps_serving(&self, record: &Record, leave_begun: Time) -> bool {
         let is_settled = record.since + self.context.config.tcp_timeout < leave_begun;
         let has_answered = record.last_heard() >= leave_begun;
-        let is_ready = self.map.as_ref().and_then(|map| map.is_ready_heir(&record.node.name));
-        self.is_on_other_host(record) && is_ready.unwrap_or(is_settled && has_answered)
+        self.is_on_other_host(record) && (self.has_taken_map(record) || is_settled && has_answered)
+    }
+
+    fn has_taken_map(&self, record: &Record) -> bool {
+        self.map.as_ref().is_some_and(|map| map.was_taken_by(&record.node.name))
     }
 }

@@ -123,3 +123,26 @@ fn a_host_that_has_caught_up_is_no_longer_behind() {
         assert_current(world, &nodes);
     });
 }
+
+#[test]
+fn a_host_that_stops_while_the_others_are_still_starting_is_behind() {
+    let config = PoolConfig { map_file: "map".into(), ..seeded(3) };
+    for_each_seed(20, |world| {
+        let mut hosts = [1, 2, 3].map(|host| (host, world.spawn_workers(ip(host), 1, &config)[0]));
+        world.run_until(SECOND * 3, |world| hosts.iter().any(|&(_, node)| world.is_ready(node)));
+        hosts.sort_by_key(|&(_, node)| !world.is_ready(node));
+        let [(first_host, first), (second_host, second), (_, third)] = hosts;
+        world.put(first, "early", b"", Put::default()).unwrap();
+        stop(world, &[first]);
+        world.run_until(LONG, |world| are_ready(world, &[second, third]));
+        put(world, third, "late");
+        stop(world, &[second, third]);
+        world.run_for(SECOND * 100);
+        world.replace_disk(ip(second_host));
+
+        let nodes = spawn(world, &[first_host, second_host], &config);
+        world.run_for(LONG);
+
+        assert!(nodes.iter().all(|&node| !world.is_ready(node)));
+    });
+}
