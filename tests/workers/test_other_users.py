@@ -222,3 +222,12 @@ def test_a_worker_beside_a_keyless_one_of_the_last_release_says_what_to_do(relea
 
     assert all(text in error for text in ("the user root", "GOSSIP_BIND=:8946", "stop it first")), error
     assert flag_of(worker(GOSSIP_ALLOW_UNENCRYPTED="true")) == b"on"
+
+
+def test_a_wait_that_the_closing_of_a_refused_worker_interrupts_still_names_the_remedy() -> None:
+    first_worker(*as_user(ADA))
+    stranger = worker(*as_user(BOB))
+    # The wait gets the worker before the refusal, and reaches its node only after that has closed.
+    stranger.do("opened = pool._lazy.worker(); opened.ended.wait(0, None); pool._lazy.opened = lambda: opened")
+
+    assert "GOSSIP_BIND" in str(flag_of(stranger))

@@ -16,6 +16,7 @@ from .._process import sigterm_handler
 from .._values.address import Seconds, optional_seconds
 from .._values.config import Config, PoolConfig
 from .._values.config_keywords import ConnectSettings
+from .._values.types import Readiness
 from .app_settings import as_given_now, resolve
 from .lazy_worker import LazyWorker, lazy_worker_of, open_workers
 from .worker import Worker
@@ -71,7 +72,13 @@ def _direct(
 
     @wraps(method)
     def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
-        return getattr(worker_of(self._lazy).pool, method.__name__)(*args, **named)
+        worker = worker_of(self._lazy)
+        with worker.explaining_closure():
+            result = getattr(worker.pool, method.__name__)(*args, **named)
+        # A wait for readiness ends like this if the node closes before the wait has learnt why.
+        if result is Readiness.INCOMPLETE:
+            worker.raise_failure()
+        return result
 
     return call
 

@@ -3,8 +3,8 @@
 import logging
 import threading
 import time
-from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from copy import copy
 from typing import Any
 
@@ -108,6 +108,15 @@ class Worker:
         if self.failure is not None:
             # A shared exception would collect the tracebacks of all callers.
             raise copy(self.failure)
+
+    @contextmanager
+    def explaining_closure(self) -> Iterator[None]:
+        """A worker that can never be ready closes its node. A call that this interrupts raises the reason instead."""
+        try:
+            yield
+        except ClosedError:
+            self.raise_failure()
+            raise
 
     def raise_if_forked(self) -> None:
         """Raises `ForkedError` in a child whose fork has skipped Python's hooks."""

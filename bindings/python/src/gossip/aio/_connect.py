@@ -14,7 +14,7 @@ from .._process import sigterm_handler
 from .._values.address import Seconds, optional_seconds
 from .._values.config import PoolConfig
 from .._values.config_keywords import ConnectSettings
-from .._values.types import PoolStats
+from .._values.types import PoolStats, Readiness
 from .._workers.connect import ConnectedPool as SyncPool
 from .._workers.lazy_worker import lazy_worker_of, open_workers
 from .._workers.worker import Worker
@@ -47,7 +47,13 @@ def _direct(method: Callable[..., Any]) -> Callable[..., Any]:
 
     @wraps(method)
     async def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
-        return await getattr(pool_on_this_loop(self._lazy.worker()), method.__name__)(*args, **named)
+        worker = self._lazy.worker()
+        with worker.explaining_closure():
+            result = await getattr(pool_on_this_loop(worker), method.__name__)(*args, **named)
+        # A wait for readiness ends like this if the node closes before the wait has learnt why.
+        if result is Readiness.INCOMPLETE:
+            worker.raise_failure()
+        return result
 
     return call
 
