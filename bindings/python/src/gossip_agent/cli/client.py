@@ -33,7 +33,7 @@ READ_SIZE = 65536
 _DECODER = json.JSONDecoder()
 
 Line = tuple[str, dict[str, Any]]
-"""An object of a stream, both as text and parsed. Whoever passes it on needn't encode it again."""
+"""An object of a stream, both as text and parsed, so that a caller can pass it on without encoding it again."""
 
 
 class Unsupported(Failure):
