@@ -65,7 +65,7 @@ pub use signals::{has_marked_action, let_sigurg_interrupt, mark_action};
 pub use stack::{stack_size, thread, with_stack};
 pub use streams::{StreamGuard, is_standard_stream};
 pub use task::TaskId;
-pub use uptime::uptime;
+pub use uptime::uptime_nanos;
 
 /// Raised by each fork, in the child.
 static GENERATION: AtomicU32 = AtomicU32::new(0);

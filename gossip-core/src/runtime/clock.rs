@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use gossip_os::uptime;
+use gossip_os::uptime_nanos;
 
 use crate::base::time::Time;
 
@@ -12,8 +12,8 @@ use crate::base::time::Time;
 /// meanwhile. To the node, a suspension looks like a pause of its process.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock {
-    /// The host's uptime at the start.
-    epoch: Duration,
+    /// The host's uptime at the start, in nanoseconds.
+    epoch: u64,
     /// The system time at `epoch`.
     wall: SystemTime,
 }
@@ -22,7 +22,7 @@ impl Clock {
     /// A clock that starts at zero now.
     #[allow(clippy::disallowed_methods)]
     pub(crate) fn start() -> Self {
-        Self { epoch: uptime(), wall: SystemTime::now() }
+        Self { epoch: uptime_nanos(), wall: SystemTime::now() }
     }
 
     /// The system time.
@@ -32,16 +32,16 @@ impl Clock {
     }
 
     pub(crate) fn now(self) -> Time {
-        Time::ZERO + self.elapsed()
+        Time::from_nanos(uptime_nanos().saturating_sub(self.epoch))
     }
 
     fn elapsed(self) -> Duration {
-        uptime().saturating_sub(self.epoch)
+        self.now().since(Time::ZERO)
     }
 
     /// When this clock started, in nanoseconds on a scale that all clocks of the process share.
     pub(crate) fn origin(self) -> u64 {
-        self.epoch.as_nanos() as u64
+        self.epoch
     }
 
     /// Converts `time` to system time, by the current setting of the system clock.

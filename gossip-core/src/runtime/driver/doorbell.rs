@@ -14,11 +14,13 @@ use tokio::io::unix::AsyncFd;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::net::wait::readable::readable;
+use crate::runtime::driver::wake_flag::WakeFlag;
 
 #[derive(Debug, Default)]
 pub(super) struct Doorbell {
     has_tried: bool,
     eventfd: Option<AsyncFd<Arc<Own<OwnedFd>>>>,
+    eventfd_flag: WakeFlag,
     /// The waker for the channel. It belongs to the driver's task, so it is created once.
     waker: Option<Waker>,
 }
@@ -48,7 +50,7 @@ impl Doorbell {
             return inputs.poll_recv(cx);
         };
         // The eventfd is never read: tokio uses EPOLLET, so each write is a new event.
-        while let Poll::Ready(ready) = eventfd.poll_read_ready(cx) {
+        while let Poll::Ready(ready) = self.eventfd_flag.poll(cx, |cx| eventfd.poll_read_ready(cx)) {
             let Ok(mut ready) = ready else { return inputs.poll_recv(cx) };
             ready.clear_ready();
         }

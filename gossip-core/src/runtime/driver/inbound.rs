@@ -28,6 +28,8 @@ impl Driver {
         if self.held.is_some() {
             return None;
         }
+        // `try_recv` can replace the waker of the channel.
+        self.inbound_flag.raise();
         self.inbound.try_recv().ok().map(Input::Stream)
     }
 

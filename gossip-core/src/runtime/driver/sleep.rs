@@ -5,36 +5,44 @@
 //! per second, so on Linux it uses a timerfd, which wakes only once. On other systems, or if no timerfd can be created,
 //! it uses tokio's timer.
 
+use std::mem;
 use std::task::{Context, Poll, ready};
 
 use crate::base::time::Time;
 use crate::net::wait::timer_fd::TimerFd;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::deadline::Deadline;
+use crate::runtime::driver::wake_flag::WakeFlag;
 
 /// A one-shot timer that can be reset.
 pub(crate) struct Sleep {
     clock: Clock,
     timer: Option<TimerFd>,
+    timer_flag: WakeFlag,
+    /// The time of the last call.
+    due: Time,
     fallback: Deadline,
 }
 
 impl Sleep {
     /// Creates the best timer that the system has. Call it in the runtime whose task will wait for it.
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, timer: TimerFd::new(), fallback: Deadline::new(clock) }
+        Self { timer: TimerFd::new(), ..Self::portable(clock) }
     }
 
     /// Creates a timer that uses tokio.
-    #[cfg(test)]
     fn portable(clock: Clock) -> Self {
-        Self { clock, timer: None, fallback: Deadline::new(clock) }
+        let fallback = Deadline::new(clock);
+        Self { clock, timer: None, timer_flag: WakeFlag::default(), due: Time::FAR, fallback }
     }
 
-    /// Waits until `due`, but may be ready a little earlier.
+    /// Waits until `due`, but may be ready a little earlier. Always call it from the same task.
     pub(crate) fn poll_until(&mut self, cx: &mut Context<'_>, due: Time) -> Poll<()> {
         if let Some(timer) = &mut self.timer {
-            match ready!(timer.poll_until(cx, due, || self.clock.now())) {
+            if mem::replace(&mut self.due, due) != due {
+                self.timer_flag.raise();
+            }
+            match ready!(self.timer_flag.poll(cx, |cx| timer.poll_until(cx, due, || self.clock.now()))) {
                 Ok(()) => return Poll::Ready(()),
                 Err(_) => self.timer = None,
             }
