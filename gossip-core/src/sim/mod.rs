@@ -91,6 +91,7 @@ pub use crate::pool::api::publication::SubscriptionId;
 pub use crate::pool::api::request::{Callee, IncomingRequest, Rejection, RequestError, RequestId};
 pub use host::Disk;
 pub use host::publications::{Received, SubscriptionCounts};
+pub use host::turn::TURN_TIME_MAX;
 pub use network::balancer::Balancing;
 pub use network::ports::HostId;
 pub use network::{fabric, link};

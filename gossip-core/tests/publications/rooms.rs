@@ -4,7 +4,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::{HostId, Received, SubscriptionId, World};
+use gossip_core::sim::{HostId, Received, SubscriptionId, TURN_TIME_MAX, World};
 use gossip_core::{State, Subjects, Time};
 
 use crate::checks::{Check, Findings};
@@ -17,6 +17,11 @@ pub static ROOMS: [&str; 12] =
     ["a/1", "a/2", "a/3", "b/1", "b/2", "b/3", "c/1", "c/2", "c/3", "d/1", "d/2", "d/3"];
 
 const AT_ONCE: (Duration, usize) = (Duration::ZERO, 1);
+
+/// The time for so many messages in a row. Each waits for the end of its sender's turn, and then crosses the network.
+fn trips(count: u32, latency: Duration) -> Duration {
+    count * (TURN_TIME_MAX + latency)
+}
 
 pub fn changes(run: &mut Run, findings: &mut Findings) {
     (run.reactions, run.batch) = (&[Act::Nothing], 4 * ROOM);
@@ -77,9 +82,9 @@ pub fn changes(run: &mut Run, findings: &mut Findings) {
                 let announced = |it: &Reading| announced_at(it.called, link, &hellos, latency);
                 // A batch may first have to wait for the acknowledgement of the one before it. One that crosses a new
                 // filter of its member is built again, and perhaps the batch before it too.
-                let is_crossed = |it: &Reading| it.called < at && made < announced(it) + 5 * latency;
-                let trips = if process.readings.iter().any(is_crossed) { 5 } else { 3 };
-                let due = made.max(announced(reading) + latency) + trips * latency;
+                let is_crossed = |it: &Reading| it.called < at && made < announced(it) + trips(5, latency);
+                let count = if process.readings.iter().any(is_crossed) { 5 } else { 3 };
+                let due = made.max(announced(reading) + trips(1, latency)) + trips(count, latency);
                 findings.expect(Check::WantedComesAtOnce, at <= due, what);
             }
         }
@@ -92,8 +97,9 @@ type Link = (HostId, HostId);
 /// When a member sends the hint for a new filter. If its idle link has closed, it first needs a round trip to connect, and
 /// another for the response to its hello.
 fn announced_at(called: Time, link: Link, hellos: &[(Link, Time)], latency: Duration) -> Time {
-    let earlier = hellos.iter().filter(|(hosts, hello)| *hosts == link && *hello <= called + 2 * latency);
-    earlier.map(|(_, hello)| *hello + 2 * latency).fold(called, Time::max)
+    let earlier =
+        hellos.iter().filter(|(hosts, hello)| *hosts == link && *hello <= called + trips(2, latency));
+    earlier.map(|(_, hello)| *hello + trips(2, latency)).fold(called, Time::max)
 }
 
 /// Bursts turn the log over within a round trip, directly after a `subscribe`, or while subscriptions change all the time.
@@ -225,7 +231,9 @@ pub fn reply_subjects(run: &mut Run, findings: &mut Findings) {
         world.unsubscribe(client, replies);
 
         let took = world.now().since(begun);
-        findings.expect(Check::WantedComesAtOnce, took <= 6 * latency, || format!("{subject} took {took:?}"));
+        findings.expect(Check::WantedComesAtOnce, took <= trips(6, latency), || {
+            format!("{subject} took {took:?}")
+        });
     }
 }
 
@@ -273,7 +281,7 @@ pub fn restless_member(run: &mut Run, findings: &mut Findings) {
         subscribe(&mut run.world, to, Subjects::Exact(&format!("user:{number}")));
         run.run_for(Duration::from_millis(35));
     }
-    let calm = run.world.now() + 6 * latency;
+    let calm = run.world.now() + trips(6, latency);
     run.run_for(SECOND);
     run.calm_down();
     run.run_for(20 * SECOND);
@@ -283,7 +291,7 @@ pub fn restless_member(run: &mut Run, findings: &mut Findings) {
     findings.expect(Check::UnwantedCostsLittle, waited.is_zero(), || format!("waited {waited:?}"));
     for &(at, key) in &run.processes[member].readings[0].events {
         let made = key.map_or(at, |(sender, index)| run.processes[sender].made[index].ended);
-        let is_prompt = at <= made.max(calm) + 3 * latency;
+        let is_prompt = at <= made.max(calm) + trips(3, latency);
         findings
             .expect(Check::WantedComesAtOnce, is_prompt, || format!("{key:?} from {made:?} comes at {at:?}"));
     }

@@ -10,7 +10,7 @@ mod inspect;
 mod outputs;
 pub(crate) mod publications;
 mod seeds;
-mod turn;
+pub(super) mod turn;
 mod watches;
 
 use std::cell::Cell;

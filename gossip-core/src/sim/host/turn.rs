@@ -17,8 +17,8 @@ use crate::sim::network::fabric::Fabric;
 /// The limits of a turn's inputs, of which each turn draws one. The last is that of the runtime.
 const TURN_LENGTHS: [usize; 4] = [1, 2, 8, 64];
 
-/// A turn waits at most this long for further inputs.
-const TURN_TIME_MAX: Duration = Duration::from_micros(100);
+/// With [long turns](crate::sim::World::set_long_turns), a turn waits at most this long for further inputs.
+pub const TURN_TIME_MAX: Duration = Duration::from_micros(100);
 
 #[derive(Debug)]
 pub(super) struct Turn {
