@@ -72,15 +72,10 @@ if(GOSSIP_STATIC)
     install(FILES "${gossip_out}/gossip-static.pc" DESTINATION "${gossip_pkgconfig}")
 endif()
 
-# CMake: before 1.0 a minor version may break programs.
+# CMake. A project that asks for 0.1 also gets 0.2, because its sources still compile; see docs/compatibility.md.
 configure_package_config_file(cmake/gossipConfig.cmake.in "${gossip_out}/gossipConfig.cmake"
     INSTALL_DESTINATION "${gossip_package}" PATH_VARS CMAKE_INSTALL_INCLUDEDIR CMAKE_INSTALL_LIBDIR
     NO_SET_AND_CHECK_MACRO NO_CHECK_REQUIRED_COMPONENTS_MACRO)
-if(PROJECT_VERSION_MAJOR EQUAL 0)
-    set(gossip_compatible SameMinorVersion)
-else()
-    set(gossip_compatible SameMajorVersion)
-endif()
-write_basic_package_version_file("${gossip_out}/gossipConfigVersion.cmake" COMPATIBILITY ${gossip_compatible})
+write_basic_package_version_file("${gossip_out}/gossipConfigVersion.cmake" COMPATIBILITY SameMajorVersion)
 install(FILES "${gossip_out}/gossipConfig.cmake" "${gossip_out}/gossipConfigVersion.cmake"
     DESTINATION "${gossip_package}")

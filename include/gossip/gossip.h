@@ -187,8 +187,8 @@
 #include <stdint.h>
 
 #define GOSSIP_VERSION_MAJOR 0
-#define GOSSIP_VERSION_MINOR 1
-#define GOSSIP_VERSION_PATCH 9
+#define GOSSIP_VERSION_MINOR 2
+#define GOSSIP_VERSION_PATCH 0
 
 /* Marks results that must be checked. */
 #if defined(__GNUC__)

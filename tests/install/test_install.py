@@ -386,6 +386,9 @@ class TestCMake:
         wanted = ".".join(version().split(".")[:2])
         self.all_work(self.consumers("find", f"-DCMAKE_PREFIX_PATH={TREE}", f"-DGOSSIP_WANTED={wanted}"))
 
+    def test_find_package_accepts_the_version_that_an_earlier_manual_asks_for(self) -> None:
+        self.all_work(self.consumers("earlier", f"-DCMAKE_PREFIX_PATH={TREE}", "-DGOSSIP_WANTED=0.1"))
+
     def test_find_package_refuses_a_version_that_is_not_compatible(self) -> None:
         major, minor, _ = map(int, version().split("."))
         with pytest.raises(AssertionError, match="compatible"):
