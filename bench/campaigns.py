@@ -1,6 +1,7 @@
 """Writes the result of `make promises` or `make publications` into design/RELIABILITY.md, from the saved output.
 
 With PUBLISH=1, both commands do that themselves. A run that has failed is written too, and the page says so.
+The page gets only the rates. The seeds for a replay are in the saved output.
 """
 
 import argparse
@@ -32,8 +33,8 @@ def find(pattern: str, output: str) -> re.Match[str]:
 
 def worst_delay(output: str) -> str:
     """By how much a promise has missed its limit."""
-    delay = find(r"worst delay: (?:none|([\d.]+)(\w+) beyond the limit of \w+, in seed (\d+))$", output)
-    return f"{delay[1]} {delay[2]}, in seed {delay[3]}" if delay[1] else "none"
+    delay = find(r"worst delay: (?:none|([\d.]+)(\w+) beyond the limit of \w+, in seed \d+)$", output)
+    return f"{delay[1]} {delay[2]}" if delay[1] else "none"
 
 
 def result(output: str) -> tuple[str, str]:
@@ -45,14 +46,14 @@ def result(output: str) -> tuple[str, str]:
         raise Broken(f"the campaign stopped after {played} of {last - first + 1} seeds")
     has_passed = find(r"test result: (ok|FAILED)\. ", output)[1] == "ok"
 
-    cells = {"first seed": str(first), "seeds": f"{played:,}", "failed": f"{failed:,}"}
+    cells = {"seeds": f"{played:,}", "failed": f"{failed:,}"}
     if name == "promises":
         cells |= {kind: find(rf"{kind}: (\d+) of ", output)[1] for kind in KINDS}
         cells["worst delay"] = worst_delay(output)
     parts = [markdown(list(cells), [list(cells.values())])]
-    if broken := re.findall(r"^BROKEN (\w+)(.*?) in (\d+) seeds: .*\n +seed (\d+),", output, re.MULTILINE):
-        rows = [[f"`{check}`{kind.lower()}", seeds, example] for check, kind, seeds, example in broken]
-        parts.append(markdown(["broken promise", "seeds", "example"], sorted(rows, key=lambda row: -int(row[1]))))
+    if broken := re.findall(r"^BROKEN (\w+)(.*?) in (\d+) seeds: ", output, re.MULTILINE):
+        rows = [[f"`{check}`{kind.lower()}", seeds] for check, kind, seeds in broken]
+        parts.append(markdown(["broken promise", "seeds"], sorted(rows, key=lambda row: -int(row[1]))))
     verdict = "The campaign passed." if has_passed else "**The campaign failed.**"
     origin = re.search(r"^Played on .*", output, re.MULTILINE)
     parts.append(f"{verdict} {origin[0] if origin else 'Its commit was not recorded.'}")

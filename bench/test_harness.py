@@ -562,14 +562,18 @@ class TestCampaigns:
     def test_a_failed_run_is_written_with_its_broken_promises(self) -> None:
         name, text = campaigns.result(PROMISES)
         assert name == "promises"
-        assert "| 100 | 400 | 2 | 0 | 1 | 2 | 430.5 ms, in seed 301 |\n" in text
-        assert "| `LeaveIsQuick` (timeliness) | 2 | 301 |\n| `HealedFollows` (eventually) | 1 | 193 |\n" in text
+        assert "\n| 400 | 2 | 0 | 1 | 2 | 430.5 ms |\n" in text
+        assert "| `LeaveIsQuick` (timeliness) | 2 |\n| `HealedFollows` (eventually) | 1 |\n" in text
         assert "**The campaign failed.** Its commit was not recorded." in text
+
+    def test_no_seed_of_the_run_is_written(self) -> None:
+        _, text = campaigns.result(PROMISES)
+        assert [seed for seed in ("100", "499", "193", "301") if seed in text] == []
 
     def test_the_commit_is_that_of_the_run(self) -> None:
         name, text = campaigns.result(PUBLICATIONS)
         assert name == "publications"
-        assert "| 5000 | 2,000 | 0 |\n\nThe campaign passed. Played on 2030-01-01 with commit abc1234." in text
+        assert "\n| 2,000 | 0 |\n\nThe campaign passed. Played on 2030-01-01 with commit abc1234." in text
         assert (stamp := campaigns.stamp()) in campaigns.result(f"{stamp}\n{PROMISES}")[1]
 
     def test_only_one_whole_run_is_accepted(self) -> None:
