@@ -19,6 +19,6 @@ pub mod exchange;
 #[cfg_attr(doc, doc(hidden))]
 pub mod fuzz;
 pub mod machine;
-mod parts;
+pub(crate) mod parts;
 #[cfg_attr(doc, doc(hidden))]
 pub mod samples;

@@ -11,6 +11,9 @@ pub const LABEL_MAX: usize = 255;
 /// Bytes. Go: `MetaMaxSize`.
 pub const META_MAX: usize = 512;
 
+/// The longest ack payload. It shares the datagram of every ack with broadcasts.
+pub const ACK_PAYLOAD_MAX: usize = 512;
+
 /// Most parts that memberlist before 0.2.4 reads correctly: it computes the size of the length table in 8 bits.
 pub const COMPOUND_PARTS_SAFE: usize = 127;
 

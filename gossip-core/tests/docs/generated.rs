@@ -8,19 +8,24 @@ use gossip_core::internal::pool::api::settings::KEYS as POOL_KEYS;
 use gossip_core::internal::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::internal::runtime::metrics::table;
 use gossip_core::{Config, ConnectSettings, PoolConfig, Refusal};
+use parking_lot::Mutex;
 
 use crate::text::{between, read, root};
 
 /// Fails if the part `name` of the page `docs/FILE` is not `generated`; with `UPDATE_DOCS`
 /// set, rewrites it.
 #[track_caller]
-fn check(file: &str, name: &str, generated: &str) {
+pub(crate) fn check(file: &str, name: &str, generated: &str) {
     check_part(&format!("docs/{file}"), &format!("<!-- generated: {name} -->\n"), "<!-- end -->", generated);
 }
 
 /// Like `check`, for the text between `begin` and `end` in any file.
 #[track_caller]
 fn check_part(file: &str, begin: &str, end: &str, generated: &str) {
+    // The tests run in parallel, and several of them can rewrite the same file.
+    static REWRITING: Mutex<()> = Mutex::new(());
+
+    let _turn = REWRITING.lock();
     let text = read(file);
     let (front, rest) = text.split_once(begin).unwrap_or_else(|| panic!("{file} lacks {begin}"));
     let (_, back) = rest.split_once(end).unwrap_or_else(|| panic!("{file} lacks {end} after {begin}"));
@@ -52,7 +57,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
 ];
 
 /// A number in the largest of `units` of which it is a whole multiple.
-fn with_unit(value: &str, units: &[(u64, &str)]) -> String {
+pub(crate) fn with_unit(value: &str, units: &[(u64, &str)]) -> String {
     let number: u64 = value.parse().unwrap();
     match units.iter().find(|(size, _)| number > 0 && number.is_multiple_of(*size)) {
         Some((size, unit)) => format!("{} {unit}", number / size),

@@ -1,6 +1,7 @@
 //! Checks the manual against the source.
 
 mod generated;
+mod limits;
 mod messages;
 mod names;
 mod pages;

@@ -20,16 +20,19 @@ use parking_lot::Mutex;
 use crate::base::time::Time;
 
 /// Bytes of a slot.
-const SLOT: usize = 2048;
+pub const SLOT: usize = 2048;
 
 /// A slot has this size until it needs more. A join brings hundreds of small datagrams at once.
 const SMALL_SLOT: usize = 256;
 
 /// The minimum limit of a port: 16 MiB.
-const SLOTS: usize = 8192;
+pub const SLOTS: usize = 8192;
 
 /// Slots that an owner may need for datagrams on their way to its queue.
-const IN_TRANSIT: usize = 256;
+pub const IN_TRANSIT: usize = 256;
+
+/// The port needs this many slots for each place in a queue, because an owner may hold only half of them.
+pub const SLOTS_PER_PLACE: usize = 2;
 
 /// Free slots that an idle port keeps.
 const KEPT: usize = 4;
@@ -103,7 +106,7 @@ impl Buffers {
 
     /// Raises the limit so that a queue of this length can fill up.
     pub(in crate::net) fn make_room(&self, queue: usize) {
-        self.limit.fetch_max(2 * (queue + IN_TRANSIT), Relaxed);
+        self.limit.fetch_max(SLOTS_PER_PLACE * (queue + IN_TRANSIT), Relaxed);
     }
 
     pub(in crate::net) fn open_account(self: &Arc<Self>) -> Arc<Account> {

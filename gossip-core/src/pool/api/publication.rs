@@ -78,6 +78,9 @@ pub struct SubscriptionId(pub u64);
 /// answers probes between the steps.
 pub(crate) const SUBSCRIPTIONS_PER_STEP: usize = 2048;
 
+/// The bytes of publications that a node keeps until its subscribers have them.
+pub const LOG_SIZE: usize = 4 << 20;
+
 /// Sizes in bytes. A single publication may be longer.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PublicationLimits {
@@ -88,5 +91,5 @@ pub(crate) struct PublicationLimits {
 }
 
 impl PublicationLimits {
-    pub(crate) const USUAL: Self = Self { log: 4 << 20, batch: 256 << 10, queue: 4 << 20 };
+    pub(crate) const USUAL: Self = Self { log: LOG_SIZE, batch: 256 << 10, queue: 4 << 20 };
 }

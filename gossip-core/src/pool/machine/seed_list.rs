@@ -2,8 +2,7 @@
 
 use std::collections::VecDeque;
 
-/// The limit on added seeds. A program may add seeds from service discovery for years, so the oldest are dropped.
-const ADDED_MAX: usize = 64;
+use crate::pool::api::settings::ADDED_SEEDS_MAX;
 
 /// The configured seeds, and those that the application has added.
 #[derive(Debug)]
@@ -25,7 +24,7 @@ impl SeedList {
             }
             self.added.retain(|known| *known != seed);
             self.added.push_back(seed);
-            if self.added.len() > ADDED_MAX {
+            if self.added.len() > ADDED_SEEDS_MAX {
                 self.added.pop_front();
             }
         }
@@ -50,8 +49,10 @@ mod tests {
         assert_eq!(seeds.all(), ["c", "a", "b"]);
         seeds.add(vec!["a".into()]);
         assert_eq!(seeds.all(), ["c", "b", "a"]);
-        seeds.add(numbers(0, ADDED_MAX + 3).collect());
+        seeds.add(numbers(0, ADDED_SEEDS_MAX + 3).collect());
 
-        assert!(seeds.all().into_iter().eq(["c".to_owned()].into_iter().chain(numbers(3, ADDED_MAX + 3))));
+        assert!(
+            seeds.all().into_iter().eq(["c".to_owned()].into_iter().chain(numbers(3, ADDED_SEEDS_MAX + 3)))
+        );
     }
 }

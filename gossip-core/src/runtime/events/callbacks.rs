@@ -47,7 +47,7 @@ pub(crate) const QUESTIONS_MAX: usize = 4096;
 const LONG: Duration = Duration::from_secs(10);
 
 /// The limit on the bytes of queued messages and states.
-pub(crate) const BYTES_MAX: usize = 64 << 20;
+pub const BYTES_MAX: usize = 64 << 20;
 
 pub(crate) struct Callbacks {
     /// Dropped when the pool ends.

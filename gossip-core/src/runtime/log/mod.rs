@@ -36,7 +36,7 @@ use crate::runtime::threads::group::ThreadGroup;
 use crate::runtime::threads::wait_group::WaitGroup;
 
 /// The limit on queued records.
-const WAITING_MAX: usize = 1024;
+pub const WAITING_MAX: usize = 1024;
 
 /// How long a shutdown keeps delivering queued records.
 const FLUSH_TIME: Duration = Duration::from_secs(1);

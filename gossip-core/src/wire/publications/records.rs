@@ -14,10 +14,10 @@ pub const MAX_SUBJECT_LEN: usize = 255;
 pub const MAX_PUBLICATION_LEN: usize = 1 << 20;
 
 /// The bytes of the three lengths with which a record begins.
-const LENGTHS: usize = 7;
+pub const LENGTHS: usize = 7;
 
 /// What a publication counts towards a limit, besides its record. So a reader's time for a full queue is bounded too.
-const OVERHEAD: usize = 64;
+pub const OVERHEAD: usize = 64;
 
 /// What `count` records with `len` bytes count towards a limit.
 pub(crate) const fn size_of_records(len: usize, count: usize) -> usize {

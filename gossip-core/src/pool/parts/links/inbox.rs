@@ -20,6 +20,12 @@ use crate::wire::link::Status;
 /// How many messages the application has at a time. Further ones wait.
 const DELIVERED_MAX: usize = 256;
 
+/// Messages wait at their senders once the inbox holds this multiple of its limit.
+pub const DEFERRING_FACTOR: usize = 2;
+
+/// The same for the messages of a link that holds little.
+pub const MODEST_DEFERRING_FACTOR: usize = 8;
+
 /// An application that reads nothing for this long has stopped reading, so messages no longer wait for room.
 pub(crate) const READS_WITHIN: Duration = Duration::from_secs(5);
 
@@ -53,7 +59,8 @@ impl Inbox {
 
     /// Whether a message of this length must wait at its sender. Each link has a window, so it takes many senders.
     pub(super) fn defers(&self, now: Time, link: u64, len: usize) -> bool {
-        let most = self.memory.limit() * if self.memory.is_modest(&Some(link), len) { 8 } else { 2 };
+        let is_modest = self.memory.is_modest(&Some(link), len);
+        let most = self.memory.limit() * if is_modest { MODEST_DEFERRING_FACTOR } else { DEFERRING_FACTOR };
         self.memory.total() >= most && !self.refuses(now)
     }
 

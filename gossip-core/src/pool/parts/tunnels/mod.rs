@@ -14,7 +14,7 @@
 
 mod blocks;
 mod inbound;
-mod outbound;
+pub(crate) mod outbound;
 mod timing;
 
 use std::collections::VecDeque;

@@ -25,7 +25,7 @@ use crate::wire::link::{Batch, Head, Hello, LinkRecord, TUNNEL_INSTANCE};
 const CONFIRMING_TIMEOUTS: u32 = 2;
 
 /// The limit on the bytes of one tunnel that are waiting or unconfirmed. It is about the size of a UDP socket's buffer.
-const BYTES_MAX: usize = 128 * 1024;
+pub const BYTES_MAX: usize = 128 * 1024;
 
 /// The memory that a datagram needs in addition to its bytes.
 const DATAGRAM_OVERHEAD: usize = 128;
