@@ -164,7 +164,8 @@ class View(EventBus):
             if not meant and host_in(name):
                 raise UnknownMemberError(
                     f"no lost member has the address {name}; if that host has only just failed, try again in 20 s; "
-                    "if it has stopped in good order, or all workers have restarted since, only remove it from the seeds"
+                    "if it has stopped in good order, or all workers have restarted since, "
+                    "only remove it from the seeds"
                 ) from None
             if not meant:
                 raise
