@@ -12,7 +12,7 @@ from pathlib import Path
 # It has no types.
 atheris = import_module("atheris")
 
-with atheris.instrument_imports(include=["gossip", "hostile", "tomllib", "urllib"]):
+with atheris.instrument_imports(include=["gossip", "gossip_agent", "hostile", "tomllib", "urllib"]):
     from hostile import targets
 
 
