@@ -154,9 +154,12 @@ def inspect(system: System, host: Host) -> None:
     report = host.run("systemd-analyze security --threshold=25 gossip-agent.service")
     system.say("systemd-analyze", report.splitlines()[-1])
 
-    host.run(f"chmod 644 {KEY}; systemctl restart gossip-agent || true")
+    # The state directory keeps other users out, whatever the mode of its files. /etc is only read-only for the service.
+    host.run(f"install -m 644 {KEY} /etc/gossip; sed -i 's,{KEY},/etc/gossip/pool-1.key,' /etc/gossip/agent.toml")
+    host.run("systemctl restart gossip-agent || true")
     host.wait_for("failed")
     assert host.unit("ExecMainStatus") == "2"
+    until(lambda: "chmod 600" in host.run("journalctl --output cat --unit gossip-agent"), "the log has the remedy")
     system.say("key file with mode 0644", "refused, and not restarted")
 
     host.run("apt-get purge -y -qq gossip-agent")
@@ -172,7 +175,8 @@ def main() -> None:
     parser.add_argument("suite", nargs="?", default="bookworm")
     given = parser.parse_args()
     dist: Path = given.dist.resolve()
-    with tempfile.TemporaryDirectory() as folder:
+    # /tmp may be in memory, where the agent would take any key file for the secret of a container.
+    with tempfile.TemporaryDirectory(dir=dist.parent) as folder:
         first, second = Path(folder) / "ada", Path(folder) / "bob"
         system = System(given.suite, dist.with_name("dist-roots"), first)
         [package] = dist.glob(f"gossip-agent_*_{system.run('dpkg --print-architecture')}.deb")
