@@ -70,6 +70,7 @@ NOTES = ("CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILI
 # The files that the simulations don't read. A pattern also matches in subfolders.
 BESIDE_THE_CORE = (
     "README.md",
+    "gossip-order/functions.txt",
     *(f"{folder}/*" for folder in ("docs", "design", "examples", "include", "cmake", "packaging", "bench/results")),
     *(f"bindings/python/{folder}/*" for folder in ("src", "tests")),
     *(f"tests/{folder}/*" for folder in ("c", "cpp", "demo", "ffi", "hosts", "traffic")),
