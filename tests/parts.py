@@ -229,6 +229,8 @@ def _with_cargo() -> Iterator[Job]:
 def _trials() -> Iterator[Job]:
     """Real processes, which mostly wait."""
     with_release = [*BOTH, "former-build"]
+    steps = sorted(str(file.relative_to(ROOT)) for file in ROOT.glob("tests/compat/test_upgrade_*.py"))
+    upgrade_steps = python("tests", *steps, "-n", "8", "--dist", "worksteal")
     for job in (
         Job("c", "traffic", TRAFFIC, after=BOTH),
         Job("c", "rollout", python("tests", "tests/rollout"), after=BOTH),
@@ -241,6 +243,7 @@ def _trials() -> Iterator[Job]:
             after=with_release,
         ),
         Job("compat", "mixed-workers", python("tests", "tests/compat/test_mixed_workers.py"), after=with_release),
+        Job("compat", "upgrade-steps", upgrade_steps, after=with_release),
     ):
         yield replace(job, priority=Priority.HIGH)
 

@@ -3,7 +3,7 @@
 import tomllib
 from pathlib import Path
 
-from rig.paths import ROOT
+from steps import upgrade_text
 
 # Each listed item, and the words of its upgrade step.
 STEPS: dict[str, str] = {
@@ -15,10 +15,8 @@ STEPS: dict[str, str] = {
 
 def has_upgrade_step(item: str) -> bool:
     """Whether the item is listed, and the changelog's newest section has its step."""
-    newest = (ROOT / "CHANGELOG.md").read_text("utf-8").split("\n## ")[1]
-    steps = newest.partition("\n### Before you upgrade\n")[2].partition("\n### ")[0]
     words = " ".join(STEPS.get(item, "").split())
-    return bool(words) and words in " ".join(steps.split())
+    return bool(words) and words in upgrade_text()
 
 
 def assert_intended(failures: dict[str, object]) -> None:

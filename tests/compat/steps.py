@@ -1,0 +1,28 @@
+"""The steps under "Before you upgrade" in the changelog's newest section, and the tests that follow them."""
+
+import re
+from collections.abc import Callable
+from typing import TypeVar
+
+from rig.paths import ROOT
+
+Test = TypeVar("Test")
+
+# The words that the imported tests have quoted.
+FOLLOWED: list[str] = []
+
+
+def upgrade_text() -> str:
+    """All steps, in one line."""
+    newest = (ROOT / "CHANGELOG.md").read_text("utf-8").split("\n## ")[1]
+    return " ".join(newest.partition("\n### Before you upgrade\n")[2].partition("\n### ")[0].split())
+
+
+def bold_steps() -> list[str]:
+    return re.findall(r"- \*\*(.+?)\*\*", upgrade_text())
+
+
+def follows(words: str) -> Callable[[Test], Test]:
+    """Marks a test that follows a step from a running release. The words are from the step's bold text."""
+    FOLLOWED.append(words)
+    return lambda test: test

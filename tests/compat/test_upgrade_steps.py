@@ -1,0 +1,34 @@
+"""Each step under "Before you upgrade" has a test that follows it, or its reason in steps.toml."""
+
+import tomllib
+from importlib import import_module
+from pathlib import Path
+
+from rig.paths import ROOT
+from steps import FOLLOWED, bold_steps
+
+HERE = Path(__file__).parent
+LISTED = tomllib.loads((HERE / "steps.toml").read_text("utf-8")).get("step", [])
+
+
+def newest_version(tree: Path) -> str:
+    return (tree / "CHANGELOG.md").read_text("utf-8").split("\n## ")[1].split()[0]
+
+
+def test_each_step_is_followed_or_listed(released_files: Path) -> None:
+    for file in HERE.glob("test_upgrade_*.py"):
+        import_module(file.stem)
+    quotes = {*FOLLOWED, *(entry["words"] for entry in LISTED)}
+    # Just after a release, the newest section is still that of the release.
+    steps = bold_steps() if newest_version(ROOT) != newest_version(released_files) else []
+
+    assert [step for step in steps if not any(words in step for words in quotes)] == []
+    assert [words for words in quotes if sum(words in step for step in steps) != 1] == []
+
+
+def test_each_listed_step_has_a_reason_and_its_test_exists() -> None:
+    for entry in LISTED:
+        assert entry["reason"]
+        if "test" in entry:
+            file, function = entry["test"].split("::")
+            assert f"def {function}(" in (ROOT / file).read_text("utf-8"), entry
