@@ -154,7 +154,10 @@ def test_the_host_that_stopped_last(old: Version, remedy: str) -> None:
     *others, last = hosts = boot(3)
     variables = settings(seeds(hosts), GOSSIP_MIN_HOSTS="2")
     *stopped_first, stopped_last = upgraded(old, hosts, variables)
-    stop(stopped_first)
+    for worker in stopped_first:
+        # Only with a new write does a leave wait for a slow member, and so learn that another host keeps running.
+        worker.do(f"pool.map.update({ENTRIES!r})")
+        worker.finish()
     stopped_last.do("pool.map['tea'] = b'5.00'")
     reboot([stopped_last])
     workers = waiting(others, variables)
