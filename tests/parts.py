@@ -49,6 +49,8 @@ OPTIMISED = {
     "CARGO_PROFILE_DEV_OPT_LEVEL": "3",
     "CARGO_PROFILE_DEV_LTO": "false",
     "CARGO_PROFILE_DEV_CODEGEN_UNITS": "1",
+    # The simulator allocates so often that this saves almost a quarter of its time.
+    "LD_PRELOAD": "libjemalloc.so.2",
 }
 
 MIRI = {"MIRIFLAGS": "-Zmiri-disable-isolation", "PROPTEST_CASES": "1", "CARGO_TARGET_DIR": str(TARGET / "miri")}
