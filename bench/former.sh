@@ -16,6 +16,9 @@ if [ ! -d "$copy/gossip-order" ]; then
     rm "$copy/bench/rust/build.rs"
     sed -i '/^gossip-order /d' "$copy/bench/rust/Cargo.toml"
 fi
+# 0.1.9 lacks these two names.
+grep -q 'pub mod internal' "$copy/gossip-core/src/lib.rs" || sed -i 's/gossip_core::internal::/gossip_core::/' "$copy"/bench/rust/src/*.rs
+grep -qr allow_unencrypted "$copy/gossip-core/src" || sed -i 's/allow_unencrypted: true, //' "$copy"/bench/rust/src/*.rs
 # Today's benchmarks may need other crates than those of that commit.
 "${CARGO:-cargo}" update --quiet --workspace --manifest-path "$copy/Cargo.toml"
 if [ $# -eq 0 ]; then

@@ -3,10 +3,9 @@
 
 use std::time::Duration;
 
-use gossip_core::internal::pool::api::config::PoolConfig;
-use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
+use gossip_core::{Key, Keyring, PoolConfig};
 
 use crate::measure::{Since, tell};
 
