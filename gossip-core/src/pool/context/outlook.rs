@@ -1,5 +1,6 @@
 //! What the seeds have shown about the rest of the pool. `parts/rejoin` finds it out, and the map acts on it.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// How long a new node waits for a silent seed before it begins a pool without it.
@@ -11,6 +12,10 @@ pub(crate) struct Outlook {
     pub(crate) has_others: bool,
     /// The seeds haven't been looked up yet.
     pub(crate) awaits_lookup: bool,
+    /// The only seed host, while this node is new and on another host.
+    pub(crate) only_seed_host: Option<IpAddr>,
+    /// This node is on the only seed host, and still gives a running pool time to find it.
+    pub(crate) may_be_found: bool,
     /// The first attempts at the seeds have ended.
     pub(crate) has_tried: bool,
     pub(crate) doubts: Doubts,

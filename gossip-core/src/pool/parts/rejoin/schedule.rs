@@ -29,6 +29,10 @@ const QUIET_INTERVALS: u32 = 10;
 /// About so many members make each attempt at a seed, so that it never depends on one.
 const SHARERS: f64 = 3.0;
 
+/// The same for the only seed host. It waits for two attempts, and then begins a pool without the map. The chance that
+/// no member makes either is e^(-2 * sharers), which would be 1 in 400 with three.
+const ONLY_SEED_SHARERS: f64 = 10.0;
+
 /// The most seeds that are tried together, and the most responses that a new node collects.
 pub(super) const SEEDS_AT_ONCE: usize = 16;
 
@@ -74,6 +78,11 @@ impl Rejoin {
         let due = self.seeds.table.values().filter(|seed| self.due(context, &urgency, seed) <= now);
         let due: Vec<_> = due.map(|seed| seed.target.addr).collect();
         let missing = if due.is_empty() { BTreeSet::new() } else { self.missing_hosts(context) };
+        let misses_only_seed = !due.is_empty()
+            && urgency.entrance == Entrance::Missing
+            && context.derives_min_hosts
+            && self.census(context).count == 1;
+        let sharers = if misses_only_seed { ONLY_SEED_SHARERS } else { SHARERS };
         for addr in due {
             let Some(seed) = self.seeds.table.get_mut(&addr) else { continue };
             seed.backoff.on_attempt(now);
@@ -84,7 +93,7 @@ impl Rejoin {
             let unchecked = now.since(seed.own_attempt.max(seed.backoff.since));
             let needs_check = is_missing && unchecked >= context.config.reconnect_interval * 3 / 4;
             let is_shared = seed.origin == SeedOrigin::Configured && !urgency.is_starting && !needs_check;
-            if !is_shared || self.rng.chance(SHARERS / context.swim.live() as f64) {
+            if !is_shared || self.rng.chance(sharers / context.swim.live() as f64) {
                 seed.own_attempt = now;
                 self.queue.insert(self.rng.below(self.queue.len() + 1), addr);
             }

@@ -32,6 +32,7 @@ fn any_case(choose: &mut Choices) -> (Assessment, SeedFacts) {
         is_refused: choose.flag(),
         knows_others: choose.flag(),
         has_skipped_host: is_worker && choose.flag(),
+        only_seed_host: None,
         lookup: choose.of(&[Lookup::Pending, Lookup::Failed, Lookup::Done]),
         neighbours,
         // One time lies between each two deadlines.
@@ -39,6 +40,7 @@ fn any_case(choose: &mut Choices) -> (Assessment, SeedFacts) {
         started: at(100),
         silent_until: if has_other_seeds && choose.flag() { at(112) } else { Time::ZERO },
         balanced_until: if choose.flag() { at(114) } else { Time::ZERO },
+        found_by: if !has_other_seeds && choose.flag() { at(102) } else { Time::ZERO },
         deadline: (is_worker && choose.flag()).then(|| at(105)),
     };
     let (has_tried, has_founded) = choose.of(&[(false, false), (true, false), (true, true)]);
