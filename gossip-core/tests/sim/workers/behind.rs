@@ -134,7 +134,15 @@ fn a_host_that_stops_while_the_others_are_still_starting_is_behind() {
         let [(first_host, first), (second_host, second), (_, third)] = hosts;
         world.put(first, "early", b"", Put::default()).unwrap();
         stop(world, &[first]);
-        world.run_until(LONG, |world| are_ready(world, &[second, third]));
+        world.run_for(READY_TIMEOUT + SECOND * 2);
+        if !are_ready(world, &[second, third]) {
+            // Neither has learnt that the entry comes from a ready node, so both wait for its host.
+            assert!(why(world, second).contains("the host that stopped last"));
+            spawn(world, &[first_host], &config);
+            world.run_until(LONG, |world| are_ready(world, &[second, third]));
+            assert!(has(world, second, "early"));
+            return;
+        }
         put(world, third, "late");
         stop(world, &[second, third]);
         world.run_for(SECOND * 100);

@@ -42,7 +42,7 @@ impl SharedMap {
 
     pub(super) fn note_source(&mut self, context: &Context, ended: &Comparison) {
         match ended.result {
-            Compared::Whole | Compared::Early | Compared::Loading(_) => {
+            _ if ended.result.has_merged() => {
                 self.joining.broken_load.sources.remove(&ended.peer);
             }
             Compared::Failed | Compared::Busy if ended.has_news && self.depends_on_sources(context) => {
