@@ -12,7 +12,7 @@ pub(crate) struct Outlook {
     pub(crate) has_others: bool,
     /// The seeds haven't been looked up yet.
     pub(crate) awaits_lookup: bool,
-    /// The only seed host, while this node is new and on another host.
+    /// The only seed host, unless this node is on it.
     pub(crate) only_seed_host: Option<IpAddr>,
     /// This node is on the only seed host, and still gives a running pool time to find it.
     pub(crate) may_be_found: bool,

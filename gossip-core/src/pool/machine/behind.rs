@@ -69,7 +69,7 @@ impl Machine {
         self.map.as_ref().is_some_and(|map| map.unsaved_since().is_none_or(|change| change > time))
     }
 
-    /// Such a worker keeps the file current, and writes the note when it leaves. A frozen one does neither.
+    /// Such a worker keeps the file current, and writes the note if it leaves after it was ready. A frozen one does neither.
     fn is_running_neighbour(&self, record: &Record, leave_begun: Time) -> bool {
         self.context.is_local_worker_addr(record.node.addr.socket_addr())
             && (self.has_taken_map(record) || record.last_heard() >= leave_begun)

@@ -54,10 +54,6 @@ impl Census {
         self.hosts.iter().filter(move |(_, finding)| **finding == wanted).map(|(host, _)| *host)
     }
 
-    pub(super) fn only_other_host(&self) -> Option<IpAddr> {
-        if self.count == 1 && !self.is_only_own { self.hosts.keys().next().copied() } else { None }
-    }
-
     pub(crate) fn majority(&self) -> usize {
         self.count / 2 + 1
     }

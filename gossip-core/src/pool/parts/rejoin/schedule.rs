@@ -29,8 +29,8 @@ const QUIET_INTERVALS: u32 = 10;
 /// About so many members make each attempt at a seed, so that it never depends on one.
 const SHARERS: f64 = 3.0;
 
-/// The same for the only seed host. It waits for two attempts, and then begins a pool without the map. The chance that
-/// no member makes either is e^(-2 * sharers), which would be 1 in 400 with three.
+/// About so many members make each attempt at the only seed host. That host waits for two attempts, and then begins a pool
+/// without the map. The chance that no member makes either is e^(-2 * sharers), which would be 1 in 400 with three.
 const ONLY_SEED_SHARERS: f64 = 10.0;
 
 /// The most seeds that are tried together, and the most responses that a new node collects.
@@ -78,10 +78,8 @@ impl Rejoin {
         let due = self.seeds.table.values().filter(|seed| self.due(context, &urgency, seed) <= now);
         let due: Vec<_> = due.map(|seed| seed.target.addr).collect();
         let missing = if due.is_empty() { BTreeSet::new() } else { self.missing_hosts(context) };
-        let misses_only_seed = !due.is_empty()
-            && urgency.entrance == Entrance::Missing
-            && context.derives_min_hosts
-            && self.census(context).count == 1;
+        let misses_only_seed =
+            urgency.entrance == Entrance::Missing && self.only_seed_host(context).is_some();
         let sharers = if misses_only_seed { ONLY_SEED_SHARERS } else { SHARERS };
         for addr in due {
             let Some(seed) = self.seeds.table.get_mut(&addr) else { continue };
