@@ -3,7 +3,7 @@
 #
 #   gossip::gossip    the shared library; the static one where only that is built
 #   gossip::static    the static library, with the system libraries that it needs
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 
 # The version is that of the workspace.
 file(STRINGS Cargo.toml gossip_version REGEX "^version = " LIMIT_COUNT 1)

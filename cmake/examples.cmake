@@ -24,7 +24,7 @@ foreach(source IN LISTS gossip_examples gossip_examples_cpp)
     get_filename_component(language "${folder}" NAME)
     add_executable(gossip-example-${language}-${name} "${source}")
     set_target_properties(gossip-example-${language}-${name} PROPERTIES OUTPUT_NAME ${name}
-        RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/examples/${language}" C_STANDARD 99 CXX_STANDARD 17)
+        RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/examples/${language}" C_STANDARD 23 CXX_STANDARD 23)
     target_link_libraries(gossip-example-${language}-${name} PRIVATE gossip::gossip Threads::Threads)
 endforeach()
 if(TARGET gossip-example-c-http_server)

@@ -28,7 +28,7 @@ foreach(source IN LISTS gossip_programs)
     add_executable(${name} EXCLUDE_FROM_ALL "${source}")
     add_dependencies(gossip-test-programs ${name})
     set_target_properties(${name} PROPERTIES OUTPUT_NAME ${file} RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests"
-        C_STANDARD 11 C_EXTENSIONS OFF CXX_STANDARD 17 CXX_EXTENSIONS OFF)
+        C_STANDARD 23 C_EXTENSIONS OFF CXX_STANDARD 23 CXX_EXTENSIONS OFF)
     if(name STREQUAL gossip-c-loading)
         # It loads the library by itself.
         add_dependencies(${name} gossip-shared)

@@ -111,7 +111,7 @@ class Build:
     @property
     def code(self) -> Path:
         """The library's object file. It has the default path, because rustc splits the value of --emit at commas."""
-        return max(self.folder.glob("**/release/deps/*.o"), key=os.path.getmtime)
+        return max(self.folder.glob("**/release/build/gossip-*/*/out/*.o"), key=os.path.getmtime)
 
     def run(self, *flags: str) -> str:
         """Builds with more flags for rustc, and returns the messages."""

@@ -106,35 +106,7 @@ def has_standard_library(triple: str) -> bool:
 
 
 def oldest_rust(triple: str) -> Path:
-    """The folder with cargo and rustc of the oldest supported version: from micromamba if it is there, or rustup."""
-    if not shutil.which("micromamba"):
-        rustup = need("rustup", "rustup")
-        output(rustup, "toolchain", "install", OLDEST_RELEASE, "--profile=minimal", "--target", triple)
-        return Path(output(rustup, "which", "--toolchain", OLDEST_RELEASE, "cargo")).parent
-    prefix = CACHE / f"rust-{OLDEST_RUST}"
-    if not prefix.exists():
-        libraries = [f"rust-std-{name}" for name in (TARGETS["x86-64"].triple, TARGETS["arm64"].triple, *MACS)]
-        packages = [f"{name}={OLDEST_RELEASE}" for name in ("rust", "rust-src", *libraries)]
-        with creating(prefix) as new:
-            # Its dependencies are another C compiler, which isn't needed.
-            output("micromamba", "create", "--yes", "--no-deps", "--prefix", new, "-c", "conda-forge", *packages)
-    if not (prefix / "lib/rustlib" / triple).exists():
-        build_standard_library(prefix, triple)
-    return prefix / "bin"
-
-
-def build_standard_library(prefix: Path, triple: str) -> None:
-    """Adds a target for which conda-forge has no package."""
-    with creating(prefix / "lib/rustlib" / triple) as new:
-        crate, cargo = new.with_name("empty"), prefix / "bin/cargo"
-        environment = {
-            "RUSTC": str(prefix / "bin/rustc"),
-            "RUSTC_BOOTSTRAP": "1",
-            # Release builds optimise at link time.
-            "RUSTFLAGS": "-Cembed-bitcode=yes",
-            "CARGO_TARGET_DIR": str(crate),
-        }
-        output(cargo, "new", "--lib", "--vcs=none", crate)
-        flags = ["--release", "-Zbuild-std=std,panic_unwind,test", "--target", triple]
-        output(cargo, "build", *flags, folder=crate, environment=environment)
-        shutil.copytree(crate / triple / "release/deps", new / "lib", ignore=shutil.ignore_patterns("*.d", "libempty*"))
+    """The folder with cargo and rustc of the oldest supported version, which can build for this target."""
+    rustup = need("rustup", "rustup")
+    output(rustup, "toolchain", "install", OLDEST_RELEASE, "--profile=minimal", "--no-self-update", "--target", triple)
+    return Path(output(rustup, "which", "--toolchain", OLDEST_RELEASE, "cargo")).parent

@@ -78,7 +78,7 @@ BESIDE_THE_CORE = (
     *(f"tests/{folder}/*" for folder in ("c", "cpp", "demo", "ffi", "hosts", "traffic")),
 )
 _WITH_WORKERS = ("fresh-campaign", "fresh-shapes", "workers-full")
-_WITH_PAGES = ("newest", "free-threaded", "ctest")
+_WITH_PAGES = ("oldest", "free-threaded", "ctest")
 # Files that only these jobs of the release tier read, besides those that copy the checkout. So mending one test doesn't
 # repeat the others. If another job begins to read such a file, add the job here.
 READERS = {
@@ -89,7 +89,7 @@ READERS = {
     "bench/*.md": ("overload-table",),
     "bench/overload/*": ("overload-table",),
     "bench/results/*": ("overload-table",),
-    "bindings/python/tests/*": ("newest", "free-threaded", "killed-*", "fuzzers", "platforms"),
+    "bindings/python/tests/*": ("oldest", "free-threaded", "killed-*", "fuzzers", "platforms"),
     "gossip-core/fuzz/*": ("fuzzers",),
     "gossip-core/tests/links/*": ("links-*", "planted", "platforms"),
     "gossip-core/tests/promises/*": ("promises-*", "fresh-seeds", "planted", "platforms"),
@@ -312,7 +312,7 @@ def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
     today = {"TODAY": time.strftime("%Y-%m-%d")}
     advisories = [CARGO, "deny", "--locked", "--workspace", "check", "advisories"]
     yield Job("project", "advisories", advisories, environment=today, needs=["cargo-deny"])
-    yield Job("python", "newest", python("newest"))
+    yield Job("python", "oldest", python("oldest"))
     package = {"PYTHONPATH": "bindings/python/src:tests"}
     kills = script("bindings/python/tests/process/killed_saves.py", "200")
     yield Job("python", "killed-saves", kills, environment=package)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | newest | free-threaded | types | package
+# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | oldest | free-threaded | types | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -9,8 +9,8 @@ mkdir -p "${CARGO_TARGET_DIR:-target}"
 target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 venv=$target/venv
 tools=$PWD/tests/python-tools.txt
-newest=3.15
-free_threaded=3.14
+oldest=3.11
+free_threaded=3.15
 # The tests start Python hundreds of times. Without bytecode, each start would compile its modules again.
 unset PYTHONDONTWRITEBYTECODE
 # Some users configure pip to install into their home, which it refuses to do in a virtual environment.
@@ -102,9 +102,9 @@ tests)
     shift
     run_pytest "$@"
     ;;
-newest)
-    # The tests that depend most on the interpreter, with the newest Python. The compiled part is the same file.
-    other_python "$newest" "python=$newest"
+oldest)
+    # The tests that depend most on the interpreter, with Debian's Python. The compiled part is the same file.
+    other_python "$oldest" "python=$oldest"
     "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
         pytest aiohttp anyio fastapi freezegun gunicorn hypercorn starlette uvicorn uvloop waitress
     cd bindings/python/tests
@@ -176,9 +176,8 @@ package)
         # maturin's settings make cargo build pyo3 again. In the shared folder, the next test would then have to build pyo3
         # and the module once more. So this build has its own folder, which begins with a copy of the dependencies.
         if [ ! -d "$dist/target" ]; then
-            mkdir -p "$dist/target/debug/deps"
-            cp -Rp "$target/debug/.fingerprint" "$target/debug/build" "$dist/target/debug" 2>/dev/null || true
-            cp -p "$target"/debug/deps/lib*-* "$dist/target/debug/deps" 2>/dev/null || true
+            mkdir -p "$dist/target/debug/build"
+            find "$target/debug/build" -mindepth 1 -maxdepth 1 ! -name 'gossip-*' -exec cp -Rp -t "$dist/target/debug/build" {} + 2>/dev/null || true
         fi
         # Cargo reuses the copy only with the wrapper that has built it.
         export RUSTC_WRAPPER="${RUSTC_WRAPPER-$PWD/.cargo/rustc}"

@@ -163,9 +163,9 @@ def link_c(name: str, library: Path, folder: Path) -> Path:
 def compile_c(name: str, more: list[str | Path], folder: Path = OUT) -> Path:
     """Compiles `bench/c/NAME.c` or `bench/c/NAME.cpp`."""
     folder.mkdir(parents=True, exist_ok=True)
-    source, standard = BENCH / "c" / f"{name}.c", "-std=c11"
+    source, standard = BENCH / "c" / f"{name}.c", "-std=c23"
     if not source.exists():
-        source, standard = source.with_suffix(".cpp"), "-std=c++17"
+        source, standard = source.with_suffix(".cpp"), "-std=c++23"
         check_wanted(name, compiling.compiler(".cpp")[0])
     try:
         return compiling.compile_c(source, folder / name, standard, "-D_GNU_SOURCE", "-O2", "-pthread", *more, "-lm")

@@ -95,7 +95,7 @@ fn calls_in_a_constructor_do_not_wait_for_the_loader() {
     let host = plugin.with_file_name("plugin_host");
     run(Command::new("cc").args(["-shared", "-fPIC"]).arg(sources.join("plugin.c")).arg("-o").arg(&plugin));
     let mut cc = Command::new("cc");
-    cc.args(["-std=c11", "-Wall", "-Wextra", "-Werror", "-rdynamic", "-I"]).arg(include_dir());
+    cc.args(["-std=c23", "-Wall", "-Wextra", "-Werror", "-rdynamic", "-I"]).arg(include_dir());
     cc.arg(sources.join("host.c")).arg("-o").arg(&host).arg("-L").arg(library_dir());
     run(cc.args(["-lgossip", "-ldl"]).arg(format!("-Wl,-rpath,{}", library_dir().display())));
 
@@ -270,7 +270,7 @@ fn loading_the_library_does_nothing() {
     }
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("loading");
     let mut cc = Command::new("cc");
-    cc.args(["-std=c11", "-Wall", "-Wextra", "-Werror", "-I"]).arg(include_dir());
+    cc.args(["-std=c23", "-Wall", "-Wextra", "-Werror", "-I"]).arg(include_dir());
     run(cc.arg(root().join("tests/c/loading.c")).arg("-o").arg(&program).arg("-ldl"));
 
     run(Command::new(program).arg(library_dir().join("libgossip.so")));
@@ -344,7 +344,7 @@ fn a_static_program_in_an_empty_root() {
     let folder = program.with_extension("root");
     std::fs::create_dir_all(&folder).unwrap();
     let mut cc = Command::new("cc");
-    cc.args(["-static", "-std=c11", "-Wall", "-Wextra", "-Werror", "-I"]).arg(include_dir());
+    cc.args(["-static", "-std=c23", "-Wall", "-Wextra", "-Werror", "-I"]).arg(include_dir());
     cc.arg(root().join("tests/c/embedding/empty_root.c")).arg(library_dir().join("libgossip.a"));
     run(cc.args(["-pthread", "-ldl", "-lm", "-Wl,--gc-sections", "-o"]).arg(&program));
 

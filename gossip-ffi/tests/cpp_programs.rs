@@ -233,7 +233,7 @@ fn without_exceptions_and_type_information() {
     passes_with("plain", &PLAIN);
 }
 
-const SANITIZERS: [&str; 3] = ["-std=c++20", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"];
+const SANITIZERS: [&str; 3] = ["-std=c++23", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"];
 
 /// The sanitizers look into the C++ side; that they are there is shown by a program that is
 /// wrong.
@@ -274,7 +274,7 @@ fn the_header_is_clean_in_every_dialect() {
             continue;
         }
         for flags in [&[][..], &["-fno-exceptions", "-fno-rtti"]] {
-            for dialect in ["-std=c++17", "-std=c++20"] {
+            for dialect in ["-std=c++17", "-std=c++20", "-std=c++2b"] {
                 let mut check = Command::new(compiler);
                 check.arg(dialect).args(flags).arg("-fsyntax-only").args(WARNINGS).arg("-Wundef");
                 run(check.arg("-I").arg(include_dir()).arg(&twice));

@@ -43,7 +43,7 @@ pub(crate) fn expect() {
 /// In the child, after it has closed its copies. Its own children get another counter.
 pub(crate) fn report_closed() {
     if let Some(starting) = starting() {
-        let _ = starting.fetch_update(SeqCst, SeqCst, |count| count.checked_sub(1));
+        let _ = starting.try_update(SeqCst, SeqCst, |count| count.checked_sub(1));
     }
     STARTING.store(ptr::null_mut(), SeqCst);
 }

@@ -70,7 +70,7 @@ pub fn receive(
     let mut places = 0;
     let surroundings = senders.iter_mut().zip(&mut controls).zip(&mut parts);
     for ((head, ((sender, control), part)), bytes) in
-        heads.iter_mut().zip(surroundings).zip(room.chunks_exact_mut(LONGEST)).take(most)
+        heads.iter_mut().zip(surroundings).zip(room.as_chunks_mut::<LONGEST>().0).take(most)
     {
         *part = iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: LONGEST };
         head.message.msg_name = sender.as_mut_ptr().cast();
@@ -83,7 +83,7 @@ pub fn receive(
     }
     let heads = &mut heads[..places];
     let count = fill(socket.as_fd().as_raw_fd(), heads)?;
-    for (head, bytes) in heads.iter().zip(room.chunks_exact(LONGEST)).take(count) {
+    for (head, bytes) in heads.iter().zip(room.as_chunks::<LONGEST>().0).take(count) {
         // SAFETY: the kernel has filled the buffers that this header points to, and they are still alive.
         let (from, Ancillary { to, size }) = unsafe { (sender(&head.message), ancillary(&head.message)) };
         let (Some(from), bytes) = (from, &bytes[..head.len as usize]) else { continue };

@@ -23,18 +23,12 @@ SETTINGS = [
 
 def copy_dependencies(build: Path) -> None:
     """Leaves out the project's own crates. Cargo judges them by their dates, and would use today's for the release."""
-    for pattern in (".fingerprint/*", "build/*", "deps/lib*-*"):
-        for source in (TARGET / "debug").glob(pattern):
-            if "gossip" in source.name:
-                continue
-            copy = build / source.relative_to(TARGET)
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            # Clippy may be replacing its files in these folders. Cargo builds whatever the copy lacks.
-            with suppress(FileNotFoundError, shutil.Error):
-                if source.is_dir():
-                    shutil.copytree(source, copy)
-                else:
-                    shutil.copy2(source, copy)
+    for source in (TARGET / "debug/build").iterdir():
+        if "gossip" in source.name:
+            continue
+        # Clippy may be replacing its files in these folders. Cargo builds whatever the copy lacks.
+        with suppress(FileNotFoundError, shutil.Error):
+            shutil.copytree(source, build / source.relative_to(TARGET))
 
 
 def built_release() -> Path:

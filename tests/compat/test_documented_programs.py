@@ -58,6 +58,8 @@ def build(folder: Path) -> Build:
         for file in message.get("filenames", ())
         if file.endswith(".rlib")
     }
+    # Cargo keeps each crate in a folder of its own.
+    searched = [f"-Ldependency={out}" for out in TARGET.glob("debug/build/*/*/out")]
 
     def build(source: Path) -> list[str | Path]:
         program = Path(tempfile.mkdtemp(dir=folder), source.stem)
@@ -66,7 +68,7 @@ def build(folder: Path) -> Build:
         if source.suffix == ".rs":
             used = crates.keys() & set(re.findall(r"(\w+)::", source.read_text("utf-8")))
             externs = [f"--extern={name}={crates[name]}" for name in used]
-            run("rustc", "--edition=2024", f"-Ldependency={TARGET}/debug/deps", *externs, source, "-o", program)
+            run("rustc", "--edition=2024", *searched, *externs, source, "-o", program)
             return [program]
         module = MODULES.get(source.name)
         others = run("pkg-config", "--cflags", "--libs", module).split() if module else []

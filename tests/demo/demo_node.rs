@@ -14,6 +14,8 @@ use gossip_core::{
     Config, DEFAULT_SERVE_LIMIT, Delegate, Event, Events, Gossip, Listener, Member, Packets, Pool,
     PoolConfig, PoolId, Subjects, UserMessage, dial,
 };
+// The manifest of the examples says why they depend on it.
+use gossip_testing as _;
 use serde_json::{Value, json};
 
 /// The two bytes that a dialer of the muxed service sends first.

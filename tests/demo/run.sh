@@ -27,7 +27,7 @@ esac
 case $file in
 *.py) compiler='' ;;
 *.c) compiler="${CC:-cc} -g -Wall -Iinclude ${CPPFLAGS:-} ${CFLAGS:-}" ;;
-*.cpp | *.cc | *.cxx) compiler="${CXX:-c++} -std=c++17 -g -Wall -Iinclude ${CPPFLAGS:-} ${CXXFLAGS:-}" ;;
+*.cpp | *.cc | *.cxx) compiler="${CXX:-c++} -std=c++23 -g -Wall -Iinclude ${CPPFLAGS:-} ${CXXFLAGS:-}" ;;
 *) fail "the name of $file must end in .c, .cpp, .cc, .cxx or .py" ;;
 esac
 [ "$build" != --check ] || exit 0

@@ -23,8 +23,8 @@ size=$(wc -c <"$work/stripped")
 failed=0
 for source; do
     case $source in
-    */loading.c) set -- cc -std=c11 "$source" -ldl ;;
-    *.c) set -- cc -std=c11 "$source" "$library" ;;
+    */loading.c) set -- cc -std=c23 "$source" -ldl ;;
+    *.c) set -- cc -std=c23 "$source" "$library" ;;
     */plain.cpp) set -- c++ -std=c++17 -fno-exceptions -fno-rtti "$source" "$library" ;;
     *) set -- c++ -std=c++17 "$source" "$library" ;;
     esac

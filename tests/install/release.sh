@@ -17,7 +17,7 @@ mkdir -p "$work"
 soname=$(objdump -p "$target/release/libgossip.so" | sed -n 's/^ *SONAME *//p')
 cp "$target/release/libgossip.so" "$work/$soname"
 for name in pool queue entries port; do
-    cc -std=c11 -g -Iinclude "tests/c/$name.c" "$work/$soname" -pthread -o "$work/$name"
+    cc -std=c23 -g -Iinclude "tests/c/$name.c" "$work/$soname" -pthread -o "$work/$name"
     LD_LIBRARY_PATH=$work valgrind --quiet --fair-sched=try --error-exitcode=9 --leak-check=full \
         --suppressions=cmake/checkers/valgrind.supp "$work/$name"
     echo "$name is clean under valgrind with the release build"

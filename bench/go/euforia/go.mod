@@ -1,6 +1,6 @@
 module gossip.test/bench/euforia
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/euforia/gossip v0.6.0

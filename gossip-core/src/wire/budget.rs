@@ -72,7 +72,7 @@ impl Reservation {
         let left = &self.left;
         let covered = match bytes.checked_sub(self.bytes) {
             Some(more) => {
-                more == 0 || left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(more)).is_ok()
+                more == 0 || left.try_update(Relaxed, Relaxed, |left| left.checked_sub(more)).is_ok()
             }
             None => {
                 left.fetch_add(self.bytes - bytes, Relaxed);

@@ -159,6 +159,7 @@ fn get_bytes(bytes: &mut Bytes) -> Option<Bytes> {
 }
 
 #[cfg(test)]
+#[expect(clippy::single_range_in_vec_init, reason = "a row has a list of ranges")]
 mod tests {
     use super::*;
 

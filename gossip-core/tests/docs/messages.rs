@@ -28,7 +28,7 @@ fn message(arguments: &str) -> Option<&str> {
     let pieces: Vec<_> = arguments.split('"').collect();
     let is_field =
         |before: &str| ["=", "hint:", "reason:"].iter().any(|end| before.trim_end().ends_with(end));
-    pieces.chunks_exact(2).find(|pair| !is_field(pair[0])).map(|pair| pair[1])
+    pieces.as_chunks().0.iter().find(|[before, _]| !is_field(before)).map(|&[_, text]| text)
 }
 
 /// The arguments of each call that logs a warning.

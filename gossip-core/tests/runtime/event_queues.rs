@@ -229,6 +229,7 @@ fn the_file_descriptor_is_readable_while_an_event_or_overflow_is_pending() {
 /// A task that is never woken.
 struct Sleeping;
 
+#[expect(clippy::manual_noop_waker, reason = "the test counts the references to the task")]
 impl Wake for Sleeping {
     fn wake(self: Arc<Self>) {}
 }

@@ -12,8 +12,9 @@ const CLANG: [&str; 2] = ["clang", "clang++"];
 
 /// Compiles a source without a warning, in every dialect that is promised.
 fn is_clean_in_every_dialect(source: &Path, [cc, cxx]: [&str; 2]) {
-    let c: &[&str] = &["c99", "c11", "c17"];
-    let cpp: &[&str] = &["c++11", "c++17", "c++20"];
+    // Debian's clang knows C23 and C++23 only by these provisional names.
+    let c: &[&str] = &["c99", "c11", "c17", "c2x"];
+    let cpp: &[&str] = &["c++11", "c++17", "c++20", "c++2b"];
     for (compiler, language, dialects) in [(cc, "c", c), (cxx, "c++", cpp)] {
         if !has(compiler, "the header in its dialects") {
             continue;

@@ -10,11 +10,11 @@ use std::time::SystemTime;
 use crate::support::{include_dir, library_dir, root, run};
 
 /// Compiles a C program once, however many tests need it, and links it to the library. Examples
-/// use the oldest supported dialect; the tests need C11's atomics.
+/// use the oldest supported dialect, because users copy them.
 pub(crate) fn compile_c(source: &str) -> PathBuf {
     static COMPILED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
     let is_example = source.starts_with("examples") || source.starts_with("tests/demo");
-    let dialect = if is_example { "-std=c99" } else { "-std=c11" };
+    let dialect = if is_example { "-std=c99" } else { "-std=c23" };
     let dir = library_dir();
     let name = Path::new(source).file_stem().expect("a source has a name");
     // Each test program has its own folder, because they run at the same time.

@@ -99,9 +99,9 @@ pub(crate) fn build(package: &str, dir: &Path) {
 pub(crate) fn library_dir() -> &'static Path {
     static DIR: OnceLock<PathBuf> = OnceLock::new();
     DIR.get_or_init(|| {
-        // The test stands in target/PROFILE/deps.
+        // The test is in target/PROFILE/build/PACKAGE/HASH/out.
         let test = std::env::current_exe().expect("the test knows where it is");
-        let dir = test.parent().and_then(Path::parent).expect("it stands in a target folder").to_owned();
+        let dir = test.ancestors().nth(5).expect("it is in a target folder").to_owned();
         build("gossip-ffi", &dir);
         assert!(dir.join("libgossip.so").exists(), "{} holds no libgossip.so", dir.display());
         let soname = format!("libgossip.so.{}.{}", version("MAJOR"), version("MINOR"));

@@ -46,6 +46,6 @@ fn asio_waits_for_events_and_connections() {
 fn libuv_waits_for_events_and_connections() {
     shows("event-loops.md", "**libuv**", "libuv.c");
     if has_header("cc", "uv.h", "libuv's loop") {
-        runs("cc", "-std=c11", "libuv.c", &["-luv"]);
+        runs("cc", "-std=c23", "libuv.c", &["-luv"]);
     }
 }

@@ -103,7 +103,7 @@ fn a_panic_in_any_function_is_a_status_and_the_end_of_its_node_alone() {
     let dir = library_dir();
     crate::support::build("gossip-panics", dir);
     let mut cc = Command::new("cc");
-    cc.args(["-std=c11", "-g", "-Wall", "-Wextra", "-Werror", "-I"]).arg(include_dir());
+    cc.args(["-std=c23", "-g", "-Wall", "-Wextra", "-Werror", "-I"]).arg(include_dir());
     cc.arg("-I").arg(root().join("tests/c")).arg(&source).arg("-o").arg(&binary);
     cc.arg("-L").arg(dir).args(["-lgossip_panics", "-pthread"]);
     run(cc.arg(format!("-Wl,-rpath,{}", dir.display())));

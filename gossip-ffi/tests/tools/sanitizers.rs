@@ -63,7 +63,7 @@ impl Sanitizer {
     fn compile(&self, source: &Path) -> Command {
         let dir = library_dir();
         let mut cc = Command::new("cc");
-        cc.args(["-std=c11", "-g", self.flag, "-fno-sanitize-recover=all"]);
+        cc.args(["-std=c23", "-g", self.flag, "-fno-sanitize-recover=all"]);
         cc.arg("-I").arg(include_dir()).arg(source);
         cc.arg("-L").arg(dir).args(["-lgossip", "-pthread"]).arg(format!("-Wl,-rpath,{}", dir.display()));
         cc

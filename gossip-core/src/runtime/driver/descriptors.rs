@@ -37,7 +37,7 @@ impl Ledger {
     /// Replaces one pool's part of a counter. The counter may lack that part after a fork.
     fn change(&self, counter: &AtomicUsize, before: usize, after: usize) {
         if before != after {
-            let _ = counter.fetch_update(Relaxed, Relaxed, |all| Some(all.saturating_sub(before) + after));
+            let _ = counter.try_update(Relaxed, Relaxed, |all| Some(all.saturating_sub(before) + after));
             self.version.fetch_add(1, Release);
         }
     }

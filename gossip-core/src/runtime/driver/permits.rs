@@ -23,7 +23,7 @@ impl BroadcastPermits {
             let has_room = counts / UNDER_WAY + counts % UNDER_WAY < limit as u64;
             has_room.then_some(counts + UNDER_WAY)
         };
-        self.leaves.load(Acquire) == 0 && self.counts.fetch_update(AcqRel, Acquire, more).is_ok()
+        self.leaves.load(Acquire) == 0 && self.counts.try_update(AcqRel, Acquire, more).is_ok()
     }
 
     /// Refuses all reservations until the driver has seen this leave.
@@ -45,7 +45,7 @@ impl BroadcastPermits {
     pub(crate) fn note(&self, queued: usize) {
         let queued = u64::try_from(queued).unwrap_or(u64::MAX).min(UNDER_WAY - 1);
         // An error means that the number is unchanged.
-        let _ = self.counts.fetch_update(AcqRel, Acquire, |counts| {
+        let _ = self.counts.try_update(AcqRel, Acquire, |counts| {
             let noted = counts - counts % UNDER_WAY + queued;
             (noted != counts).then_some(noted)
         });

@@ -29,9 +29,9 @@ pub(super) fn list(old: Option<&[u8]>, mode: u32, former: Owners, present: Owner
     let [owner, mask, others] = [6, 3, 0].map(|shift| (mode >> shift & 0o7) as u16);
     // The kernel demands the order of these keys.
     let mut entries = BTreeMap::from([((GROUP, NO_ID), mask)]);
-    for mut entry in
-        old.and_then(|old| old.get(size_of::<u32>()..)).unwrap_or_default().chunks_exact(ENTRY_LEN)
-    {
+    let old_entries = old.and_then(|old| old.get(size_of::<u32>()..)).unwrap_or_default();
+    for entry in old_entries.as_chunks::<ENTRY_LEN>().0 {
+        let mut entry = entry.as_slice();
         let (tag, rights, id) = (entry.get_u16_le(), entry.get_u16_le(), entry.get_u32_le());
         entries.insert((tag, id), rights);
     }

@@ -335,7 +335,7 @@ impl OwnAddress {
 
     /// `None` if the address must stay, also because a check has failed.
     fn best(&mut self, now: Time, machine: &Machine) -> Option<IpAddr> {
-        let current = Some(self.advertised.ip.ip()).filter(|_| self.is_here == Some(true));
+        let current = (self.is_here == Some(true)).then(|| self.advertised.ip.ip());
         if let Some(ip) = current
             && self.is_in_use(now, ip, machine)?
         {

@@ -51,7 +51,7 @@ fn write(world: &mut World, node: HostId) -> Option<Write> {
             accepted(world.remove(node, key, own))?;
             // A restart with a clock that has jumped ahead drops the deletion of a key that wasn't there.
             let has_file = !world.machine(node).config().map_file.is_empty();
-            (None, above_seen.max(Some(world.clock(node)).filter(|_| !has_file)))
+            (None, above_seen.max((!has_file).then(|| world.clock(node))))
         }
         3 => {
             let ttl = Some(world.rng().up_to(TROUBLE / 2));

@@ -1,6 +1,6 @@
 module gossip.test/peer
 
-go 1.25.0
+go 1.27.0
 
 // The oldest release that any program here is built with; each program's own
 // go.mod raises it.

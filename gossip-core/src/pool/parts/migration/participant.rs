@@ -115,7 +115,7 @@ impl Participant {
 
     /// Other migrations must wait until this one has ended, or has taken no step for a while.
     fn keep_lease(&mut self, now: Time, to: &Migration, step: Step) {
-        self.lease = Some((to.clone(), now)).filter(|_| step < Step::Require);
+        self.lease = (step < Step::Require).then(|| (to.clone(), now));
     }
 
     /// Takes a step, unless it is already taken. Returns false if the step waits for the host.

@@ -103,8 +103,8 @@ impl Inbound {
         if batch.asks {
             inputs.push_back((id, LinkInput::Send(Batch { confirmed: served.received, ..Batch::default() })));
         }
-        let name = Some(served.name.clone())
-            .filter(|_| served.is_advertised && context.swim.allows(served.from.ip().into()));
+        let is_named = served.is_advertised && context.swim.allows(served.from.ip().into());
+        let name = is_named.then(|| served.name.clone());
         Some(Sender { addr: served.from, name, is_first_frame })
     }
 
