@@ -123,7 +123,7 @@ static void lost_broadcasts_are_told(struct group *group)
 
 /* ---- cuts ------------------------------------------------------------------------------ */
 
-static const char ONE[KEY_SIZE] = "one key of two..", OTHER[KEY_SIZE] = "the other key...";
+static const char ONE[KEY_SIZE + 1] = "one key of two..", OTHER[KEY_SIZE + 1] = "the other key...";
 
 /* Forgets the dead after a moment, and looks for those who are missing as often. */
 static void forgetful(gossip_pool_config_t *config)

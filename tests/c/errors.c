@@ -16,7 +16,7 @@ struct world {
     gossip_pool_t *pool, *idle_pool;
 };
 
-static const char key[16] = "sixteen bytes...";
+static const char key[] = "sixteen bytes...";
 
 /* ---- how each status is provoked; those without an error object leave it NULL --------- */
 
@@ -118,7 +118,7 @@ static gossip_status_t reserved(struct world *world, gossip_error_t **err)
 
 static gossip_status_t in_use(struct world *world, gossip_error_t **err)
 {
-    return gossip_pool_keyring_remove(world->pool, key, sizeof key, err);
+    return gossip_pool_keyring_remove(world->pool, key, strlen(key), err);
 }
 
 struct inside {
@@ -454,7 +454,7 @@ static void every_status_that_can_be_provoked_is(void)
     struct world world = {.node = open_node("node"), .idle = open_node("idle")};
     gossip_pool_config_t *encrypted = fast_pool(1);
 
-    OK(gossip_pool_config_add_key(encrypted, key, sizeof key, &err));
+    OK(gossip_pool_config_add_key(encrypted, key, strlen(key), &err));
     OK(gossip_register_pool(world.node, encrypted, NULL, &world.pool, &err));
     gossip_pool_config_free(encrypted);
     world.idle_pool = open_pool(world.idle, 1, NULL);

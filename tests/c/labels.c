@@ -130,7 +130,7 @@ static void the_label_of_another_pool_is_taken(void)
 
 /* ---- keys --------------------------------------------------------------------------- */
 
-static const char aes128[16] = "sixteen bytes...", aes256[32] = "a key of thirty-two bytes.......";
+static const char aes128[] = "sixteen bytes...", aes256[] = "a key of thirty-two bytes.......";
 
 static void the_keys_come_in_the_callers_memory(void)
 {
@@ -140,9 +140,9 @@ static void the_keys_come_in_the_callers_memory(void)
 
     EXPECT(GOSSIP_OK, gossip_pool_keyring_list(peer.pool, NULL, NULL, 0, &count));
     CHECK(count == 0);
-    OK(gossip_pool_keyring_add(peer.pool, aes128, sizeof aes128, &err));
-    OK(gossip_pool_keyring_add(peer.pool, aes256, sizeof aes256, &err));
-    OK(gossip_pool_keyring_use(peer.pool, aes256, sizeof aes256, &err));
+    OK(gossip_pool_keyring_add(peer.pool, aes128, strlen(aes128), &err));
+    OK(gossip_pool_keyring_add(peer.pool, aes256, strlen(aes256), &err));
+    OK(gossip_pool_keyring_use(peer.pool, aes256, strlen(aes256), &err));
 
     EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_pool_keyring_list(peer.pool, keys[0], lens, 1, &count));
     CHECK(count == 2 && lens[0] == 99);
@@ -152,7 +152,7 @@ static void the_keys_come_in_the_callers_memory(void)
     CHECK(count == 2 && lens[0] == 32 && lens[1] == 16);
     CHECK(memcmp(keys[0], aes256, 32) == 0 && memcmp(keys[1], aes128, 16) == 0);
 
-    OK(gossip_pool_keyring_remove(peer.pool, aes128, sizeof aes128, &err));
+    OK(gossip_pool_keyring_remove(peer.pool, aes128, strlen(aes128), &err));
     EXPECT(GOSSIP_OK, gossip_pool_keyring_list(peer.pool, keys[0], lens, 2, NULL));
     CHECK(memcmp(keys[0], aes256, 32) == 0);
     gossip_free(peer.node);
@@ -170,7 +170,7 @@ static void a_cluster_becomes_encrypted_without_a_gap(void)
         for (int i = 0; i < 2; i++) {
             OK(gossip_pool_set_gossip_verify(peers[i].pool, step > 1, step > 0, &err));
             if (step == 0)
-                OK(gossip_pool_keyring_add(peers[i].pool, aes128, sizeof aes128, &err));
+                OK(gossip_pool_keyring_add(peers[i].pool, aes128, strlen(aes128), &err));
             they_understand_each_other(&peers[0], &peers[1]);
         }
     they_do_not(&plain, &peers[0]);

@@ -366,13 +366,13 @@ static void a_leave_is_no_death(struct pair *pair)
 
 static void keys_rotate_while_running(void)
 {
-    static const char old_key[16] = "sixteen bytes...", new_key[16] = "another sixteen.";
+    static const char old_key[] = "sixteen bytes...", new_key[] = "another sixteen.";
     gossip_t *nodes[2];
     gossip_pool_t *pools[2];
 
     for (int i = 0; i < 2; i++) {
         gossip_pool_config_t *config = fast_pool(0);
-        OK(gossip_pool_config_add_key(config, old_key, sizeof old_key, &err));
+        OK(gossip_pool_config_add_key(config, old_key, strlen(old_key), &err));
         nodes[i] = open_node(i ? "one" : "two");
         OK(gossip_register_pool(nodes[i], config, NULL, &pools[i], &err));
         OK(gossip_start(nodes[i], &err));
@@ -380,13 +380,13 @@ static void keys_rotate_while_running(void)
     }
     join_two(pools[0], pools[1], nodes[1]);
     for (int i = 0; i < 2; i++)
-        OK(gossip_pool_keyring_add(pools[i], new_key, sizeof new_key, &err));
+        OK(gossip_pool_keyring_add(pools[i], new_key, strlen(new_key), &err));
     for (int i = 0; i < 2; i++)
-        OK(gossip_pool_keyring_use(pools[i], new_key, sizeof new_key, &err));
-    EXPECT(GOSSIP_ERR_IN_USE, gossip_pool_keyring_remove(pools[0], new_key, sizeof new_key, NULL));
+        OK(gossip_pool_keyring_use(pools[i], new_key, strlen(new_key), &err));
+    EXPECT(GOSSIP_ERR_IN_USE, gossip_pool_keyring_remove(pools[0], new_key, strlen(new_key), NULL));
     for (int i = 0; i < 2; i++)
-        OK(gossip_pool_keyring_remove(pools[i], old_key, sizeof old_key, &err));
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_pool_keyring_use(pools[0], old_key, sizeof old_key, NULL));
+        OK(gossip_pool_keyring_remove(pools[i], old_key, strlen(old_key), &err));
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_pool_keyring_use(pools[0], old_key, strlen(old_key), NULL));
 
     gossip_members_t *members;
     EXPECT(GOSSIP_OK, gossip_pool_members(pools[0], &members));

@@ -1,10 +1,10 @@
 """Hosts that fork in a hook or a handler, reach their limit on threads, or initialise Python again."""
 
+import json
 import os
 import shutil
 import subprocess
 import sys
-import sysconfig
 from pathlib import Path
 
 import pytest
@@ -179,10 +179,21 @@ while any(has_timeout(task) for task in glob.glob("/proc/self/task/*") if not ta
 """
 
 
+def embeddable_python() -> dict[str, str] | None:
+    """The build variables of this Python, or else of the system's. Some builds, such as conda's, have no libpython."""
+    program = "import json, sysconfig; print(json.dumps(sysconfig.get_config_vars()))"
+    for python in filter(shutil.which, (sys.executable, "/usr/bin/python3")):
+        built: dict[str, str] = json.loads(subprocess.check_output([python, "-c", program]))
+        libraries = [path for key in ("LIBDIR", "LIBPL") for path in Path(built[key]).glob("libpython3.*")]
+        if libraries and Path(built["INCLUDEPY"], "Python.h").exists():
+            return built
+    return None
+
+
 def test_only_the_first_interpreter_that_imports_the_package_can_use_it(tmp_path: Path) -> None:
-    built = sysconfig.get_config_vars()
-    if not shutil.which("cc") or not Path(built["INCLUDEPY"], "Python.h").exists():
-        pytest.skip("needs a C compiler and Python's headers")
+    built = embeddable_python()
+    if not shutil.which("cc") or built is None:
+        pytest.skip("needs a C compiler, Python's headers and libpython")
     flags = (
         "-I{INCLUDEPY} -L{LIBDIR} -L{LIBPL} -Wl,-rpath,{LIBDIR} -lpython{LDVERSION} {LIBS} {SYSLIBS} {LINKFORSHARED}"
     )
@@ -191,7 +202,8 @@ def test_only_the_first_interpreter_that_imports_the_package_can_use_it(tmp_path
 
     ended = subprocess.run(
         [host, "pass", IMPORTS_TWICE, AWAITS_OLD_THREADS, IMPORTS_TWICE, IMPORTS_TWICE],
-        env={**ENVIRONMENT, "PYTHONHOME": sys.base_prefix}, capture_output=True, text=True, timeout=60, check=False,
+        env={**ENVIRONMENT, "PYTHONHOME": built["installed_base"]},
+        capture_output=True, text=True, timeout=60, check=False,
     )  # fmt: skip
 
     lines = ended.stdout.splitlines()

@@ -91,23 +91,28 @@ def test_the_exit_of_a_forked_child_is_quiet_and_does_not_deafen_the_reader_of_i
         from gossip import aio
         from support import DEADLINE, config, pool_config
 
-        async def main():
+        async def start():
             node = await aio.Gossip(config("a")).start()
             pool = node.register_pool(pool_config())
             subscription = await pool.subscribe("s")
             reader = asyncio.create_task(subscription.get())
             await asyncio.sleep(0)
+            return node, pool, reader
+
+        # It forks between two runs. In Python 3.14 and later, a child that exits inside of a task hangs in asyncio.
+        with asyncio.Runner() as runner:
+            node, pool, reader = runner.run(start())
             if (child := os.fork()) == 0:
-                # The check for an idle node is then due, when `asyncio.run` cancels the reader.
+                # The check for an idle node is then due, when the reader is cancelled.
                 time.sleep(aio._calls.WATCHED_FOR)
+                reader.cancel()
+                runner.run(asyncio.wait([reader]))
                 sys.exit()
             os.waitpid(child, 0)
             pool.sync.publish("s", b"after")
-            print((await asyncio.wait_for(reader, DEADLINE)).data)
+            print(runner.run(asyncio.wait_for(reader, DEADLINE)).data)
             # asyncio itself has deafened the loop to other threads.
             node.sync.close()
-
-        asyncio.run(main())
     """, "-W", "ignore::DeprecationWarning")  # fmt: skip
 
     assert (ended.returncode, ended.stdout, ended.stderr) == (0, "b'after'\n", "")
