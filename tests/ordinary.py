@@ -40,7 +40,7 @@ PROXY = "http://127.0.0.1:9"
 LONG_TMPDIR = "temporary files/" + "long" * 25
 VARIABLES = {
     "HOME": "/nonexistent",
-    "PATH": "/home/rust/bin:/usr/bin:/bin",
+    "PATH": "/home/rust/bin:/usr/local/bin:/usr/bin:/bin",
     "TMPDIR": f"/tmp/{LONG_TMPDIR}",
     # As after `su`.
     "XDG_RUNTIME_DIR": "/run/user/0",
