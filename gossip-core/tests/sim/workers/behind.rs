@@ -1,5 +1,7 @@
 //! Hosts whose files are new, or that stopped while another host kept running.
 
+use gossip_core::sim::link::{Latency, Quality};
+
 use super::*;
 
 const LONG: Duration = Duration::from_secs(40);
@@ -152,5 +154,36 @@ fn a_host_that_stops_while_the_others_are_still_starting_is_behind() {
         world.run_for(LONG);
 
         assert!(nodes.iter().all(|&node| !world.is_ready(node)));
+    });
+}
+
+/// The second host's leave ends before the new workers of the first have asked it for anything.
+#[test]
+fn two_hosts_that_reload_together_beside_a_dead_one_serve_again() {
+    let config = PoolConfig { map_file: "map".into(), ..seeded(3) };
+    for_each_seed(20, |world| {
+        let old = spawn(world, &[1, 2, 3], &config);
+        world.run_until(SECOND * 3, |world| are_ready(world, &old));
+        put(world, old[0], "late");
+        old[4..].iter().for_each(|&node| world.power_off(node));
+        world.run_for(SECOND * 30);
+        let mean = Duration::from_millis(2);
+        world.set_quality(Quality::lan().with_latency(Latency::Tail { least: Duration::ZERO, mean }));
+
+        stop(world, &old[1..3]);
+        stop(world, &old[..1]);
+        let mut new = world.spawn_workers(ip(1), 1, &config);
+        let deadline = world.now() + SECOND;
+        while world.state(old[3], new[0]).is_none() {
+            assert!(!world.run_some(deadline, 1));
+        }
+        let leave = world.leave(old[3]);
+        while world.outcome(old[3], leave).is_none() {
+            assert!(!world.run_some(deadline + SECOND * 10, 1));
+        }
+        world.shut_down(old[3]);
+        new.extend(spawn(world, &[2], &config));
+
+        assert_current(world, &new);
     });
 }
