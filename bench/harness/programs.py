@@ -165,7 +165,8 @@ def compile_c(name: str, more: list[str | Path], folder: Path = OUT) -> Path:
     folder.mkdir(parents=True, exist_ok=True)
     source, standard = BENCH / "c" / f"{name}.c", "-std=c23"
     if not source.exists():
-        source, standard = source.with_suffix(".cpp"), "-std=c++23"
+        # The headers of Debian's gRPC cause warnings in later standards.
+        source, standard = source.with_suffix(".cpp"), "-std=c++17"
         check_wanted(name, compiling.compiler(".cpp")[0])
     try:
         return compiling.compile_c(source, folder / name, standard, "-D_GNU_SOURCE", "-O2", "-pthread", *more, "-lm")
