@@ -10,7 +10,7 @@ target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 venv=$target/venv
 tools=$PWD/tests/python-tools.txt
 oldest=3.11
-free_threaded=3.15
+free_threaded=3.14
 # The tests start Python hundreds of times. Without bytecode, each start would compile its modules again.
 unset PYTHONDONTWRITEBYTECODE
 # Some users configure pip to install into their home, which it refuses to do in a virtual environment.
