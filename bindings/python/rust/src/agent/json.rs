@@ -3,10 +3,11 @@
 //! That form is ASCII, and a name may need a lone surrogate. serde_json can produce neither.
 
 use std::fmt::{Display, Write};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
 
 use crate::convert;
 
@@ -61,8 +62,8 @@ impl Json {
         // Rounded to microseconds first, as Python's `datetime` does with the float in a `MapEntry`.
         let seconds = convert::unix_time(time).min(LATEST);
         let micros = (seconds.fract() * 1e6).round_ties_even();
-        let since_epoch = Duration::from_secs(seconds as u64) + Duration::from_micros(micros as u64);
-        self.raw("\"").plain(humantime::format_rfc3339_millis(SystemTime::UNIX_EPOCH + since_epoch)).raw("\"")
+        let time = Timestamp::from_microsecond(seconds as i64 * 1_000_000 + micros as i64);
+        self.plain(format_args!("\"{:.3}\"", time.unwrap_or(Timestamp::MAX)))
     }
 
     fn escaped(&mut self, text: &str) -> &mut Self {
