@@ -57,6 +57,19 @@ check_cargo() {
     esac
 }
 
+# The packages of most distributions are too old. CMake's makers also publish it on PyPI.
+check_cmake() {
+    oldest=$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))$/\1/p' "$root/CMakeLists.txt")
+    version=$(cmake --version 2>/dev/null | sed -n 's/^cmake version //p')
+    if [ -z "$version" ]; then
+        lacks "CMake $oldest or later" 'pipx install cmake'
+        return
+    fi
+    major=${version%%.*} minor=${version#*.}
+    [ $((major * 1000 + ${minor%%.*})) -ge $((${oldest%.*} * 1000 + ${oldest#*.})) ] ||
+        lacks "CMake $oldest or later, but found $version" 'pipx install cmake'
+}
+
 # make sets CC to cc by itself. The settings of cargo or CMake may still name another compiler.
 has_c_compiler() {
     exists "${CC:-cc}" || { [ "${CC:-cc}" = cc ] && { exists gcc || exists clang; }; }
@@ -70,6 +83,7 @@ python=${PYTHON:-python3}
 for tool; do
     case $tool in
     cargo) check_cargo ;;
+    cmake) check_cmake ;;
     cc) has_c_compiler || lacks "a C compiler, but ${CC:-cc} is missing" "$(package 'gcc libc6-dev' gcc build-base gcc)" ;;
     python)
         python_runs 'import sys; sys.exit(sys.version_info < (3, 11))' ||

@@ -32,7 +32,7 @@ def machine(home: Path) -> Path:
         "python3": f'exec "{sys.executable}" "$@"',
         "cargo": '[ "$1" = --version ] && echo cargo 1.200.0',
         "cc": "",
-        "cmake": "",
+        "cmake": "echo cmake version 4.10.0",
         "apt-get": "",
     }.items():
         install(folder / name, script)
@@ -93,10 +93,29 @@ def test_a_python_without_venv(machine: Path) -> None:
     assert "apt-get install python3-venv" in errors_of(machine, "make", "test")
 
 
-def test_an_installation_without_cmake_names_the_package_manager_of_the_system(machine: Path) -> None:
-    (machine / "cmake").unlink()
+def test_the_advice_names_the_package_manager_of_the_system(machine: Path) -> None:
+    (machine / "cc").unlink()
     (machine / "apt-get").rename(machine / "dnf")
-    assert "dnf install cmake" in errors_of(machine, "make", "install")
+    assert "dnf install gcc" in errors_of(machine, "make", "install")
+
+
+def test_an_installation_without_cmake(machine: Path) -> None:
+    (machine / "cmake").unlink()
+    errors = errors_of(machine, "make", "install")
+    assert "the build needs CMake 4.4 or later." in errors and "pipx install cmake" in errors
+
+
+@pytest.mark.parametrize("version", ["3.25.1", "4.3.9"])
+def test_an_old_cmake(machine: Path, version: str) -> None:
+    install(machine / "cmake", f"echo cmake version {version}")
+    errors = errors_of(machine, "make", "install")
+    assert f"CMake 4.4 or later, but found {version}." in errors and "pipx install cmake" in errors
+
+
+@pytest.mark.parametrize("version", ["4.4.0", "4.10.0", "5.0.0-rc1"])
+def test_a_new_cmake_reaches_the_build(machine: Path, version: str) -> None:
+    install(machine / "cmake", f'[ "$1" = --version ] && echo cmake version {version}')
+    assert "the build needs" not in errors_of(machine, "make", "install")
 
 
 def test_a_complete_machine_reaches_the_build(machine: Path) -> None:
