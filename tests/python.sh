@@ -1,5 +1,5 @@
 #!/bin/sh
-# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | oldest | free-threaded | types | package
+# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | oldest | free-threaded | fuzzers | types | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -11,6 +11,8 @@ venv=$target/venv
 tools=$PWD/tests/python-tools.txt
 oldest=3.11
 free_threaded=3.14
+# The latest version for which atheris has a build.
+with_atheris=3.14
 # The tests start Python hundreds of times. Without bytecode, each start would compile its modules again.
 unset PYTHONDONTWRITEBYTECODE
 # Some users configure pip to install into their home, which it refuses to do in a virtual environment.
@@ -35,7 +37,8 @@ other_python() {
     home=$target/python-$1
     if [ -x "$home/bin/python" ]; then
         return
-    elif command -v "python$1" >/dev/null; then
+    # pyenv has a command for each of its versions, which fails unless that version is selected.
+    elif "python$1" -c '' 2>/dev/null; then
         "python$1" -m venv "$home"
     elif command -v micromamba >/dev/null; then
         micromamba create --quiet --yes --no-pyc --prefix "$home" --override-channels --channel conda-forge "$2" pip
@@ -131,6 +134,14 @@ free-threaded)
     cd bindings/python
     "$home/bin/python" -m pytest -q tests/process/test_many_threads.py
     "$home/bin/python" -m pytest -q -n "${WORKERS:-4}" --dist worksteal tests --quick="$home-tests.txt"
+    ;;
+fuzzers)
+    # The further arguments are options of libFuzzer.
+    shift
+    other_python "$with_atheris" "python=$with_atheris"
+    "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: atheris
+    printf '%s\n' http config keys | PYTHONPATH=$PWD/bindings/python/src xargs -P "$(nproc)" -I {} \
+        "$home/bin/python" bindings/python/tests/fuzz_agent.py {} "$target/fuzz/{}" "$@"
     ;;
 types)
     cd bindings/python
