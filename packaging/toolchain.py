@@ -100,13 +100,16 @@ def zig() -> Path:
     return programs
 
 
-def has_standard_library(triple: str) -> bool:
-    """Whether the default Rust toolchain can build for a target."""
-    return Path(output("rustc", "--print", "target-libdir", "--target", triple)).exists()
+def has_standard_library(triple: str, rustc: str | Path = "rustc") -> bool:
+    """Whether this compiler can build for a target."""
+    return Path(output(rustc, "--print", "target-libdir", "--target", triple)).exists()
 
 
 def oldest_rust(triple: str) -> Path:
     """The folder with cargo and rustc of the oldest supported version, which can build for this target."""
     rustup = need("rustup", "rustup")
-    output(rustup, "toolchain", "install", OLDEST_RELEASE, "--profile=minimal", "--no-self-update", "--target", triple)
-    return Path(output(rustup, "which", "--toolchain", OLDEST_RELEASE, "cargo")).parent
+    output(rustup, "toolchain", "install", OLDEST_RELEASE, "--profile=minimal", "--no-self-update")
+    programs = Path(output(rustup, "which", "--toolchain", OLDEST_RELEASE, "cargo")).parent
+    if not has_standard_library(triple, programs / "rustc"):
+        output(rustup, "target", "add", "--toolchain", OLDEST_RELEASE, triple)
+    return programs
