@@ -73,17 +73,26 @@ NOTES = ("CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILI
 BESIDE_THE_CORE = (
     "README.md",
     "gossip-order/functions.txt",
+    "CMakeLists.txt",
+    "pytest.ini",
+    "tests/conftest.py",
+    "tests/python.sh",
+    "tests/python-tools.txt",
+    "gossip-ffi/tests/*",
     *(f"{folder}/*" for folder in ("docs", "design", "examples", "include", "cmake", "packaging", "bench/results")),
     *(f"bindings/python/{folder}/*" for folder in ("src", "tests")),
-    *(f"tests/{folder}/*" for folder in ("c", "cpp", "demo", "ffi", "hosts", "traffic")),
+    *(f"tests/{folder}/*" for folder in ("c", "cpp", "demo")),
 )
 _WITH_WORKERS = ("fresh-campaign", "fresh-shapes", "workers-full")
 _WITH_PAGES = ("oldest", "free-threaded", "ctest")
 # Files that only these jobs of the release tier read, besides those that copy the checkout. So mending one test doesn't
 # repeat the others. If another job begins to read such a file, add the job here.
 READERS = {
+    ".ci/*": (),
+    ".github/*": (),
     "CHANGELOG.md": ("ctest",),
     "README.md": (*_WITH_PAGES, "platforms"),
+    "docs/*": (*_WITH_PAGES, "hosts", "workers-full", "cpp_programs-*", "miri", "crates", "platforms"),
     "docs/limits.md": _WITH_PAGES,
     "docs/performance.md": _WITH_PAGES,
     "bench/*.md": ("overload-table",),
@@ -98,12 +107,19 @@ READERS = {
     "gossip-core/tests/sim/*": ("sim-*", "platforms"),
     "packaging/*": ("free-threaded", "optimise", "ctest", "platforms", "extra"),
     "tests/compat/*": (*_WITH_WORKERS, "hosts", "traffic-tools", "long-absence", "former", "upgrade"),
+    "tests/crates.sh": ("crates",),
+    "tests/ffi/*": ("languages",),
+    "tests/hosts/*": ("hosts",),
     "tests/install/*": ("ctest", "former", "extra"),
+    "tests/interop/*": ("interop-*", "former", "platforms"),
+    "tests/ordinary.py": (),
     # The digest of a job's inputs includes its definition.
     "tests/parts.py": (),
     "tests/platforms.py": ("platforms",),
     "tests/rollout/*": ("former", "upgrade"),
     "tests/runner/tests/*": (),
+    "tests/test_optimise.py": ("optimise",),
+    "tests/traffic/*": ("traffic-tools",),
     "tests/workers/*": _WITH_WORKERS,
 }
 
@@ -286,7 +302,7 @@ def _without_deadlines() -> Iterator[Job]:
 
 def release(programs: Sequence[Program]) -> Iterator[Job]:
     """What `make test-release` adds to .ci/run. The packages come last, because mending a bug would make them stale."""
-    first = [*_fresh_seeds(), *_cheap(programs)]
+    first = [*_fresh_seeds(), *_simulations(programs), *_cheap()]
     for job in (*first, *(replace(job, alone=True) for job in _expensive(programs))):
         yield replace(job, after=[*ALL_PROGRAMS, *VENV], is_reusable=True, ignores=_not_read_by(job))
 
@@ -307,7 +323,24 @@ def _fresh_seeds() -> Iterator[Job]:
         yield replace(job, environment=OPTIMISED, priority=Priority.LOW, lane="campaigns", ignores=BESIDE_THE_CORE)
 
 
-def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
+def _simulations(programs: Sequence[Program]) -> Iterator[Job]:
+    """These have no deadlines in real time, so they use the CPU time that the other jobs leave."""
+    jobs = [Job("core", "planted", script("gossip-core/tests/promises/planted/run.py"))]
+    for program in programs:
+        if program.name not in CI_SEEDS:
+            continue
+        command = [CARGO, "test", "--locked", "-p", "gossip-core", "--test", program.name]
+        jobs.append(Job("core", f"{program.name}-all-seeds", command))
+        # .ci/run gives the slow tests of the campaigns all their seeds.
+        suffixes = {"ci": "slow-seeds", "release": "release"} if program.name == "sim" else {"release": "release"}
+        for tier, suffix in suffixes.items():
+            if names := program.ignored.get(tier):
+                jobs.append(Job("core", f"{program.name}-{suffix}", [*command, "--", "--ignored", "--exact", *names]))
+    for job in jobs:
+        yield replace(job, environment=OPTIMISED, priority=Priority.IDLE, ignores=BESIDE_THE_CORE)
+
+
+def _cheap() -> Iterator[Job]:
     # The database of advisories is an input too, so a result lasts for one day.
     today = {"TODAY": time.strftime("%Y-%m-%d")}
     advisories = [CARGO, "deny", "--locked", "--workspace", "check", "advisories"]
@@ -324,11 +357,6 @@ def _cheap(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("python", "free-threaded", python("free-threaded"), lane="cargo")
     yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
     yield Job("install", "ctest", ["sh", "tests/install/run.sh", "programs"], lane="cargo")
-    for program in programs:
-        seeds = [rust(program, "-all-seeds")] if program.name in CI_SEEDS else []
-        if program.name == "sim":
-            seeds += ignored(program, "ci", "-slow-seeds")
-        yield from (replace(job, priority=Priority.LOW, ignores=BESIDE_THE_CORE) for job in seeds)
 
 
 def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
@@ -338,7 +366,8 @@ def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "workers-full", [*WORKERS, "-n", "2", "--full"])
     yield Job("c", "traffic-tools", [*TRAFFIC, "--tools"])
     for program in programs:
-        yield from (replace(job, priority=Priority.NORMAL) for job in ignored(program, "release", "-release"))
+        if program.name not in CI_SEEDS:
+            yield from ignored(program, "release", "-release")
         if program.name == "interop":
             yield rust(program, "-versions", GOSSIP_ALL_RELEASES="1")
     yield Job("bench", "overload-table", script("bench/bench.py", "overload"))
@@ -348,8 +377,6 @@ def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
     miri = [CARGO, "+nightly", "miri", "test", "--locked", "-p", "gossip-ffi", "--lib", "--test", "fuzz"]
     yield Job("c", "miri", [*miri, "--", "--skip", "any_size_of_a_delegate"], environment=MIRI, needs=["cargo-miri"])
     yield Job("core", "fuzzers", ["sh", "gossip-core/fuzz/run.sh"], needs=["cargo-fuzz"])
-    planted = script("gossip-core/tests/promises/planted/run.py")
-    yield Job("core", "planted", planted, environment=OPTIMISED, ignores=BESIDE_THE_CORE)
     yield Job("project", "ordinary", script("tests/ordinary.py"), needs=["git", "ip", "setpriv"])
     yield Job("project", "platforms", script("tests/platforms.py"), may_skip=True)
     with_tonic = [

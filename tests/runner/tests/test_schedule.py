@@ -85,9 +85,20 @@ def test_a_release_begins_with_the_fresh_seeds_and_ends_with_the_packages() -> N
     assert found[-1] == ["dist"]
 
 
+def test_a_release_runs_each_test_of_a_simulation_once_and_beside_other_jobs() -> None:
+    jobs = [job for job in parts.release(PROGRAMS) if job.name.startswith("sim-")]
+    assert {job.name: job.command[-1] for job in jobs} == {
+        "sim-all-seeds": "sim",
+        "sim-slow-seeds": "slow",
+        "sim-release": "large",
+    }
+    assert all(job.priority == Priority.IDLE and not job.alone for job in jobs)
+
+
 def repeated_after_an_edit_of(file: str) -> set[str]:
     simulations = [Program(name, Path("true"), ROOT / "gossip-core") for name in parts.CI_SEEDS]
-    jobs = parts.release([PROGRAMS[0], *simulations])
+    in_cpp = Program("cpp_programs", Path("true"), ROOT / "gossip-ffi", {"release": ["with_clang"]})
+    jobs = parts.release([PROGRAMS[0], in_cpp, *simulations])
     return {job.name for job in jobs if not any(fnmatchcase(file, pattern) for pattern in job.ignores)}
 
 
@@ -104,6 +115,7 @@ def test_an_edit_of_the_library_repeats_every_job_of_a_release() -> None:
     [
         ("design/RELIABILITY.md", set()),
         ("tests/platforms.py", {"platforms"}),
+        ("tests/hosts/servers.py", {"hosts"}),
         ("tests/workers/lab.py", {"fresh-campaign", "fresh-shapes", "workers-full"}),
         ("gossip-core/tests/promises/table.rs", {"promises-all-seeds", "fresh-seeds", "planted", "platforms"}),
         ("gossip-core/tests/promises/planted/run.py", {"planted"}),
