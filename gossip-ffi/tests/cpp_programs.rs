@@ -400,7 +400,8 @@ fn the_fragments_in_the_manual_compile() {
     if !has("g++", "the fragments in cpp.md") {
         return;
     }
-    let manual = fs::read_to_string(root().join("docs/cpp.md")).expect("docs/cpp.md is there");
+    let pages = ["docs/cpp.md", "docs/callbacks.md"];
+    let manual = pages.map(|page| fs::read_to_string(root().join(page)).expect("the page is there")).concat();
     let blocks = manual.split("```cpp\n").skip(1).filter_map(|rest| rest.split("```").next());
     // tests/demo runs the program, and loops.rs checks the fragment for asio.
     // The one for gRPC is part of its example.
