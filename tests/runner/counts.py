@@ -43,8 +43,11 @@ def _summary(output: str) -> Count | None:
 
 
 def _ctest(output: str) -> Count | None:
-    found = re.search(r"^\d+% tests passed, (\d+) tests failed out of (\d+)", output, re.MULTILINE)
-    return Count(int(found[2]) - int(found[1]), int(found[1])) if found else None
+    found = re.search(r"^\d+% tests passed(?:, (\d+) tests failed)? out of (\d+)", output, re.MULTILINE)
+    if not found:
+        return None
+    failed = int(found[1] or 0)
+    return Count(int(found[2]) - failed, failed)
 
 
 def _rust(output: str) -> Count | None:

@@ -25,6 +25,7 @@ def test_pytest() -> None:
 
 def test_ctest() -> None:
     assert count("80% tests passed, 2 tests failed out of 10\n\nTotal\n", 8) == Count(8, 2, 0)
+    assert count("100% tests passed out of 10\n\nTotal\n", 0) == Count(10, 0, 0)
 
 
 def test_a_script_is_one_test() -> None:
