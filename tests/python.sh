@@ -109,7 +109,7 @@ oldest)
     # The tests that depend most on the interpreter, with Debian's Python. The compiled part is the same file.
     other_python "$oldest" "python=$oldest"
     "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
-        pytest aiohttp anyio fastapi freezegun gunicorn hypercorn starlette uvicorn uvloop waitress
+        pytest aiohttp anyio fastapi freezegun gunicorn hypercorn nest-asyncio starlette uvicorn uvloop waitress
     cd bindings/python/tests
     "$home/bin/python" -m pytest -q aio api/test_arguments.py api/test_config.py api/test_delegates.py api/test_events.py \
         api/test_hooks.py api/test_map.py api/test_questions.py api/test_values.py package/test_imports.py \

@@ -4,17 +4,12 @@
 run to FILE, and `--rest=FILE` runs all others. So no test can fall between the two.
 """
 
+import sys
 from pathlib import Path
 
 import pytest
 
 DEFERRED = "left to .ci/run"
-
-# These need a newer Python than the oldest supported one. `sh tests/python.sh newest` runs them.
-NEWEST = (
-    "test_annotations_of_hooks_are_not_evaluated",
-    "test_the_first_hook_may_use_its_node_though_its_task_begins_at_once",
-)
 
 _is_quick = False
 _ran: list[str] = []
@@ -30,6 +25,7 @@ def pytest_configure(config: pytest.Config) -> None:
     global _is_quick
     _is_quick = config.getoption("quick") is not None
     config.addinivalue_line("markers", "slow: takes long, or needs root or a tool; `make test` leaves it to .ci/run")
+    config.addinivalue_line("markers", "since(major, minor): tests a feature that older versions of Python lack")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -37,15 +33,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rest", type=Path, metavar="FILE", help="run the tests that FILE doesn't list")
 
 
+def _is_for_a_later_python(item: pytest.Item) -> bool:
+    return any(sys.version_info[:2] < mark.args for mark in item.iter_markers("since"))
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    left_out = set(filter(_is_for_a_later_python, items))
     if _is_quick:
-        left_out = {item for item in items if item.get_closest_marker("slow")}
+        left_out.update(item for item in items if item.get_closest_marker("slow"))
     elif listed := config.getoption("rest"):
         ran = set(listed.read_text().splitlines() if listed.exists() else ())
-        left_out = {item for item in items if item.nodeid in ran}
-    else:
-        return
-    left_out.update(item for item in items if item.name in NEWEST)
+        left_out.update(item for item in items if item.nodeid in ran)
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]
 

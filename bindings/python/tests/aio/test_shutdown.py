@@ -217,7 +217,7 @@ def test_hooks_that_hang_share_the_time_limit_of_a_shutdown(run: Callable[[Main]
     run(main)
 
 
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="tasks begin later")
+@pytest.mark.since(3, 12)
 def test_the_first_hook_may_use_its_node_though_its_task_begins_at_once() -> None:
     class Looking(aio.Delegate):
         def __init__(self, node: aio.Gossip) -> None:
