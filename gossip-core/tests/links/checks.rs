@@ -273,8 +273,8 @@ impl<'a> Judge<'a> {
         });
         let is_gone = (has_departed || !delivery.is_from_member) && delays.is_disturbed();
         // A node takes its own requests during its leave, but doesn't wait for them.
-        let is_earlier = delivery.at < process.began_leave;
-        if is_earlier && call.ended > process.began_leave && call.deadline() > left && !is_gone {
+        let is_awaited = delivery.at < process.began_leave || call.plan.from != call.plan.to;
+        if is_awaited && call.ended > process.began_leave && call.deadline() > left && !is_gone {
             self.findings.check(Check::Leave, call.ended <= left, || format!("{call} was open at {left:?}"));
         }
     }

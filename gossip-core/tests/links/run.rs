@@ -14,7 +14,7 @@ use gossip_core::sim::app::{GuestEvent, Script};
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::report::Failure;
-use gossip_core::sim::{HostId, IncomingRequest, Rejection, RequestError, RequestId, World};
+use gossip_core::sim::{HostId, IncomingRequest, Rejection, RequestError, RequestId, TURN_TIME_MAX, World};
 use gossip_core::{Asks, ExchangeError, Notice, Outcome, Refusal, State, TaskId, Time, UserMessage};
 
 use crate::findings::{Check, Findings};
@@ -387,7 +387,9 @@ impl<'a> Run<'a> {
         let (at, process) = (self.world.now(), self.programs[host].process);
         let id = u64::from_be_bytes(*message.bytes.first_chunk().unwrap()) as usize;
         self.log(|| format!("call {id} is delivered at {host}"));
-        let is_leaving = self.process(host).began_leave != Time::FAR;
+        // The node accepts a request when it arrives, but hands it over at the end of that turn.
+        let began_leave = self.process(host).began_leave;
+        let is_leaving = began_leave != Time::FAR && at > began_leave + TURN_TIME_MAX;
         let call = &mut self.history.calls[id];
         let caller = self.world.name(self.programs[call.plan.from].id);
         let is_intact = message.bytes == call.data()
