@@ -42,6 +42,8 @@ pub(super) enum Spreading {
 struct Starvation {
     delays: u32,
     last_delay: Time,
+    /// When a timer was last late, even if by too little to count as a delay.
+    last_late: Time,
     /// The two longest recent delays. Both shrink by a quarter with each further one.
     longest: Duration,
     second_longest: Duration,

@@ -52,6 +52,16 @@ fn stutter(fleet: &mut Fleet<'_>, times: u32) {
     }
 }
 
+/// Makes the timers of all workers slightly late, for a second.
+fn jitter(fleet: &mut Fleet<'_>) {
+    for _ in 0..5 {
+        fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
+        fleet.run_for(SECOND / 10);
+        fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
+        fleet.run_for(SECOND / 10);
+    }
+}
+
 /// Freezes a worker for good, and calls `step` until all others have declared it dead. Returns how long that took.
 fn time_to_notice_a_frozen_worker(fleet: &mut Fleet<'_>, step: impl Fn(&mut Fleet<'_>)) -> Duration {
     let (frozen, begun) = (fleet.workers.pop().unwrap().id, fleet.world.now());
@@ -102,5 +112,29 @@ fn workers_that_have_recovered_notice_a_failure_in_the_usual_time() {
 
             assert!(took < 20 * SECOND, "{took:?} after the pauses {pauses:?}");
         }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn slightly_late_timers_prolong_a_starvation_only_for_a_while_and_begin_none() {
+    for_each_seed(3, |world| {
+        let mut fleet = Fleet::new(world, 5, 4);
+        fleet.cold_start();
+        (0..20).for_each(|_| jitter(&mut fleet));
+        let healthy = time_to_notice_a_frozen_worker(&mut fleet, jitter);
+
+        for _ in 0..4 {
+            fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
+            fleet.run_for(3 * SECOND);
+            fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
+            fleet.run_for(SECOND);
+        }
+        let prolonged = time_to_notice_a_frozen_worker(&mut fleet, jitter);
+        let afterwards = time_to_notice_a_frozen_worker(&mut fleet, jitter);
+
+        assert!(healthy < 15 * SECOND, "{healthy:?}");
+        assert!((20 * SECOND..50 * SECOND).contains(&prolonged), "{prolonged:?}");
+        assert!(afterwards < 15 * SECOND, "{afterwards:?}");
     });
 }
