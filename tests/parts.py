@@ -377,7 +377,9 @@ def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "former", ["sh", "tests/interop/former/run.sh"])
     yield Job("compat", "upgrade", ["sh", "tests/rollout/upgrade.sh"])
     miri = [CARGO, "+nightly", "miri", "test", "--locked", "-p", "gossip-ffi", "--lib", "--test", "fuzz"]
-    yield Job("c", "miri", [*miri, "--", "--skip", "any_size_of_a_delegate"], environment=MIRI, needs=["cargo-miri"])
+    # The second test searches the text of the headers, which takes Miri many minutes.
+    too_slow = ["--skip=any_size_of_a_delegate", "--skip=a_callback_and_a_row_in_the_manual"]
+    yield Job("c", "miri", [*miri, "--", *too_slow], environment=MIRI, needs=["cargo-miri"])
     yield Job("core", "fuzzers", ["sh", "gossip-core/fuzz/run.sh"], needs=["cargo-fuzz"])
     yield Job("project", "ordinary", script("tests/ordinary.py"), needs=["git", "ip", "setpriv"])
     yield Job("project", "platforms", script("tests/platforms.py"), may_skip=True)
