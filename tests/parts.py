@@ -69,6 +69,8 @@ PORTABLE = {
 
 # The pages that a maintainer edits while the release tier runs. Only the jobs that copy the checkout read them.
 NOTES = ("CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md", "tests/README.md")
+# It exists only while the job `dist` builds the wheel, and idle jobs may end at that time.
+OF_THE_WHEEL = "bindings/python/LICENCES.txt"
 # The files that the simulations don't read. A pattern also matches in subfolders.
 BESIDE_THE_CORE = (
     "README.md",
@@ -314,7 +316,7 @@ def _not_read_by(job: Job) -> Sequence[str]:
         # They copy the checkout.
         return ()
     of_others = [files for files, jobs in READERS.items() if not any(fnmatchcase(job.name, name) for name in jobs)]
-    return (*NOTES, *job.ignores, *of_others)
+    return (*NOTES, OF_THE_WHEEL, *job.ignores, *of_others)
 
 
 def _fresh_seeds() -> Iterator[Job]:

@@ -114,6 +114,7 @@ def test_an_edit_of_the_library_repeats_every_job_of_a_release() -> None:
     ("file", "readers"),
     [
         ("design/RELIABILITY.md", set()),
+        ("bindings/python/LICENCES.txt", set()),
         ("tests/platforms.py", {"platforms"}),
         ("tests/hosts/servers.py", {"hosts"}),
         ("tests/workers/lab.py", {"fresh-campaign", "fresh-shapes", "workers-full"}),
