@@ -12,7 +12,7 @@ import pytest
 from rig.paths import ROOT
 
 MANIFEST = """
-package = { name = "probe", edition = "2024" }
+package = { name = "gossip-probe", edition = "2024" }
 lib = { name = "gossip", path = "lib.rs", crate-type = ["cdylib"] }
 profile.release.panic = "abort"
 [workspace]
