@@ -38,12 +38,13 @@ SIZE_OPTIONS = {
     # Don't keep a second copy of hot code for the unlikely branches.
     "disable-chr": "true",
     # Inline less than at the default thresholds of 3000 and 45.
-    "hot-callsite-threshold": "500",
-    "inline-cold-callsite-threshold": "10",
+    "hot-callsite-threshold": "450",
+    "inline-cold-callsite-threshold": "5",
     "inline-enable-cost-benefit-analysis": "false",
-    # Optimise for size outside the hottest code, and treat the last 0.1 % of the counts as cold.
+    # Optimise for size outside the hottest code, and treat the last 1 % of the counts as cold. LLVM rounds this cutoff up
+    # to one of the profile's summary, in which the next is 999000.
     "pgso-lwss-only": "false",
-    "profile-summary-cutoff-cold": "999000",
+    "profile-summary-cutoff-cold": "990000",
 }
 
 # RUSTFLAGS would replace the flags in the user's configuration. Build scripts and macros have no opt-level.
