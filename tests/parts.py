@@ -102,6 +102,7 @@ READERS = {
     "bindings/python/tests/*": ("oldest", "free-threaded", "killed-*", "fuzzers", "platforms"),
     "gossip-core/fuzz/*": ("fuzzers",),
     **{f"gossip-core/tests/{folder}/*": ("platforms",) for folder in ("docs", "port", "process", "runtime")},
+    "gossip-core/tests/hostile_port.rs": ("platforms",),
     "gossip-core/tests/links/*": ("links-*", "planted", "platforms"),
     "gossip-core/tests/promises/*": ("promises-*", "fresh-seeds", "planted", "platforms"),
     "gossip-core/tests/promises/planted/*": ("planted",),

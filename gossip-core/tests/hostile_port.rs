@@ -275,10 +275,17 @@ fn the_owners_of_a_port_notice_nothing_of_many_attackers() {
         from.broadcast(b"all well", PATIENCE).unwrap();
         eventually("a message arrives", || owner.messages.load(SeqCst) > 0);
     }
+    // On a busy machine, the garbage displaces probes, so a pool opens a tunnel. Both ends then keep one file descriptor,
+    // as they do after their first request; see docs/limits.md.
+    let has_opened_a_tunnel = |(pool, _): &(Pool, _)| pool.stats().unwrap().machine.tunnels_opened > 0;
+    let doorbells = || {
+        let ends = pools_of_a.iter().zip(&pools_of_b);
+        2 * ends.filter(|(of_a, of_b)| has_opened_a_tunnel(of_a) || has_opened_a_tunnel(of_b)).count()
+    };
     // Callback threads that have nothing to do stay for some seconds.
     let is_at_peace = || {
         let [threads, descriptors] = resources();
-        threads <= at_peace[0] + 8 && descriptors <= at_peace[1]
+        threads <= at_peace[0] + 8 && descriptors <= at_peace[1] + doorbells()
     };
     assert!(comes_true(is_at_peace), "{:?} instead of {at_peace:?}", resources());
 
