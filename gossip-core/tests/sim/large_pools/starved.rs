@@ -42,24 +42,22 @@ fn many_workers_with_a_quarter_of_a_core_finish_their_cold_start() {
     for_each_seed(1, |world| start(world, 15, 8, 0.25));
 }
 
+/// Pauses all workers, and then lets them run.
+fn pause_all(fleet: &mut Fleet<'_>, pause: Duration, calm: Duration) {
+    fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
+    fleet.run_for(pause);
+    fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
+    fleet.run_for(calm);
+}
+
 /// Pauses all workers for a second at a time, which makes them overloaded.
 fn stutter(fleet: &mut Fleet<'_>, times: u32) {
-    for _ in 0..times {
-        fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
-        fleet.run_for(SECOND);
-        fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
-        fleet.run_for(SECOND);
-    }
+    (0..times).for_each(|_| pause_all(fleet, SECOND, SECOND));
 }
 
 /// Makes the timers of all workers slightly late, for a second.
 fn jitter(fleet: &mut Fleet<'_>) {
-    for _ in 0..5 {
-        fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
-        fleet.run_for(SECOND / 10);
-        fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
-        fleet.run_for(SECOND / 10);
-    }
+    (0..5).for_each(|_| pause_all(fleet, SECOND / 10, SECOND / 10));
 }
 
 /// Freezes a worker for good, and calls `step` until all others have declared it dead. Returns how long that took.
@@ -102,10 +100,7 @@ fn workers_that_have_recovered_notice_a_failure_in_the_usual_time() {
         for (pauses, calm) in [([3, 3, 3, 3].as_slice(), [1, 1, 1, 10].as_slice()), (&[8, 1, 1], &[40, 1, 0])]
         {
             for (pause, calm) in pauses.iter().zip(calm) {
-                fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
-                fleet.run_for(*pause * SECOND);
-                fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
-                fleet.run_for(*calm * SECOND);
+                pause_all(&mut fleet, *pause * SECOND, *calm * SECOND);
             }
 
             let took = time_to_notice_a_frozen_worker(&mut fleet, |fleet| fleet.run_for(SECOND / 10));
@@ -124,12 +119,7 @@ fn slightly_late_timers_prolong_a_starvation_only_for_a_while_and_begin_none() {
         (0..20).for_each(|_| jitter(&mut fleet));
         let healthy = time_to_notice_a_frozen_worker(&mut fleet, jitter);
 
-        for _ in 0..4 {
-            fleet.ids().into_iter().for_each(|id| fleet.world.pause(id));
-            fleet.run_for(3 * SECOND);
-            fleet.ids().into_iter().for_each(|id| fleet.world.resume(id));
-            fleet.run_for(SECOND);
-        }
+        (0..4).for_each(|_| pause_all(&mut fleet, 3 * SECOND, SECOND));
         let prolonged = time_to_notice_a_frozen_worker(&mut fleet, jitter);
         let afterwards = time_to_notice_a_frozen_worker(&mut fleet, jitter);
 
