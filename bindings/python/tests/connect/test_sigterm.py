@@ -126,6 +126,22 @@ def test_the_process_ends_by_the_signal_even_if_the_main_thread_blocks_it(host: 
     assert script.end() == -signal.SIGTERM
 
 
+def test_the_process_ends_by_the_signal_even_if_all_threads_block_it_by_then(host: Host) -> None:
+    """That happens if a request handler catches the signal while the main thread starts a thread of the package."""
+    script = host.script("""
+        def catch():
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
+            signal.raise_signal(signal.SIGTERM)
+        # Before the block, so that the thread of the log inherits the mask and can't catch the signal by chance.
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+        with pool:
+            pool._worker().at_end.callback((thread := threading.Thread(target=catch)).join)
+            thread.start()
+            list(pool.map.watch('a'))
+    """)
+    assert script.end() == -signal.SIGTERM
+
+
 @pytest.mark.parametrize("has_thread", [False, True])
 def test_uvicorn_finishes_its_request_within_a_block(host: Host, has_thread: bool) -> None:
     need("uvicorn")

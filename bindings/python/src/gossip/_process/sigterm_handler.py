@@ -96,6 +96,8 @@ class _Handler(OwnHandler):
         finally:
             # Only the main thread can restore the default action. It may be in a long call into C.
             self.may_die = True
+            # All other threads may block the signal, even the main thread if it is within `with_signals_blocked`.
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
             os.kill(os.getpid(), signal.SIGTERM)
             time.sleep(1.0)
             os._exit(128 + signal.SIGTERM)
