@@ -98,7 +98,8 @@ def environment(triple: str) -> dict[str, str]:
         wrapper.chmod(0o755)
         variables |= {f"CARGO_TARGET_{key}_LINKER": str(wrapper), "TARGET_CC": str(wrapper)}
         variables[f"CARGO_TARGET_{key}_RUSTFLAGS"] = "-Ctarget-feature=-crt-static"
-    else:
+    elif target.is_emulated:
+        # Not for this machine: cargo would then build the macros, which all targets share, and their users again.
         variables[f"CARGO_TARGET_{key}_LINKER"] = target.compiler()[0]
     return variables | {"PATH": os.pathsep.join([*tools, os.environ["PATH"]])}
 
@@ -161,7 +162,7 @@ def python_jobs(target: Target, library: Path) -> Iterator[Job]:
         yield skip("python", "binding", "needs the module ssl, which the Python built for musl lacks")
         return
     # pytest is pure Python, so the copy for the local machine works.
-    path = os.pathsep.join(map(str, [package, *TARGET.glob("venv/lib/*/site-packages")]))
+    path = os.pathsep.join(map(str, [package, ROOT / "tests", *TARGET.glob("venv/lib/*/site-packages")]))
     variables = {"PYTHONPATH": path, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     files = [f"tests/{name}" for name in BINDING_TESTS]
     pytest = ["-m", "pytest", "-q", "--assert=plain", "-o", "pythonpath=", "-k", "not uvloop", *files]
