@@ -14,7 +14,13 @@ const LAST_COPY: &str = "had the last copy of the map";
 fn warnings_of(worker: &ConnectedPool) -> Arc<Mutex<String>> {
     let log = Arc::new(Mutex::new(String::new()));
     let text = Arc::clone(&log);
-    let sink: LogSink = Arc::new(move |record| text.lock().unwrap().push_str(&record.to_string()));
+    let sink: LogSink = Arc::new(move |record| {
+        let line = record.to_string();
+        // Cargo sets an empty `GOSSIP_MAP_FILE`, which causes a warning of its own.
+        if !line.contains("map_file is empty") {
+            text.lock().unwrap().push_str(&line);
+        }
+    });
     worker.node().set_log(LogLevel::Warn, Some(sink)).unwrap();
     log
 }
@@ -59,7 +65,6 @@ fn a_worker_without_shared_entries_stops_quietly() {
 
     drop(worker);
 
-    // Cargo sets an empty `GOSSIP_MAP_FILE`, which causes a warning of its own.
     let log = log.lock().unwrap();
     assert!(!log.contains("of the map") && !log.contains("leave"), "{log}");
 }
