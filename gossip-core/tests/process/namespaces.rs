@@ -16,7 +16,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use gossip_core::internal::net::address::source::AdvertisedSource;
+use gossip_core::internal::net::address::source::{AdvertisedSource, source_towards, stable};
 use gossip_core::{Config, Finding, Gossip, LogLevel, Pool, PoolConfig, Record};
 use gossip_testing::uninterrupted;
 use support::{PATIENCE, eventually, join, loopback, on_message, started};
@@ -133,6 +133,25 @@ fn a_source_that_could_not_be_known_is_looked_for_again() {
         run("ip route add 10.9.0.0/24 via 10.0.0.1");
 
         assert_eq!(source.towards(peer), Some(ip("10.0.0.6")));
+    });
+}
+
+#[test]
+fn a_temporary_address_is_replaced_by_the_stable_one() {
+    let setup = "ip link add near type veth peer name far; \
+                 echo 2 > /proc/sys/net/ipv6/conf/near/use_tempaddr; \
+                 echo 0 > /proc/sys/net/ipv6/conf/near/accept_dad; \
+                 ip link set near up; ip link set far up; \
+                 ip addr add fd00::5/64 dev near mngtmpaddr nodad";
+    on_a_host("a_temporary_address_is_replaced_by_the_stable_one", setup, || {
+        let fixed = ip("fd00::5");
+        let source = || source_towards("[fd00::99]:1".parse().unwrap()).filter(|ip| *ip != fixed);
+        eventually("the temporary address is in use", || {
+            source().is_some_and(|ip| ip.to_string().starts_with("fd00:"))
+        });
+
+        eventually("the stable address replaces it", || source().map(stable) == Some(fixed));
+        assert_eq!(stable(fixed), fixed);
     });
 }
 

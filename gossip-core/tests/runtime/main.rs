@@ -1,4 +1,6 @@
 //! The runtime over real sockets on the loopback interface: whole nodes, as programs use them.
+//!
+//! No test here starts a process, because that would keep the closed ports of other tests in use. See `tests/README.md`.
 
 mod acknowledged;
 mod addresses;
@@ -44,7 +46,6 @@ mod seeds;
 mod services;
 mod shutdown;
 mod simulated;
-mod stderr;
 mod support;
 mod timeouts;
 mod topics;

@@ -1,4 +1,10 @@
 //! Warnings go to stderr unless the program has chosen something else.
+//!
+//! This is a separate program, because its test starts processes.
+
+#[path = "../runtime/support.rs"]
+#[allow(dead_code, reason = "this binary uses a part")]
+mod support;
 
 use std::io::Write;
 use std::panic::resume_unwind;
@@ -6,8 +12,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use gossip_core::{CallbackFailed, LogLevel};
-
-use super::support::*;
+use support::{PATIENCE, node, on_message, quick};
 
 const CHOICE: &str = "GOSSIP_TEST_LOG_CHOICE";
 
@@ -63,11 +68,8 @@ fn only_without_other_logging() {
     }
     for choice in ["nothing", "off", "errors", "sink", "late logger", "logger", "reused"] {
         let mut child = Command::new(std::env::current_exe().unwrap());
-        let output = child
-            .args(["--exact", "stderr::only_without_other_logging"])
-            .env(CHOICE, choice)
-            .output()
-            .unwrap();
+        let output =
+            child.args(["--exact", "only_without_other_logging"]).env(CHOICE, choice).output().unwrap();
         let text = String::from_utf8_lossy(&output.stderr);
 
         assert!(output.status.success(), "{output:?}");
