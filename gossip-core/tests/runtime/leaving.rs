@@ -13,7 +13,9 @@ use crate::support::{PATIENCE, eventually, join, node, quick};
 /// A node with two pools.
 fn start(name: &str) -> (Gossip, [Pool; 2]) {
     let node = node(name);
-    let register = |id| node.register_pool(PoolConfig { suspicion_mult: 100, ..quick(id) }, None).unwrap();
+    // A leave waits only for `probe_timeout` until a member confirms broadcasts that it has already received.
+    let config = |id| PoolConfig { probe_timeout: PATIENCE, probe_interval: 2 * PATIENCE, ..quick(id) };
+    let register = |id| node.register_pool(config(id), None).unwrap();
     let pools = [1, 2].map(register);
     node.start().unwrap();
     (node, pools)

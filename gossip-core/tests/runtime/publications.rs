@@ -168,6 +168,10 @@ fn errors_name_the_refusing_seed_and_the_state_of_the_node() {
     let pool = client.register_pool(config, None).unwrap();
     assert!(matches!(pool.publish("s", b"", PATIENCE), Err(Error::NotStarted)));
     client.start().unwrap();
+    // The first call waits only 2 s for the join, which a busy machine may exceed. `tests/publications` checks that wait.
+    eventually("the seed has refused the client", || {
+        pool.why_not_ready().unwrap().is_some_and(|why| why.contains(&address))
+    });
 
     let error = pool.publish("s", b"", PATIENCE).unwrap_err();
 
