@@ -1,6 +1,7 @@
-"""A library doesn't depend on what was built before it."""
+"""A library doesn't depend on what was built before it, and nothing is built twice."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -22,3 +23,22 @@ def test_crates_that_were_built_without_the_wrapper_are_not_reused(tmp_path: Pat
     build("used", "")
 
     assert build("used", ROOT / ".cargo/rustc") == build("fresh", ROOT / ".cargo/rustc")
+
+
+@pytest.mark.slow
+def test_clippy_reuses_the_dependencies_that_were_checked_before(tmp_path: Path) -> None:
+    (tmp_path / "Cargo.toml").write_text(
+        "package.name = 'probe'\nlib.path = 'lib.rs'\ndependencies.other.path = 'other'\nworkspace.exclude = ['other']"
+    )
+    (tmp_path / "other").mkdir()
+    (tmp_path / "other/Cargo.toml").write_text("package.name = 'other'\nlib.path = '../lib.rs'")
+    (tmp_path / "lib.rs").touch()
+
+    def checked_by(subcommand: str) -> list[str]:
+        command = [os.environ.get("CARGO", "cargo"), subcommand, "--target-dir=target", "--color=never"]
+        variables = os.environ | {"RUSTC_WRAPPER": str(ROOT / ".cargo/rustc")}
+        ended = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=True)
+        return re.findall(r"Checking (\w+)", ended.stderr)
+
+    assert checked_by("check") == ["other", "probe"]
+    assert checked_by("clippy") == ["probe"]
