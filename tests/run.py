@@ -21,6 +21,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
 import parts
@@ -162,7 +163,7 @@ def main() -> int:
         record = Record(LOGS / "record.jsonl", Inputs(ROOT))
         may_reuse = not options.again and options.repeat == 1
         selection = Selection(parts.catalogue, record, options.tier, options.names, may_reuse, options.pauses)
-        room = Room(options.jobs, Room.for_this_machine().others)
+        room = replace(Room.for_this_machine(), with_deadlines=options.jobs)
         if options.list:
             return int(not list_jobs(selection, launcher, room))
         return int(not all(run_jobs(selection, launcher, room) for _ in range(options.repeat)))

@@ -18,17 +18,23 @@ class Room:
     with_deadlines: int
     # Those of each lower priority. Most of them can use all cores.
     others: int
+    # Those with a high priority, which also count as jobs with deadlines. Each starts dozens of processes, and no
+    # priority protects it from another such job.
+    with_high_priority: int = 1
 
     @staticmethod
     def for_this_machine() -> Room:
         # A container may get only some of the host's cores.
         cores = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
-        return Room(2 * cores + 2, cores + 1)
+        return Room(2 * cores + 2, cores + 1, max(1, cores // 2))
 
     def admits(self, job: Job, running: Collection[Job]) -> bool:
+        equals = sum(other.priority == job.priority for other in running)
+        if job.priority == Priority.HIGH and equals >= self.with_high_priority:
+            return False
         if _has_deadlines(job):
             return sum(map(_has_deadlines, running)) < self.with_deadlines
-        return sum(other.priority == job.priority for other in running) < self.others
+        return equals < self.others
 
 
 def _has_deadlines(job: Job) -> bool:

@@ -47,6 +47,11 @@ def test_a_job_that_needs_no_build_runs_during_it() -> None:
     assert rounds(jobs) == [["build", "a", "b"], ["test", "c"]]
 
 
+def test_jobs_with_a_high_priority_do_not_compete_with_each_other() -> None:
+    jobs = [*(Job("c", name, [], priority=Priority.HIGH) for name in ("first", "second")), Job("c", "normal", [])]
+    assert rounds(jobs) == [["first", "normal"], ["second"]]
+
+
 def test_only_idle_jobs_run_beside_one_that_must_be_alone() -> None:
     idle = [Job("c", name, [], priority=Priority.IDLE) for name in ("i", "j")]
     jobs = [*idle, Job("c", "before", []), Job("c", "alone", [], alone=True), Job("c", "later", [])]
