@@ -26,6 +26,7 @@ from pathlib import Path
 
 import parts
 from rig.paths import ROOT, TARGET
+from runner.causes import causes
 from runner.counts import Count
 from runner.inputs import Inputs
 from runner.jobs import Job, Outcome, Result
@@ -110,6 +111,10 @@ def run_jobs(selection: Selection, launcher: Launcher, room: Room) -> bool:
 
     for result in failed:
         print(f"{result.job.name}: {result.outcome}; its log is {result.log}")
+        if result.outcome == Outcome.FAILED:
+            # A CI server may keep only the end of the output.
+            for line in causes(result.text):
+                print(f"    {line}")
     if failed:
         print(f"to repeat the jobs that failed: {command_that_repeats(failed, selection)}")
     elif unknown := selection.unknown_names():
