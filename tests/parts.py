@@ -211,14 +211,14 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     """
     yield Job("python", "pytest-slow", python("slow"), after=BOTH, lane="pytest")
     yield Job("python", "package", python("package"), after=[*ALL_PROGRAMS, *VENV])
-    yield Job("compat", "former-build", script("tests/compat/release_build.py"), after=ALL_PROGRAMS)
+    yield Job("compat", "former-build", script("tests/compat/release_build.py"), priority=Priority.LOW, after=LIBRARY)
     yield from _with_cargo()
     yield from _trials()
     yield from _rust_tests(programs, others)
 
     headers = python("tests", "tests/compat/test_cpp_header.py", "tests/compat/test_layout.py")
     documented = python("tests", "tests/compat/test_documented_names.py", "tests/compat/test_documented_programs.py")
-    yield Job("compat", "documented", documented, after=[*BOTH, "former-build"])
+    yield Job("compat", "documented", documented, after=[*ALL_PROGRAMS, *VENV, "former-build"])
     yield Job("compat", "cpp-header", headers, after=BOTH)
     yield Job("demo", "make-run", python("tests", "tests/test_make_run.py"), after=BOTH)
     yield Job("install", "optimise-tools", python("tests", "tests/test_optimise.py::TestTools"), after=VENV)
@@ -251,7 +251,8 @@ def _with_cargo() -> Iterator[Job]:
 
 def _trials() -> Iterator[Job]:
     """Real processes, which mostly wait."""
-    with_release = [*BOTH, "former-build"]
+    # After the last build, these don't meet the many quick tests that have deadlines too.
+    with_release = [*ALL_PROGRAMS, *VENV, "former-build"]
     steps = sorted(str(file.relative_to(ROOT)) for file in ROOT.glob("tests/compat/test_upgrade_*.py"))
     upgrade_steps = python("tests", *steps, "-n", "8", "--dist", "worksteal")
     for job in (

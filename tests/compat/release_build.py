@@ -26,7 +26,7 @@ def copy_dependencies(build: Path) -> None:
     for source in (TARGET / "debug/build").iterdir():
         if "gossip" in source.name:
             continue
-        # Clippy may be replacing its files in these folders. Cargo builds whatever the copy lacks.
+        # Another build may be replacing its files in these folders. Cargo builds whatever the copy lacks.
         with suppress(FileNotFoundError, shutil.Error):
             shutil.copytree(source, build / source.relative_to(TARGET))
 

@@ -1,5 +1,8 @@
 """What the tests share: fast pools, free ports, a delegate that remembers."""
 
+# Many tests start programs that import this module, and those don't need pytest (PEP 810).
+__lazy_modules__ = ["pytest", "tiers"]
+
 import importlib
 import os
 import socket
