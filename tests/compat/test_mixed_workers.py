@@ -17,12 +17,15 @@ import select, sys, gossip
 name, address, file = sys.argv[1:]
 pool = gossip.connect("shop", bind_addr=address, bind_port=17946, map_file=file, keys=[bytes(32)], leave_timeout=60)
 """
-# It keeps its odd keys and deletes the even ones, until its input ends. The ballast makes the file a large one.
+# It keeps its odd keys and deletes the even ones, and writes once more when its input ends. The ballast makes the file
+# a large one. The writer slows down after some seconds, because on a busy machine the map would otherwise grow faster than
+# the tests' unoptimised build of the last release can load it.
 WRITER = """
 with pool:
     pool.map.setdefault("ballast", bytes(1 << 20))
-    count = 0
-    while not select.select([sys.stdin], [], [], 0.01)[0]:
+    count, is_last = 0, False
+    while not is_last:
+        is_last = bool(select.select([sys.stdin], [], [], 0.01 if count < 600 else 1)[0])
         pool.map.update({f"{name}/{count}": b"", f"{name}/{count + 1}": b""})
         del pool.map[f"{name}/{count}"]
         count += 2
