@@ -251,7 +251,7 @@ def _with_cargo() -> Iterator[Job]:
 
 def _trials() -> Iterator[Job]:
     """Real processes, which mostly wait."""
-    # After the last build, these don't meet the many quick tests that have deadlines too.
+    # These jobs wait for the last build. If they started earlier, the quick tests could miss their deadlines.
     with_release = [*ALL_PROGRAMS, *VENV, "former-build"]
     steps = sorted(str(file.relative_to(ROOT)) for file in ROOT.glob("tests/compat/test_upgrade_*.py"))
     upgrade_steps = python("tests", *steps, "-n", "8", "--dist", "worksteal")

@@ -50,7 +50,7 @@ fn check(source: &str, may_leak: bool) -> Result<(), String> {
     let mut valgrind = Command::new("valgrind");
     // Without fair scheduling, a thread that polls may keep all others from running.
     valgrind.args(["--quiet", "--fair-sched=try", "--error-exitcode=9"]);
-    // Only the C library has such information in a test build, and reading it takes a tenth of the time.
+    // A test build has no debug information. Reading that of libc would only delay each start.
     valgrind.arg("--read-inline-info=no");
     valgrind.arg(if may_leak { "--leak-check=no" } else { "--leak-check=full" });
     // A forked child loses the memory of its parent's threads. So leaks don't change the exit status, and

@@ -17,9 +17,9 @@ import select, sys, gossip
 name, address, file = sys.argv[1:]
 pool = gossip.connect("shop", bind_addr=address, bind_port=17946, map_file=file, keys=[bytes(32)], leave_timeout=60)
 """
-# It keeps its odd keys and deletes the even ones, and writes once more when its input ends. The ballast makes the file
-# a large one. The writer slows down after some seconds, because on a busy machine the map would otherwise grow faster than
-# the tests' unoptimised build of the last release can load it.
+# The writer keeps its odd keys and deletes the even ones, and writes once more when its input ends. It slows down after
+# 600 keys, because the tests' build of the last release is unoptimised, and loads many keys too slowly on a busy machine.
+# The ballast makes the file a large one.
 WRITER = """
 with pool:
     pool.map.setdefault("ballast", bytes(1 << 20))

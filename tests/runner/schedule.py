@@ -18,8 +18,8 @@ class Room:
     with_deadlines: int
     # Those of each lower priority. Most of them can use all cores.
     others: int
-    # Those with a high priority, which also count as jobs with deadlines. Each starts dozens of processes, and no
-    # priority protects it from another such job.
+    # Those with a high priority, which also count as jobs with deadlines. Each starts many processes, so
+    # several of them would starve each other.
     with_high_priority: int = 1
 
     @staticmethod

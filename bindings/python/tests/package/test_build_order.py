@@ -1,4 +1,4 @@
-"""A library doesn't depend on what was built before it, and nothing is built twice."""
+"""Which crates cargo reuses from an earlier build."""
 
 import os
 import re
