@@ -30,13 +30,13 @@ PYPATH  = PYTHONPATH="$(CURDIR)/bindings/python/src"
 
 quoted = '$(subst ','\'',$(1))'
 # Names each missing tool of a build, with the command that installs it.
-NEEDS = $(foreach name,CARGO CC PYTHON,$(name)=$(call quoted,$($(name)))) sh tests/needs.sh
+NEEDS = $(foreach name,CARGO CC PYTHON,$(name)=$(call quoted,$($(name)))) sh packaging/scripts/needs.sh
 
 .PHONY: demo run file-to-run gossip help compilers built site library install wheel clean test test-python test-release check lint
 .PHONY: promises publications planted test-upgrade version dist test-dist bench bench-python faults header docs licences function-order
 
 demo: built
-	@sh tests/demo/play.sh
+	@sh examples/demo/play.sh
 
 # These use the demo's build: make run FILE=hello.c ARGS="ada 'two words'", or make gossip ARGS="demo --nodes 8".
 # Only the shell reads ARGS. Exporting it, or omitting $(value), would let make expand its dollar signs first.
@@ -46,10 +46,10 @@ RUN_SETTINGS = $(foreach name,CC CXX PYTHON $(PROGRAM_FLAGS),$(if $($(name)),$(n
 # The program replaces the shell, so that it gets the signals that make passes on.
 START = unset MAKEFLAGS MAKELEVEL; exec env $(PYPATH)"$${PYTHONPATH:+:$$PYTHONPATH}"
 run: file-to-run built
-	@$(START) $(RUN_SETTINGS) sh tests/demo/run.sh "$(ABSOLUTE_BUILD)" $(QUOTED_FILE) $(value ARGS)
+	@$(START) $(RUN_SETTINGS) sh packaging/scripts/run.sh "$(ABSOLUTE_BUILD)" $(QUOTED_FILE) $(value ARGS)
 
 file-to-run:
-	@sh tests/demo/run.sh --check $(QUOTED_FILE)
+	@sh packaging/scripts/run.sh --check $(QUOTED_FILE)
 
 gossip: built
 	@$(START) $(PYTHON) -P -m gossip $(or $(value ARGS),--help)
@@ -74,7 +74,7 @@ More tests
   make promises          the manual's promises in simulated deployments, with SEEDS=200; PUBLISH=1 writes the result
   make publications      the same for publish and subscribe
 
-A release; RELEASING.md has the steps
+A release; design/RELEASING.md has the steps
   make version           sets VERSION
   make dist              the packages, in target/dist
   make test-release      can be resumed: all seeds, other platforms and languages, fuzzers, and the following:
@@ -85,7 +85,7 @@ A release; RELEASING.md has the steps
 Generated files
   make header            gossip.h
   make docs              the manual's tables
-  make licences          THIRD_PARTY.md
+  make licences          packaging/THIRD_PARTY.md
   make function-order    the functions that a release build places together
 
 Measurements; python3 bench/bench.py --help lists the others
@@ -101,7 +101,7 @@ compilers:
 bench dist docs faults function-order header licences lint planted promises publications version: compilers
 
 built:
-	@sh tests/build.sh
+	@sh packaging/scripts/build.sh
 
 # OPTIMISE=1 builds the library or the wheel with fat LTO and a profile, as make dist does.
 OPTIMISED = $(if $(filter-out 0 1,$(OPTIMISE)),$(error OPTIMISE must be 0 or 1),$(filter 1,$(OPTIMISE)))
@@ -228,7 +228,7 @@ function-order:
 	$(PYTHON) packaging/function_order.py $(BUILD)/release/libgossip.so $(BUILD)/order/release/libgossip.so \
 		$(BUILD)/optimised/final/release/libgossip.so
 
-# Rewrites THIRD_PARTY.md from Cargo.lock; the tests fail while it is stale.
+# Rewrites packaging/THIRD_PARTY.md from Cargo.lock; the tests fail while it is stale.
 licences:
 	UPDATE_LICENCES=1 $(CARGO) test --locked -p gossip-ffi --test interface third_party::
 

@@ -11,7 +11,7 @@ copy=$(python3 tests/compat/history.py bench "$commit")
 # tar keeps the times of the files, so cargo builds only what has changed.
 rm -rf "$copy/bench/rust" "$copy/bench/go" "$copy/bench/cases" "$copy/bench/results" "$copy/tests/rig"
 tar -c --exclude=bench/results --exclude=bench/core --exclude=__pycache__ \
-    bench tests/rig tests/needs.sh docs/performance.md Makefile | tar -x -C "$copy"
+    bench tests/rig packaging/scripts/needs.sh docs/performance.md Makefile | tar -x -C "$copy"
 if [ ! -d "$copy/gossip-order" ]; then
     rm "$copy/bench/rust/build.rs"
     sed -i '/^gossip-order /d' "$copy/bench/rust/Cargo.toml"

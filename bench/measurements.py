@@ -19,7 +19,7 @@ def module(name: str) -> list[str]:
 
 
 # Timeouts and sleeping handlers decide the figures that use it, so the build of the tests is fast enough.
-DEBUG_BUILD = ["sh", "tests/build.sh"]
+DEBUG_BUILD = ["sh", "packaging/scripts/build.sh"]
 RELEASE_MODULE = [sys.executable, "bindings/python/dev_build.py", "--quiet", "--locked", "--release"]
 
 MEASUREMENTS = {

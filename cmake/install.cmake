@@ -7,7 +7,7 @@ set(gossip_doc "${CMAKE_INSTALL_DATADIR}/doc/gossip")
 set(gossip_out "${PROJECT_BINARY_DIR}/install")
 
 install(DIRECTORY include/gossip DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" FILES_MATCHING PATTERN "*.h" PATTERN "*.hpp" PATTERN "*.json")
-install(FILES LICENSE-MIT LICENSE-APACHE THIRD_PARTY.md DESTINATION "${gossip_doc}")
+install(FILES LICENSE-MIT LICENSE-APACHE packaging/THIRD_PARTY.md DESTINATION "${gossip_doc}")
 install(FILES cmake/checkers/valgrind.supp cmake/checkers/tsan.supp DESTINATION "${CMAKE_INSTALL_DATADIR}/gossip")
 install(DIRECTORY docs/ DESTINATION "${gossip_doc}/manual")
 # The manual links to all of them.

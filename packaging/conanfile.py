@@ -14,7 +14,7 @@ from conan.tools.build import cross_building
 from conan.tools.cmake import CMake, CMakeToolchain, cmake_layout
 from conan.tools.files import copy, rmdir
 
-FILES = ["CHANGELOG.md", "CMakeLists.txt", "Cargo.*", "LICENSE-*", "README.md", "THIRD_PARTY.md"]
+FILES = ["CHANGELOG.md", "CMakeLists.txt", "Cargo.*", "LICENSE-*", "README.md", "packaging/THIRD_PARTY.md"]
 # Cargo reads every member of the workspace, even those that it doesn't build.
 FOLDERS = [".cargo", "cmake", "docs", "examples", "gossip-*", "include", "tests"]
 FOLDERS += ["bench/core", "bench/rust", "bindings/python/rust"]

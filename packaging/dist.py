@@ -90,7 +90,7 @@ def main() -> None:
     work = out / "work"
     work.mkdir(parents=True)
     # The site comes first, because a broken link should fail before the long builds.
-    run("sh", "tests/build.sh")
+    run("sh", "packaging/scripts/build.sh")
     run("sh", "packaging/website/build.sh")
     site = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "site"
     archive(out, f"site-of-gossip-{contents.version()}", site)

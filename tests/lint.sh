@@ -57,7 +57,8 @@ if has npm; then
     modules=$target/eslint/node_modules
     [ -x "$modules/.bin/eslint" ] || npm install --silent --no-save --prefix "$target/eslint" eslint @eslint/js globals
     if has "$modules/.bin/eslint"; then
-        NODE_PATH=$modules try "$modules/.bin/eslint" bindings/python/src/gossip_agent/dashboard/static tests/ffi examples/node eslint.config.cjs
+        NODE_PATH=$modules try "$modules/.bin/eslint" --config bindings/eslint.config.cjs \
+            bindings/python/src/gossip_agent/dashboard/static tests/ffi examples/node bindings/eslint.config.cjs
     fi
 fi
 exit $failed

@@ -28,7 +28,7 @@ USER = 54321
 # rustdoc runs its examples from TMPDIR, and no program can run from this machine's /tmp.
 COMMANDS = (
     "make -j16 demo",
-    "python3 -E tests/demo/first_steps.py",
+    "python3 -E tests/pages/first_steps.py",
     "make -j16 test",
     'TMPDIR="$PWD/target/tmp" cargo test --locked --no-fail-fast',
 )

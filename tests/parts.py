@@ -68,7 +68,7 @@ PORTABLE = {
 }
 
 # The pages that a maintainer edits while the release tier runs. Only the jobs that copy the checkout read them.
-NOTES = ("CONTRIBUTING.md", "RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md", "tests/README.md")
+NOTES = ("CONTRIBUTING.md", "design/RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md", "tests/README.md")
 # It exists only while the job `dist` builds the wheel, and idle jobs may end at that time.
 OF_THE_WHEEL = "bindings/python/LICENCES.txt"
 # The files that the simulations don't read. A pattern also matches in subfolders.
@@ -82,7 +82,7 @@ BESIDE_THE_CORE = (
     "tests/python-tools.txt",
     *(f"{folder}/*" for folder in ("docs", "design", "examples", "include", "cmake", "packaging", "bench/results")),
     *(f"bindings/python/{folder}/*" for folder in ("src", "tests")),
-    *(f"tests/{folder}/*" for folder in ("c", "cpp", "demo")),
+    *(f"tests/{folder}/*" for folder in ("c", "cpp", "pages")),
 )
 _WITH_WORKERS = ("fresh-campaign", "fresh-shapes", "workers-full")
 _WITH_PAGES = ("oldest", "free-threaded", "ctest")
@@ -160,7 +160,7 @@ def builds(is_quick: bool) -> Iterator[Job]:
     yield Job("python", "python-tools", python("quick-tools" if is_quick else "tools"), is_build=True)
     listing = script("-m", "runner.programs")
     for job in (
-        Job("core", "library", ["sh", "tests/build.sh"]),
+        Job("core", "library", ["sh", "packaging/scripts/build.sh"]),
         Job("core", "test-programs", [*listing, "quick"], ROOT / "tests", after=LIBRARY),
         Job("core", "all-test-programs", [*listing, "all"], ROOT / "tests", after=["test-programs"]),
     ):
@@ -188,7 +188,7 @@ def ignored(program: Program, tier: str, suffix: str, **variables: str) -> Itera
 def quick(programs: Sequence[Program]) -> Iterator[Job]:
     """The jobs of `make test`."""
     yield Job("python", "pytest", python("quick"), after=BOTH, lane="pytest")
-    yield Job("demo", "readme", ["sh", "tests/demo/play.sh", "manual"], after=LIBRARY)
+    yield Job("demo", "readme", ["sh", "tests/pages/play.sh"], after=LIBRARY)
     for program in programs:
         seeds = QUICK_SEEDS.get(program.name)
         job = rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
@@ -240,7 +240,7 @@ def _with_cargo() -> Iterator[Job]:
         "bench/bench.py", "--short", *"memory idle port publish rooms subscriptions workers mapredis".split()
     )
     for job in (
-        Job("demo", "first-steps", ["sh", "-ec", 'sh tests/build.sh; exec "$0" tests/demo/first_steps.py', PYTHON]),
+        Job("demo", "first-steps", ["sh", "-ec", 'sh packaging/scripts/build.sh; exec "$0" tests/pages/first_steps.py', PYTHON]),
         Job("install", "installed", ["sh", "tests/install/run.sh"]),
         Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"]),
         Job("bench", "benchmarks", short, environment=without),

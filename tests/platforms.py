@@ -157,7 +157,7 @@ def python_jobs(target: Target, library: Path) -> Iterator[Job]:
     shutil.copy(library / "lib_core.so", package / "gossip/_core.abi3.so")
     python = emulator.python(target)
     flags = [*compiler(target, False), "--", *compiler(target, True), "--", *link(library)]
-    yield Job("manual", "first", [python, "tests/demo/readme.py", *flags], environment={"PYTHONPATH": str(package)})
+    yield Job("manual", "first", [python, "tests/pages/readme.py", *flags], environment={"PYTHONPATH": str(package)})
     if target.is_musl:
         yield skip("python", "binding", "needs the module ssl, which the Python built for musl lacks")
         return

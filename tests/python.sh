@@ -149,10 +149,10 @@ types)
         # With one cache for all folders, mypy reads the standard library only once.
         export MYPY_CACHE_DIR="$target/mypy"
         "$venv/bin/python" -m mypy --strict src
-        MYPYPATH=src:../../tests "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
+        MYPYPATH=src:../../tests "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../examples/demo/demo_node.py
         (cd ../../bench && MYPYPATH=../tests:../bindings/python/src "$venv/bin/python" -m mypy --strict .)
-        (cd ../../tests && MYPYPATH=compat:demo:../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py rig runner compat/*.py)
-        (cd ../../tests && MYPYPATH=.:demo "$venv/bin/python" -m mypy --strict ffi/test_languages.py install/*.py demo/first_steps.py demo/readme.py demo/tutorial.py demo/programs.py)
+        (cd ../../tests && MYPYPATH=compat:pages:../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py rig runner compat/*.py)
+        (cd ../../tests && MYPYPATH=.:pages "$venv/bin/python" -m mypy --strict ffi/test_languages.py install/*.py pages/first_steps.py pages/readme.py pages/tutorial.py pages/programs.py)
         for folder in workers traffic rollout hosts; do
             (cd "../../tests/$folder" && MYPYPATH=..:../compat:../../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         done

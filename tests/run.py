@@ -154,7 +154,7 @@ def main() -> int:
         os.environ["CI"] = "true"
     end_quietly_on_signals()
     if not options.command and subprocess.call(
-        ["sh", ROOT / "tests/needs.sh", "make", "cargo", "cc", "python", "venv"]
+        ["sh", ROOT / "packaging/scripts/needs.sh", "make", "cargo", "cc", "python", "venv"]
     ):
         return 1
     LOGS.mkdir(parents=True, exist_ok=True)

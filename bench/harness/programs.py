@@ -76,7 +76,7 @@ def gossip_bench() -> Path:
     # Cargo chooses features by the packages of one command. With a second command, it would compile the core twice.
     packages = ["-p", "gossip-ffi", "-p", "gossip-bench", "-p", "gossip-python"]
     if not PROFILE.release:
-        # The same features as in the tests (see tests/build.sh).
+        # The same features as in the tests (see packaging/scripts/build.sh).
         packages += ["-p", "gossip-examples"]
     built = run([CARGO, "build", "--locked", *PROFILE.flags(), *packages], ROOT)
     if built.returncode != 0:

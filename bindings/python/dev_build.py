@@ -35,11 +35,11 @@ def install(library: str) -> None:
 
 
 def main() -> None:
-    # The examples only so that cargo takes the library that other tests have built (see tests/build.sh).
+    # The examples only so that cargo takes the library that other tests have built (see packaging/scripts/build.sh).
     packages = ["--lib", "-p", "gossip-python", "-p", "gossip-examples"]
     cargo = os.environ.get("CARGO", "cargo")
     if not shutil.which(cargo):
-        subprocess.call(["sh", HERE.parents[1] / "tests/needs.sh", "cargo"])
+        subprocess.call(["sh", HERE.parents[1] / "packaging/scripts/needs.sh", "cargo"])
         sys.exit(1)
     command = [cargo, "build", "--message-format=json-render-diagnostics", *packages, *sys.argv[1:]]
     # macOS resolves the interpreter's symbols when the module is loaded, not when it is linked.

@@ -403,7 +403,7 @@ fn the_fragments_in_the_manual_compile() {
     let pages = ["docs/cpp.md", "docs/callbacks.md"];
     let manual = pages.map(|page| fs::read_to_string(root().join(page)).expect("the page is there")).concat();
     let blocks = manual.split("```cpp\n").skip(1).filter_map(|rest| rest.split("```").next());
-    // tests/demo runs the program, and loops.rs checks the fragment for asio.
+    // tests/pages runs the program, and loops.rs checks the fragment for asio.
     // The one for gRPC is part of its example.
     let elsewhere = ["int main", "async_wait", "grpc::"];
     let fragments = blocks.filter(|block| !elsewhere.iter().any(|word| block.contains(word)));

@@ -136,7 +136,7 @@
 
 // A program may mix files that are compiled with and without exceptions, or with an older version of this
 // header. Each variant has its own inline namespace. Raise its number when the layout of a class changes;
-// tests/compat/cpp_header.py checks that.
+// tests/compat/test_cpp_header.py checks that.
 #if defined(__cpp_exceptions) || defined(_CPPUNWIND)
 #define GOSSIP_HPP_EXCEPTIONS 1
 #define GOSSIP_HPP_NAMESPACE with_exceptions_3

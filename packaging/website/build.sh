@@ -2,7 +2,7 @@
 # Builds the site into target/site, after `make built`.
 set -eu
 cd "$(dirname "$0")/../.."
-sh tests/needs.sh cargo python venv doxygen mandoc
+sh packaging/scripts/needs.sh cargo python venv doxygen mandoc
 target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 # pdoc imports the modules for frameworks, so it needs those too.
 [ -x "$target/venv/bin/mkdocs" ] || sh tests/python.sh tools

@@ -9,7 +9,7 @@ from pathlib import Path
 from . import command, doxygen, pdoc, rustdoc
 from .paths import ROOT
 
-PAGES = ["README.md", "CHANGELOG.md", "SECURITY.md", "THIRD_PARTY.md", "docs/*.md", "examples/README.md"]
+PAGES = ["README.md", "CHANGELOG.md", "SECURITY.md", "packaging/THIRD_PARTY.md", "docs/*.md", "examples/README.md"]
 FILES = ["LICENSE-*", "docs/*.png"]
 FENCED = re.compile(r"(^ *```.*?^ *```$)", re.DOTALL | re.MULTILINE)
 LINK = re.compile(r"\[([^]\n]*)\]\(([\w./-]+)(#[\w-]*)?\)")

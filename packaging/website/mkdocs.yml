@@ -26,4 +26,4 @@ validation:
 not_in_nav: |
   /examples/
   /reference/
-  /THIRD_PARTY.md
+  /packaging/THIRD_PARTY.md

@@ -13,7 +13,7 @@ if ! command -v cmake >/dev/null; then
     [ "${CI:-}" != true ]
     exit
 fi
-# The other packages only so that cargo takes the library that other tests have built (see tests/build.sh).
+# The other packages only so that cargo takes the library that other tests have built (see packaging/scripts/build.sh).
 cmake -S . -B "$target/cmake" -DGOSSIP_TARGET_DIR="$target" -DGOSSIP_PROFILE=dev -DGOSSIP_TESTS=ON -DCMAKE_INSTALL_LIBDIR=lib \
     "-DGOSSIP_CARGO_FLAGS=-p;gossip-python;-p;gossip-examples" -DGOSSIP_PYTHON="$target/venv/bin/python" >/dev/null
 cmake --build "$target/cmake"

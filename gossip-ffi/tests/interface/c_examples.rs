@@ -25,7 +25,7 @@ fn the_registry_example_works() {
 #[test]
 fn the_examples_compile_and_the_first_one_runs() {
     if has("cc", "the examples") {
-        compile_c("tests/demo/demo_node.c");
+        compile_c("examples/demo/demo_node.c");
         let hello = compile_c("examples/c/hello.c");
 
         let told = run(Command::new(hello).args(["ada", "0"]));
@@ -257,7 +257,7 @@ fn the_demo_node_runs_commands_and_prints_json() {
     if !has("cc", "the demonstration node") {
         return;
     }
-    let mut child = Command::new(compile_c("tests/demo/demo_node.c"))
+    let mut child = Command::new(compile_c("examples/demo/demo_node.c"))
         .arg("ada \"the first\"")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -53,7 +53,7 @@ fn the_list_of_what_is_linked_is_fresh() {
     for (name, (licence, home)) in linked() {
         text += &format!("| {name} | {licence} | <{home}> |\n");
     }
-    let path = crate::support::root().join("THIRD_PARTY.md");
+    let path = crate::support::root().join("packaging/THIRD_PARTY.md");
 
     if std::env::var_os("UPDATE_LICENCES").is_some() {
         fs::write(&path, &text).expect("the list can be written");

@@ -13,7 +13,7 @@ use crate::support::{include_dir, library_dir, root, run};
 /// use the oldest supported dialect, because users copy them.
 pub(crate) fn compile_c(source: &str) -> PathBuf {
     static COMPILED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
-    let is_example = source.starts_with("examples") || source.starts_with("tests/demo");
+    let is_example = source.starts_with("examples");
     let dialect = if is_example { "-std=c99" } else { "-std=c23" };
     let dir = library_dir();
     let name = Path::new(source).file_stem().expect("a source has a name");

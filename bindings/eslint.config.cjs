@@ -1,4 +1,5 @@
 // For the dashboard's scripts, which browsers run as they are, and the programs for Node.js; tests/lint.sh finds the modules.
+// The paths begin at the top of the checkout, where that script starts eslint.
 const js = require("@eslint/js");
 const globals = require("globals");
 
@@ -9,7 +10,7 @@ module.exports = [
     languageOptions: { globals: globals.browser, sourceType: "module" },
   },
   {
-    files: ["examples/node/*.js", "tests/ffi/*.js", "*.cjs"],
+    files: ["examples/node/*.js", "tests/ffi/*.js", "bindings/*.cjs"],
     languageOptions: { globals: globals.node, sourceType: "commonjs" },
   },
 ];

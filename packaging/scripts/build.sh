@@ -3,7 +3,7 @@
 #
 # It prints only to standard error, because standard output belongs to the program of `make run`.
 set -eu
-sh tests/needs.sh cargo cc python
+sh packaging/scripts/needs.sh cargo cc python
 debug=${CARGO_TARGET_DIR:-target}/debug
 [ -e "$debug/libgossip.so" ] || echo "building the library for C, Python and Rust; this takes some minutes" >&2
 # The examples depend on tests/support, so the tests use the same build of the core.

@@ -2,7 +2,7 @@
 # Names each tool that a build lacks, with the command that installs it: needs.sh TOOL...
 #
 # The tools are cargo, cc, python, venv, make, cmake and maturin. CARGO, CC, PYTHON and MATURIN may name other programs.
-root=${0%/*}/..
+root=${0%/*}/../..
 status=0
 
 lacks() { # lacks WHAT COMMAND
