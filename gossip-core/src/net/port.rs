@@ -24,8 +24,6 @@ use crate::net::inherited::Sockets;
 use crate::net::loops::Loops;
 use crate::net::port_routes::{PoolInbox, PortRoutes};
 use crate::net::scope::Scope;
-use crate::net::seed_port::SeedPort;
-use crate::net::seed_role::SeedRole;
 use crate::net::stats::{Counters, PoolCounters, PoolPortStats, PortStats};
 use crate::net::tcp::connection_limit::ConnectionLimit;
 use crate::net::tcp::listener::{ListenOptions, Listener};
@@ -36,6 +34,8 @@ use crate::net::udp::pool_inbox::{InboxReceiver, pool_inbox};
 use crate::net::udp::{UdpSender, fixed_destinations};
 use crate::net::wait::clock::TimeSource;
 use crate::net::wait::queue::QueueStats;
+use crate::net::worker::seed_port::SeedPort;
+use crate::net::worker::seed_role::SeedRole;
 
 /// The kernel waits this long for the first bytes of a connection, so that most connections cause only one wake-up.
 const DEFERRED: Duration = Duration::from_secs(1);

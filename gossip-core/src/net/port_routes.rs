@@ -20,12 +20,12 @@ use crate::mux::trie::Trie;
 use crate::net::error::NetError;
 pub use crate::net::inbound::Datagram;
 use crate::net::inbound::{Accepted, InboundStream};
-use crate::net::seed_role::SeedRole;
 use crate::net::stats::PoolCounters;
 use crate::net::tcp::parked::ParkedConnections;
 use crate::net::udp::buffers::Account;
 use crate::net::udp::pool_inbox::InboxSender;
 use crate::net::wait::queue::Queue;
+use crate::net::worker::seed_role::SeedRole;
 
 #[derive(Debug)]
 pub(super) struct PortRoutes {

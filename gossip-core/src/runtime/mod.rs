@@ -5,7 +5,7 @@
 //! | folder | contents |
 //! | --- | --- |
 //! | `handles` | the public types: `Gossip`, `Pool` and their async forms |
-//! | `connect` | the defaults and environment variables with which one call opens a worker |
+//! | `worker` | `connect`, and what only a worker has: its ports, its name, its generated key and its further pools |
 //! | `node` | the state behind the handles, from start to shutdown |
 //! | `driver` | the task that owns a pool's machine, and the tasks for its TCP connections |
 //! | `events` | event queues, delegates and callbacks |
@@ -21,7 +21,6 @@ pub mod buffers;
 pub mod call;
 mod clock;
 pub mod config;
-pub mod connect;
 mod driver;
 mod entropy;
 pub mod error;
@@ -36,6 +35,7 @@ mod opening;
 pub mod stats;
 pub(crate) mod threads;
 pub mod view;
+pub mod worker;
 
 pub use events::{delegate, responder::set_own_handler};
 pub use handles::{dial, gossip, pool, publications::NewSubscription};

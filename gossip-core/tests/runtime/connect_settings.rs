@@ -1,6 +1,6 @@
 //! The defaults, variables and arguments of `connect`. Nothing here opens a port.
 
-use gossip_core::internal::runtime::connect::ConnectSettings;
+use gossip_core::internal::runtime::worker::connect::ConnectSettings;
 use gossip_core::{CONFIG_KEYS, POOL_KEYS, config_keys};
 
 const KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZg==";

@@ -3,7 +3,7 @@
 use std::ffi::c_char;
 use std::mem::MaybeUninit;
 
-use gossip_core::internal::runtime::connect::{self, ConnectSettings, await_worker};
+use gossip_core::internal::runtime::worker::connect::{self, ConnectSettings, await_worker};
 
 use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};

@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 use std::time::Duration;
 
 use gossip_core::config_keys::{self as keys, Kind, Warnings, trim};
-use gossip_core::internal::runtime::connect::clean;
+use gossip_core::internal::runtime::worker::connect::clean;
 use gossip_core::{
     CONFIG_KEYS, CommandError, Config, ConfigError, Error, EventKind, Gossip, POOL_KEYS, Pool, PoolConfig,
 };

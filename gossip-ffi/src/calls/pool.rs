@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 use std::time::UNIX_EPOCH;
 
-use gossip_core::internal::runtime::connect::StopRule;
+use gossip_core::internal::runtime::worker::connect::StopRule;
 use gossip_core::{Headers, Pool, Time};
 
 use crate::boundary::entry::{cancellable, uncancellable};

@@ -18,7 +18,7 @@ def test_the_settings_of_an_agent_and_a_service_go() -> None:
 
 
 def test_cargo_empties_every_variable_of_connect() -> None:
-    source = (ROOT / "gossip-core/src/runtime/connect/environment.rs").read_text(encoding="utf-8")
+    source = (ROOT / "gossip-core/src/runtime/worker/connect/environment.rs").read_text(encoding="utf-8")
     config = (ROOT / ".cargo/config.toml").read_text(encoding="utf-8")
     emptied = re.findall(r'(\w+) = \{ value = "", force = true \}', config)
     assert "GOSSIP_SEEDS" in emptied

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
 use gossip_core::config_keys::ConfigKey;
-use gossip_core::internal::runtime::connect::ConnectSettings;
+use gossip_core::internal::runtime::worker::connect::ConnectSettings;
 use gossip_core::{CONFIG_KEYS, Config, POOL_KEYS, PoolConfig};
 use pyo3::prelude::*;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_core::internal::runtime::connect::why_writes_may_be_lost;
+use gossip_core::internal::runtime::worker::connect::why_writes_may_be_lost;
 use gossip_core::{
     Error, EventKinds, Events as CoreEvents, Key, Member, Pool as CorePool, SubscribeOptions, Target, Time,
     View as CoreView,

@@ -15,11 +15,11 @@ use crate::base::config_error::ConfigError;
 use crate::mux::listener::ListenerName;
 use crate::net::error::{NetError, WaitError};
 use crate::net::inbound::Accepted;
-use crate::net::own_listeners::ListenerKey;
 use crate::net::port_routes::PortRoutes;
 use crate::net::tcp::backlog;
 use crate::net::wait::monitor::Taker;
 use crate::net::wait::queue::{Queue, QueueStats};
+use crate::net::worker::own_listeners::ListenerKey;
 
 /// Accepts the connections for one [`ListenerName`]. It is thread-safe and cheap to clone; dropping the last clone
 /// closes it.

@@ -14,13 +14,13 @@ use crate::base::ids::PoolId;
 use crate::mux::foreign::{is_dns, is_quic};
 use crate::net::error::{NetError, WaitError};
 use crate::net::inbound::Datagram;
-use crate::net::own_listeners::ListenerKey;
 use crate::net::port_routes::{PacketInbox, PortRoutes};
 use crate::net::udp::UdpSender;
 use crate::net::udp::buffers::Buffers;
 use crate::net::udp::reply_sources::{ReplySource, ReplySources};
 use crate::net::wait::monitor::Taker;
 use crate::net::wait::queue::{Queue, QueueStats};
+use crate::net::worker::own_listeners::ListenerKey;
 
 /// The largest UDP payload in IPv4, in bytes.
 pub const MAX_DATAGRAM: usize = 65_507;

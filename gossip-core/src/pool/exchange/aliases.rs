@@ -1,6 +1,6 @@
 //! Second names that programs with their own sockets may use.
 
-use crate::pool::exchange::exchange::Exchange;
+use crate::pool::exchange::conversation::Exchange;
 use crate::pool::exchange::news::ExchangeInput;
 use crate::pool::exchange::own_state::OwnState;
 

@@ -30,9 +30,8 @@
 //! is then `Finished` without a verdict.
 
 mod aliases;
+mod conversation;
 pub mod error;
-#[allow(clippy::module_inception)]
-pub mod exchange;
 #[doc(hidden)]
 pub mod link;
 pub mod news;
@@ -40,7 +39,7 @@ pub mod own_state;
 mod stage;
 pub mod traffic;
 
+pub use conversation::Exchange;
 pub use error::{Broken, ExchangeError, Refusal, Verdict};
-pub use exchange::Exchange;
 pub use news::{ExchangeInput, ExchangeNews, MapRequest, Opening, PaddingNews};
 pub use stage::IDLE_TIMEOUT;

@@ -58,7 +58,9 @@ impl Machine {
         holder.has_responded |= self.context.swim.has_namesake_at(holder.addr) == Some(true);
         // A response makes the node join again, so a join that still counts has met no live holder. Without
         // members, nothing lists the holder any more.
-        if self.namesake.is_none() && (self.rejoin.joined().is_some() || !self.context.swim.has_peers()) {
+        if self.startup.namesake.is_none()
+            && (self.rejoin.joined().is_some() || !self.context.swim.has_peers())
+        {
             self.name_holder = None;
         }
     }

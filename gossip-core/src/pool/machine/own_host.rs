@@ -1,5 +1,5 @@
 //! A pool without an encryption key talks only to its own host, unless it has `allow_unencrypted`. Such a worker also
-//! keeps other users out, with a key that `runtime/node/user_key.rs` generates.
+//! keeps other users out, with a key that `runtime/worker/user_key.rs` generates.
 //!
 //! Only the runtime applies these rules, and tells the machine the host's addresses. A simulated network has no strangers.
 

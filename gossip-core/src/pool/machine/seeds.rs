@@ -93,7 +93,7 @@ impl Machine {
 
     #[inline(never)]
     fn advance_rejoin(&mut self) {
-        self.counted_version = None;
+        self.startup.counted_version = None;
         while self.rejoin.must_advance() {
             for JoinAttempt { target, timeout } in self.rejoin.advance(&mut self.context) {
                 let addr = target.addr;

@@ -15,8 +15,8 @@ use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeNews, Openi
 use crate::runtime::driver::input::{Input, Requester};
 use crate::runtime::driver::{Driver, nonces};
 use crate::runtime::events::subscriber::PendingNotice;
-use crate::runtime::node::hairpin::Hairpin;
 use crate::runtime::node::pool::PoolInner;
+use crate::runtime::worker::hairpin::Hairpin;
 
 impl Driver {
     /// Performs the machine's pending sends and actions.

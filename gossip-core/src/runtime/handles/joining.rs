@@ -20,8 +20,9 @@ use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
-use crate::runtime::node::{own_host, worker};
+use crate::runtime::node::own_host;
 use crate::runtime::threads::callers::ShutdownWait;
+use crate::runtime::worker::ports;
 
 interruptible!(
     /// Joins the pool by exchanging state with `seeds`: `host`, `host:port`, `[v6]:port` or `name/host:port`. The
@@ -84,7 +85,7 @@ interruptible!(
             && let Ok(Some(addr)) =
                 self.0.with_machine(|machine, _| Ok(machine.application_that_ended_wait())).await
         {
-            return Err(worker::other_application(addr, own_host::is_keyless(self.config())).into());
+            return Err(ports::other_application(addr, own_host::is_keyless(self.config())).into());
         }
         Ok(readiness)
     }

@@ -1,6 +1,6 @@
 //! A new worker whose host was serving alone a moment ago *resumes*: it satisfies `min_hosts`, and ignores absent seeds.
 //!
-//! The seeds first get one `probe_timeout`, because a host may have returned. `machine/last_host.rs` keeps the mark.
+//! The seeds first get one `probe_timeout`, because a host may have returned. `machine/readiness/last_host.rs` keeps the mark.
 
 use std::time::Duration;
 

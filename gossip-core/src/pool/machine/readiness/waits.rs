@@ -9,8 +9,8 @@ use crate::pool::api::action::{JoinReport, Outcome};
 use crate::pool::api::error::CommandError;
 use crate::pool::context::{TaskKind, Timer};
 use crate::pool::machine::Machine;
-use crate::pool::machine::minimums::missing_at_start;
-use crate::pool::machine::verdict::{
+use crate::pool::machine::readiness::state::missing_at_start;
+use crate::pool::machine::readiness::verdict::{
     Balancers, Facts, Join, MinMembers, Name, Occasion, RefusedBy, Step, decide,
 };
 use crate::pool::parts::map::{MapProgress, SecondRead, SharedMap};
@@ -30,7 +30,7 @@ impl Machine {
             return Err(CommandError::HasLeft);
         }
         let id = self.context.begin(TaskKind::Ready, timeout);
-        self.refusing_application = None;
+        self.startup.refusing_application = None;
         self.rejoin.wake();
         if self.rejoin.is_ready_for_good() {
             self.end_wait(id);
@@ -54,17 +54,18 @@ impl Machine {
     }
 
     /// Whether the node is ready for good, or has no pool to join.
-    pub(super) fn needs_no_wait(&self) -> bool {
+    pub(in crate::pool::machine) fn needs_no_wait(&self) -> bool {
         let may_have_no_pool = !self.context.swim.has_left() && !self.rejoin.has_seeds(&self.context);
         self.rejoin.is_ready_for_good() || may_have_no_pool && self.facts().has_no_pool()
     }
 
     /// Begins the wait that `ready_timeout` asks for.
-    pub(super) fn begin_own_wait(&mut self) {
+    pub(in crate::pool::machine) fn begin_own_wait(&mut self) {
         let timeout = self.context.config.ready_timeout;
         let is_starting = !self.rejoin.is_ready_for_good() && !self.has_left();
-        let expects_others =
-            self.rejoin.has_seeds(&self.context) || self.members_missing > 0 || self.rejoin.lacks_hosts();
+        let expects_others = self.rejoin.has_seeds(&self.context)
+            || self.startup.members_missing > 0
+            || self.rejoin.lacks_hosts();
         let needs_wait = !timeout.is_zero() && is_starting && expects_others;
         if needs_wait && self.context.own_wait.is_none() {
             self.context.own_wait = Some(self.context.begin(TaskKind::Ready, Some(timeout)));
@@ -73,8 +74,8 @@ impl Machine {
     }
 
     #[inline]
-    pub(super) fn check_readiness(&mut self) {
-        if !self.rejoin.is_ready_for_good() || self.namesake.is_some() || self.name_holder.is_some() {
+    pub(in crate::pool::machine) fn check_readiness(&mut self) {
+        if !self.rejoin.is_ready_for_good() || self.startup.namesake.is_some() || self.name_holder.is_some() {
             self.advance_readiness();
         }
     }
@@ -83,7 +84,7 @@ impl Machine {
     #[inline(never)]
     fn advance_readiness(&mut self) {
         self.count_minimums();
-        self.namesake.take_if(|addr| self.context.swim.has_namesake_at(*addr).is_none());
+        self.startup.namesake.take_if(|addr| self.context.swim.has_namesake_at(*addr).is_none());
         self.follow_name_holder();
         let may_begin_pool = self.context.is_worker() && !self.has_left();
         if self.rejoin.is_ready_for_good() || !may_begin_pool && self.rejoin.joined().is_none() {
@@ -98,7 +99,7 @@ impl Machine {
     }
 
     /// Ends a wait with the present state.
-    pub(super) fn end_wait(&mut self, id: TaskId) {
+    pub(in crate::pool::machine) fn end_wait(&mut self, id: TaskId) {
         if self.rejoin.is_ready_for_good() {
             // The first worker joins no other; they join it.
             let is_complete = self.map.as_ref().is_none_or(|map| map.view().is_complete());
@@ -111,7 +112,7 @@ impl Machine {
             let report = JoinReport { reached: member.into_iter().collect(), failed: Vec::new() };
             return self.context.finish(id, Outcome::Join(report));
         }
-        self.next_count = self.context.now();
+        self.startup.next_count = self.context.now();
         self.count_minimums();
         self.follow_verdict(self.facts(), Occasion::WaitEnds(id));
     }
@@ -206,7 +207,7 @@ impl Machine {
             },
             has_joined_only_balancers: rejoin.has_joined_only_balancers(),
             neighbours: rejoin.neighbourhood(),
-            name: match self.namesake {
+            name: match self.startup.namesake {
                 None => Name::Free,
                 Some(addr) if context.swim.has_namesake_at(addr) == Some(true) => Name::InUse,
                 Some(_) => Name::Checking,
@@ -217,7 +218,7 @@ impl Machine {
             },
             min_members: match context.config.min_members {
                 0 | 1 => MinMembers::Unset,
-                _ if self.members_missing > 0 => MinMembers::Unmet,
+                _ if self.startup.members_missing > 0 => MinMembers::Unmet,
                 _ if self.lacks_members() => MinMembers::LacksMaps,
                 _ => MinMembers::Met,
             },
@@ -236,7 +237,7 @@ impl Machine {
 
     /// Whether others have joined this node, and a wait would only have to join one of them. A seed whose program never
     /// waits stays in this state, and is healthy.
-    pub(super) fn lacks_only_own_join(&self) -> bool {
+    pub(in crate::pool::machine) fn lacks_only_own_join(&self) -> bool {
         self.facts().lacks_only_own_join() && !self.rejoin.outlook().withholds_map
     }
 
@@ -250,9 +251,9 @@ impl Machine {
     }
 
     /// A node that leaves is no longer ready, and has to join again if it returns.
-    pub(super) fn reset_startup(&mut self) {
+    pub(in crate::pool::machine) fn reset_startup(&mut self) {
         self.cancel_all(|kind| kind == TaskKind::Ready);
-        self.members_missing = missing_at_start(&self.context.config);
+        self.startup.members_missing = missing_at_start(&self.context.config);
         self.rejoin.on_leave();
         self.services.on_leave();
     }

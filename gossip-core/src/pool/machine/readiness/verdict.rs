@@ -1,4 +1,4 @@
-//! Decides when a node may serve. [`decide`] is a pure function; `readiness.rs` gathers its facts and acts on its result.
+//! Decides when a node may serve. [`decide`] is a pure function; `waits.rs` gathers its facts and acts on its result.
 //!
 //! | a node may serve when | step | a wait reports | a later wait |
 //! | --- | --- | --- | --- |

@@ -24,10 +24,10 @@ use crate::net::bind::Bound;
 use crate::net::error::NetError;
 use crate::net::failure::is_shortage;
 use crate::net::loops::Loops;
-use crate::net::own_listeners::ListenerKey;
-use crate::net::seed_handover::{DoorName, Doors, Ticket};
-use crate::net::seed_role::{SeedRole, UnknownHolder};
 use crate::net::udp::{UdpSender, fixed_destinations};
+use crate::net::worker::own_listeners::ListenerKey;
+use crate::net::worker::seed_handover::{DoorName, Doors, Ticket};
+use crate::net::worker::seed_role::{SeedRole, UnknownHolder};
 
 /// The kernel doesn't report that a port has become free. A node whose seed is closed tries it again after a second.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
@@ -52,7 +52,7 @@ const ASKING_REST: u32 = 12;
 /// The file descriptors of each address: two sockets, the sender's duplicate, and the spare one of the accept loop.
 const DESCRIPTORS_PER_ADDR: usize = 4;
 
-pub(super) struct SeedPort {
+pub(in crate::net) struct SeedPort {
     loops: Loops,
     addrs: Vec<SocketAddr>,
     role: Arc<SeedRole>,
@@ -99,7 +99,12 @@ struct Waiting {
 
 impl SeedPort {
     /// Makes the first attempt at once, because the node's own seeds may lead here. Call it inside the runtime.
-    pub(super) fn new(loops: Loops, addrs: Vec<SocketAddr>, sender: UdpSender, recv_buffer: usize) -> Self {
+    pub(in crate::net) fn new(
+        loops: Loops,
+        addrs: Vec<SocketAddr>,
+        sender: UdpSender,
+        recv_buffer: usize,
+    ) -> Self {
         let role = Arc::clone(&loops.sniffer.port_routes.seed_role);
         let state = State::Waiting(Waiting::default());
         let mut port = Self {
@@ -120,7 +125,7 @@ impl SeedPort {
 
     /// Holds the port, or waits for it, until the node stops accepting connections. The sockets are closed then, but
     /// accepted connections are still routed until the node is `stopped`.
-    pub(super) async fn run(mut self, mut stopped: watch::Receiver<()>) {
+    pub(in crate::net) async fn run(mut self, mut stopped: watch::Receiver<()>) {
         self.hold_or_wait().await;
         self.release();
         tokio::select! {

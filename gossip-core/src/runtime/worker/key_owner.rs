@@ -8,8 +8,8 @@ use sha2::{Digest, Sha256};
 
 use crate::base::seed::Seed;
 use crate::mux::prefix::Framing;
-use crate::net::key_socket::KeyPlace;
-use crate::net::users::{PortOwners, abstract_names, outer_id};
+use crate::net::worker::key_socket::KeyPlace;
+use crate::net::worker::users::{PortOwners, abstract_names, outer_id};
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::Worker;
 
@@ -30,7 +30,7 @@ pub(super) fn place_of(pool: &PoolConfig, user: u32) -> KeyPlace {
 }
 
 /// The search of root's command for the user of the workers.
-pub(super) struct OwnerSearch {
+pub(crate) struct OwnerSearch {
     /// The addresses at which workers may be, except the command's own port.
     ports: Vec<SocketAddr>,
     /// The owner of the map's file. The command has read that file, and must not pass its entries to anyone else.

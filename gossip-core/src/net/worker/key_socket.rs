@@ -23,9 +23,9 @@ use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::time::{sleep, timeout};
 use zeroize::Zeroizing;
 
-use crate::net::peer_user::PeerUser;
-use crate::net::users::describe;
 use crate::net::wait::readable::readable;
+use crate::net::worker::peer_user::PeerUser;
+use crate::net::worker::users::describe;
 
 /// The bytes of a key.
 pub(crate) type Secret = Zeroizing<[u8; 32]>;

@@ -11,11 +11,11 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::net::seed_role::UnknownHolder;
+use crate::net::worker::seed_role::UnknownHolder;
 use crate::pool::machine::Task;
 use crate::runtime::error::Error;
 use crate::runtime::node::pool::{PoolInner, Pools};
-use crate::runtime::node::worker::other_port;
+use crate::runtime::worker::ports::other_port;
 
 /// A holder opens its doors only when it has a pool, and an agent that starts needs a moment too.
 const GRACE: Duration = Duration::from_secs(3);
@@ -29,7 +29,7 @@ const PING_TIMEOUT: Duration = Duration::from_secs(1);
 type Holder = watch::Receiver<Option<UnknownHolder>>;
 
 /// Warns once for as long as the port stays in use.
-pub(super) async fn keep_checking(mut holder: Holder, pools: Weak<Pools>) {
+pub(crate) async fn keep_checking(mut holder: Holder, pools: Weak<Pools>) {
     while holder.wait_for(Option::is_some).await.is_ok() {
         let mut pause = GRACE;
         while timeout(pause, is_gone(&mut holder)).await.is_err() {

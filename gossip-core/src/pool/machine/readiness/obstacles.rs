@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::base::limit::warn_limited;
 use crate::pool::machine::Machine;
-use crate::pool::machine::verdict::{Obstacle, RefusedBy};
+use crate::pool::machine::readiness::verdict::{Obstacle, RefusedBy};
 
 /// The doubts of workers end with their `ready_timeout`, and take up to this long to fade on the other hosts.
 const DOUBTS_FADE: Duration = Duration::from_secs(3);
@@ -26,7 +26,7 @@ impl Machine {
                 format!(
                     "name conflict: the members list {} at {}",
                     self.context.swim.name(),
-                    show(self.namesake)
+                    show(self.startup.namesake)
                 ),
                 "give each node its own name, or stop the node at that address",
             ),
@@ -46,7 +46,7 @@ impl Machine {
             }
             Obstacle::TooFewHosts => return (self.describe_missing_hosts(), None),
             Obstacle::TooFewMembers => {
-                return (format!("min_members needs {} more", self.members_missing), None);
+                return (format!("min_members needs {} more", self.startup.members_missing), None);
             }
             Obstacle::SilentNeighbour => (
                 format!(
@@ -84,11 +84,11 @@ impl Machine {
 
     pub(super) fn warn_of(&mut self, obstacle: Obstacle) {
         let now = self.context.now();
-        if self.members_missing > 0 {
+        if self.startup.members_missing > 0 {
             warn_limited!(
                 self.context.limiter, now, "this node is not ready, because it lists fewer members than min_members",
                 hint: "start the other nodes; if they run, compare the seeds, keys and label, and check the firewall",
-                missing = self.members_missing, min_members = self.context.config.min_members
+                missing = self.startup.members_missing, min_members = self.context.config.min_members
             );
         }
         let ready_timeout = self.context.config.ready_timeout;

@@ -9,12 +9,12 @@ pub(super) const CLOSED_MAX: usize = 16;
 
 /// A checksum that stands for a listener in the messages between workers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct ListenerKey(pub(super) [u8; 4]);
+pub(in crate::net) struct ListenerKey(pub(super) [u8; 4]);
 
 impl ListenerKey {
-    pub(super) const PACKETS: Self = Self([0xff; 4]);
+    pub(in crate::net) const PACKETS: Self = Self([0xff; 4]);
 
-    pub(super) fn of(name: &ListenerName) -> Self {
+    pub(in crate::net) fn of(name: &ListenerName) -> Self {
         Self(crc32fast::hash(&name.opening()).to_be_bytes())
     }
 }

@@ -1,5 +1,5 @@
 //! Workers without an encryption key generate one, which only the workers of the same user get. That keeps the other users
-//! of the host out. `net/key_socket` passes the key on.
+//! of the host out. `net/worker/key_socket` passes the key on.
 //!
 //! All pools of a user with the same label and id have the same key, whatever their addresses and ports are. So the workers
 //! can find each other in any way. The key lasts until the last of them ends, and never changes.
@@ -8,8 +8,8 @@
 //! with other new workers through a second socket, and changes to the real key when that arrives.
 
 use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use rustix::process::geteuid;
@@ -19,16 +19,16 @@ use tokio::time::sleep;
 use crate::base::config_error::ConfigError;
 use crate::net::error::NetError;
 use crate::net::failure::is_shortage;
-use crate::net::key_socket::{KeyAnswer, KeyPlace, KeySocket, Secret};
+use crate::net::worker::key_socket::{KeyAnswer, KeyPlace, KeySocket, Secret};
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 use crate::pool::machine::{Machine, Worker};
+use crate::runtime::clock::Clock;
 use crate::runtime::entropy;
 use crate::runtime::error::Error;
-use crate::runtime::node::NodeInner;
-use crate::runtime::node::key_owner::{OwnerSearch, ROOT, foreign_seed, place_of};
 use crate::runtime::node::pool::PoolInner;
-use crate::runtime::node::worker::other_application;
+use crate::runtime::worker::key_owner::{OwnerSearch, ROOT, foreign_seed, place_of};
+use crate::runtime::worker::ports::other_application;
 use crate::wire::keyring::Key;
 
 /// How long a start waits for an answer on each of the two sockets.
@@ -47,7 +47,7 @@ const LONG_PAUSE: Duration = Duration::from_millis(50);
 const SEARCH_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The key of a pool that is about to start.
-pub(super) enum UserKey {
+pub(crate) enum UserKey {
     Real(KeySocket),
     /// Root's command has found no worker. It has root's key until the workers of another user appear.
     OfRoot(KeySocket, OwnerSearch),
@@ -60,9 +60,17 @@ pub(super) enum UserKey {
     },
 }
 
-impl NodeInner {
+/// A node that asks for the keys of its pools.
+pub(crate) struct Applicant {
+    pub(crate) clock: Clock,
+    pub(crate) bound: SocketAddr,
+    /// It belongs to a command or to the agent.
+    pub(crate) is_tool: bool,
+}
+
+impl Applicant {
     /// Gets the key of a worker's pool that has none, and gives it to the `machine`. Blocks for up to twice `PATIENCE`.
-    pub(super) fn user_key(
+    pub(crate) fn user_key(
         &self,
         machine: &mut Machine,
         worker: Option<&Worker>,
@@ -96,8 +104,7 @@ impl NodeInner {
         let mut secret = Secret::default();
         entropy::try_fill(&mut *secret)?;
         // A worker stays among those of its own user, even as root. But root's command joins whoever has the ports.
-        let search =
-            self.is_command_of_root().then(|| OwnerSearch::new(pool, worker, self.port.local_addr()));
+        let search = self.is_command_of_root().then(|| OwnerSearch::new(pool, worker, self.bound));
         let found = search.as_ref().and_then(|search| search.at_start(pool));
         let place = place_of(pool, found.unwrap_or_else(|| geteuid().as_raw()));
         if let Some(socket) = self.claim_or_ask(&place, &secret)? {
@@ -113,7 +120,7 @@ impl NodeInner {
     }
 
     fn is_command_of_root(&self) -> bool {
-        (self.is_command.load(Relaxed) || self.port.seed_role().is_agent()) && geteuid().as_raw() == ROOT
+        self.is_tool && geteuid().as_raw() == ROOT
     }
 
     /// `None` if no worker answers in time.
@@ -145,7 +152,7 @@ impl NodeInner {
 
 impl UserKey {
     /// Passes the key to new workers until the pool ends.
-    pub(super) fn share(self, pool: &Arc<PoolInner>, runtime: &Handle) {
+    pub(crate) fn share(self, pool: &Arc<PoolInner>, runtime: &Handle) {
         let pool = Arc::clone(pool);
         runtime.spawn(pool.resources.scope.clone().run_boxed(async move {
             tokio::select! {
@@ -214,7 +221,7 @@ async fn await_real_key(place: &KeyPlace, provisional: &Secret) -> KeySocket {
 }
 
 /// Gives a new machine a key that nobody else has. Its size limits are then the final ones.
-pub(super) fn reserve(machine: &mut Machine) -> Result<(), Error> {
+pub(crate) fn reserve(machine: &mut Machine) -> Result<(), Error> {
     let mut secret = Secret::default();
     entropy::try_fill(&mut *secret).map_err(Error::System)?;
     Ok(install(machine, &secret, true)?)

@@ -7,15 +7,9 @@
 use crate::base::time::Time;
 use crate::pool::context::Freshness;
 use crate::pool::machine::Machine;
+use crate::pool::machine::readiness::state::Behind;
 use crate::swim::node::State;
 use crate::swim::roster::Record;
-
-#[derive(Debug, Default)]
-pub(super) struct Behind {
-    ready_since: Option<Time>,
-    has_removed_note: bool,
-    leave_begun: Option<Time>,
-}
 
 impl Machine {
     /// Says whether the restored file is behind. Call it after the restore, and before any input.
@@ -27,7 +21,7 @@ impl Machine {
     }
 
     /// Whether the file is behind, if that has changed.
-    pub(super) fn poll_behind(&mut self, now: Time) -> Option<bool> {
+    pub(in crate::pool::machine) fn poll_behind(&mut self, now: Time) -> Option<bool> {
         // A command, or a node without seeds, may only be reading an outdated file.
         if self.context.is_command() || self.context.config.seeds.is_empty() {
             return None;
@@ -35,23 +29,23 @@ impl Machine {
         if self.has_left() {
             return self.behind_after_leave(now);
         }
-        if self.behind.has_removed_note {
+        if self.startup.behind.has_removed_note {
             return None;
         }
         if self.may_serve() || self.map.as_ref()?.is_loaded() {
-            self.behind.ready_since.get_or_insert(now);
+            self.startup.behind.ready_since.get_or_insert(now);
         }
-        self.behind.has_removed_note = self.has_saved_since(self.behind.ready_since?);
-        self.behind.has_removed_note.then_some(false)
+        self.startup.behind.has_removed_note = self.has_saved_since(self.startup.behind.ready_since?);
+        self.startup.behind.has_removed_note.then_some(false)
     }
 
     fn behind_after_leave(&mut self, now: Time) -> Option<bool> {
-        let ready_since = self.behind.ready_since?;
-        let begun = *self.behind.leave_begun.get_or_insert(now);
+        let ready_since = self.startup.behind.ready_since?;
+        let begun = *self.startup.behind.leave_begun.get_or_insert(now);
         if self.leaves.is_in_progress() {
             return None;
         }
-        self.behind = Behind::default();
+        self.startup.behind = Behind::default();
         let context = &self.context;
         let heirs = self.map.as_ref()?.heirs().live(&context.swim);
         let staying: Vec<_> = heirs.filter(|it| it.state == State::Alive && !it.is_command()).collect();

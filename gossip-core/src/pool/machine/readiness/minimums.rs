@@ -19,7 +19,6 @@ use std::time::Duration;
 
 use tracing::info;
 
-use crate::pool::api::config::PoolConfig;
 use crate::pool::context::{Doubts, Freshness, Timer};
 use crate::pool::machine::Machine;
 use crate::pool::parts::map::SharedMap;
@@ -30,11 +29,6 @@ use crate::swim::roster::Record;
 /// after each new member would take quadratic time.
 const PAUSE_EACH: Duration = Duration::from_micros(10);
 const COUNTED_AT_ONCE: usize = 256;
-
-/// The node itself isn't counted yet, so the first count is a change, which is logged.
-pub(super) fn missing_at_start(config: &PoolConfig) -> usize {
-    if config.min_members > 1 { config.min_members } else { 0 }
-}
 
 fn host_of(record: &Record) -> IpAddr {
     record.node.addr.socket_addr().ip()
@@ -50,20 +44,20 @@ impl Machine {
             return;
         }
         let now = self.context.now();
-        if now < self.next_count {
+        if now < self.startup.next_count {
             if self.context.timers.get(Timer::Minimums).is_none() {
-                self.context.timers.set(self.next_count, Timer::Minimums);
+                self.context.timers.set(self.startup.next_count, Timer::Minimums);
             }
             return;
         }
         // This runs after every datagram, and the wait may be long.
         let version = self.context.swim.version();
         let has_map_advanced = self.map.as_mut().is_some_and(|map| map.take_advanced());
-        if self.counted_version.replace(version) == Some(version) && !has_map_advanced {
+        if self.startup.counted_version.replace(version) == Some(version) && !has_map_advanced {
             return;
         }
         let many = self.context.swim.roster().len().saturating_sub(COUNTED_AT_ONCE);
-        self.next_count = now + PAUSE_EACH * many as u32;
+        self.startup.next_count = now + PAUSE_EACH * many as u32;
         self.count_listed_members();
         self.note_merged_hosts();
         self.count_hosts();
@@ -76,7 +70,7 @@ impl Machine {
         if self.map.as_ref().is_none_or(|map| map.is_loading()) {
             return;
         }
-        let lacks_maps = self.members_missing == 0 && self.lacks_members();
+        let lacks_maps = self.startup.members_missing == 0 && self.lacks_members();
         let outlook = self.rejoin.outlook();
         // An older worker stops waiting for silent seeds earlier, and then has a complete map.
         let is_incomplete = self.map.as_ref().is_some_and(|map| !map.is_loaded());
@@ -102,7 +96,7 @@ impl Machine {
         self.with_map(|map, context| map.ask_witnesses(context, &needed, &polled));
     }
 
-    pub(super) fn live_peers(&self) -> impl Iterator<Item = &Record> {
+    pub(in crate::pool::machine) fn live_peers(&self) -> impl Iterator<Item = &Record> {
         let swim = &self.context.swim;
         swim.roster().iter().filter(|record| record.state.is_live() && record.node.name != *swim.name())
     }
@@ -110,7 +104,7 @@ impl Machine {
     fn count_listed_members(&mut self) {
         let min_members = self.context.config.min_members;
         let missing = min_members.saturating_sub(self.context.swim.live());
-        if std::mem::replace(&mut self.members_missing, missing) != missing && missing > 0 {
+        if std::mem::replace(&mut self.startup.members_missing, missing) != missing && missing > 0 {
             info!(missing, min_members, "this node waits for more members before it is ready");
         }
     }
@@ -178,7 +172,7 @@ impl Machine {
     }
 
     fn add_merged_hosts(&mut self) {
-        self.counted_hosts.follow_members(&self.context, &self.rejoin);
+        self.startup.counted_hosts.follow_members(&self.context, &self.rejoin);
         let merged: Vec<_> = match &self.map {
             Some(map) => map.merged_members(&self.context).collect(),
             None => self.context.swim.roster().iter().filter(|record| record.state.is_live()).collect(),
@@ -187,7 +181,7 @@ impl Machine {
             if record.node.name != *self.context.swim.name()
                 && self.rejoin.speaks_for_seed(&self.context, &record.node)
             {
-                self.counted_hosts.add(record, &self.rejoin);
+                self.startup.counted_hosts.add(record, &self.rejoin);
             }
         }
     }
@@ -247,11 +241,11 @@ impl Machine {
     }
 
     pub(super) fn hosts(&self) -> BTreeSet<IpAddr> {
-        self.counted_hosts.all(&self.context, &self.rejoin)
+        self.startup.counted_hosts.all(&self.context, &self.rejoin)
     }
 
     fn may_add_host(&self, hosts: &BTreeSet<IpAddr>, record: &Record) -> bool {
-        !hosts.contains(&self.counted_hosts.host_of(record))
+        !hosts.contains(&self.startup.counted_hosts.host_of(record))
             && self.rejoin.speaks_for_seed(&self.context, &record.node)
     }
 

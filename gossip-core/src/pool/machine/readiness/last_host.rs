@@ -18,8 +18,9 @@ use crate::pool::api::action::MarkChange;
 use crate::pool::context::{Context, Timer};
 use crate::pool::exchange::ExchangeNews;
 use crate::pool::machine::Machine;
+use crate::pool::machine::readiness::state::{LastHost, WatchedLeave};
 use crate::swim::diagnosis::evidence::Death;
-use crate::swim::node::{Node, State};
+use crate::swim::node::State;
 use crate::swim::roster::Record;
 
 /// For so long, other hosts may start, write and stop unnoticed.
@@ -27,29 +28,14 @@ const VALID_FOR: Duration = Duration::from_secs(60);
 
 const RENEWAL: Duration = Duration::from_secs(5);
 
-#[derive(Debug, Default)]
-pub(super) struct LastHost {
-    /// The version of the member list from which `lists_other_host` was read.
-    version: Option<u64>,
-    lists_other_host: bool,
-    alone_since: Option<Time>,
-    renew_at: Time,
-    has_ended_mark: bool,
-    leave: Option<WatchedLeave>,
-}
-
-/// The leave of a worker that was ready, and listed another host.
-#[derive(Debug)]
-struct WatchedLeave {
-    begun: Time,
-    /// The members on the other hosts then.
-    members: Vec<Arc<Node>>,
-    is_answered: bool,
-}
-
 impl LastHost {
     /// Where UDP is blocked, members answer a leave only over TCP.
-    pub(super) fn on_news(&mut self, context: &Context, id: ExchangeId, news: &ExchangeNews) {
+    pub(in crate::pool::machine) fn on_news(
+        &mut self,
+        context: &Context,
+        id: ExchangeId,
+        news: &ExchangeNews,
+    ) {
         if let Some(leave) = &mut self.leave
             && let ExchangeNews::RemoteState(_) | ExchangeNews::MapAnswered(_) | ExchangeNews::Acked = news
             && let Some(stream) = context.streams.get(&id)
@@ -69,16 +55,16 @@ impl Machine {
     }
 
     /// How the mark must change now, if at all.
-    pub(super) fn poll_last_host(&mut self, now: Time) -> Option<MarkChange> {
+    pub(in crate::pool::machine) fn poll_last_host(&mut self, now: Time) -> Option<MarkChange> {
         if !self.context.counts_hosts() {
             return None;
         }
         let version = self.context.swim.version();
-        if self.last_host.version.replace(version) != Some(version) {
-            self.last_host.lists_other_host = self.lists_other_host();
+        if self.startup.last_host.version.replace(version) != Some(version) {
+            self.startup.last_host.lists_other_host = self.lists_other_host();
         }
         let unanswered_since = self.unanswered_leave(now);
-        let (state, map) = (&mut self.last_host, self.map.as_ref()?);
+        let (state, map) = (&mut self.startup.last_host, self.map.as_ref()?);
         let has_other_host =
             if state.leave.is_some() { unanswered_since.is_none() } else { state.lists_other_host };
         if has_other_host || map.has_save_failed() {
@@ -116,8 +102,8 @@ impl Machine {
     }
 
     /// A leave begins.
-    pub(super) fn watch_other_hosts(&mut self) {
-        self.last_host.leave = None;
+    pub(in crate::pool::machine) fn watch_other_hosts(&mut self) {
+        self.startup.last_host.leave = None;
         if !self.context.counts_hosts() || !self.rejoin.is_ready_for_good() {
             return;
         }
@@ -126,14 +112,14 @@ impl Machine {
         if !members.is_empty() {
             let begun = self.context.now();
             self.context.timers.set(begun + self.context.config.probe_timeout, Timer::LastHost);
-            self.last_host.leave = Some(WatchedLeave { begun, members, is_answered: false });
+            self.startup.last_host.leave = Some(WatchedLeave { begun, members, is_answered: false });
         }
     }
 
     /// When the leave began, if the other hosts have had their time to answer it, and none has.
     fn unanswered_leave(&mut self, now: Time) -> Option<Time> {
-        self.last_host.leave.take_if(|_| !self.context.swim.has_left());
-        let begun = self.last_host.leave.as_ref().filter(|leave| !leave.is_answered)?.begun;
+        self.startup.last_host.leave.take_if(|_| !self.context.swim.has_left());
+        let begun = self.startup.last_host.leave.as_ref().filter(|leave| !leave.is_answered)?.begun;
         let swim = &self.context.swim;
         let has_answered = |record: &Record| {
             let has_ended = record.state == State::Left || record.death() == Some(Death::Crash);
@@ -141,7 +127,7 @@ impl Machine {
                 && self.is_on_other_host(record)
         };
         if swim.roster().iter_with_gone().any(has_answered) {
-            self.last_host.leave.as_mut()?.is_answered = true;
+            self.startup.last_host.leave.as_mut()?.is_answered = true;
             return None;
         }
         // A neighbour that stays has ended the mark already, and wouldn't end it again when the other host returns.

@@ -22,9 +22,9 @@ use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::io::unix::AsyncFd;
 use tokio::time::{Sleep, sleep};
 
-use crate::net::own_listeners::{CLOSED_MAX, ListenerKey, OwnListeners};
-use crate::net::peer_user::PeerUser;
 use crate::net::wait::readable::readable;
+use crate::net::worker::own_listeners::{CLOSED_MAX, ListenerKey, OwnListeners};
+use crate::net::worker::peer_user::PeerUser;
 
 /// The most connections that a door keeps, because each costs the holder a file descriptor. Further workers poll.
 const WAITERS_MAX: usize = 64;

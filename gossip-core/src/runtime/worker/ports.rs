@@ -14,7 +14,7 @@ use crate::net::address::advertise::unchecked;
 use crate::net::address::source::is_here;
 use crate::net::bind::is_udp_in_use;
 use crate::net::error::NetError;
-use crate::net::users::{PortOwners, describe};
+use crate::net::worker::users::{PortOwners, describe};
 use crate::runtime::config::Config;
 
 /// A worker that looks for its neighbours binds each free port for a moment. So a full range is tried again.
@@ -22,14 +22,14 @@ const PASSES: usize = 3;
 const PASS_PAUSE: Duration = Duration::from_millis(10);
 
 /// Containers can share both the host name and the process id.
-pub(super) fn unique_name(base: &NodeName, random: u64) -> NodeName {
+pub(crate) fn unique_name(base: &NodeName, random: u64) -> NodeName {
     let suffix = format!("-{}-{:06x}", std::process::id(), random & 0xff_ffff);
     NodeName::from(&[base.as_bytes(), suffix.as_bytes()].concat()[..])
 }
 
 /// Calls `bind` with each port of the range except the seed port, until one is free. The ports ascend, unless `random`
 /// seeds another order.
-pub(super) fn bind_free<T>(
+pub(crate) fn bind_free<T>(
     ports: &RangeInclusive<u16>,
     seed_port: u16,
     random: Option<u64>,
@@ -88,7 +88,7 @@ fn ports_in_use(text: String) -> NetError {
 
 /// The other ports of the range that are in use on this host. Each worker binds its own port before it looks, so of two
 /// new workers, at least one finds the other.
-pub(super) fn neighbours(
+pub(crate) fn neighbours(
     config: &Config,
     bound: SocketAddr,
     advertised: IpAddr,

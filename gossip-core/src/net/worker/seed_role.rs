@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 
-use crate::net::own_listeners::{ListenerKey, OwnListeners};
+use crate::net::worker::own_listeners::{ListenerKey, OwnListeners};
 
 /// The seed port is in use, and its holder has no doors for this application.
 #[derive(Debug, Clone, Copy)]
@@ -63,12 +63,12 @@ impl SeedRole {
             .send_if_modified(|old| std::mem::replace(old, holder).is_some() != holder.is_some());
     }
 
-    pub(super) fn on_opened(&self, key: ListenerKey) {
+    pub(in crate::net) fn on_opened(&self, key: ListenerKey) {
         self.listeners().on_opened(key);
         self.changes.notify_one();
     }
 
-    pub(super) fn on_closed(&self, key: ListenerKey) {
+    pub(in crate::net) fn on_closed(&self, key: ListenerKey) {
         self.listeners().on_closed(key);
         self.changes.notify_one();
     }

@@ -34,7 +34,7 @@ impl Machine {
     /// The port of another application, if that is why a wait for readiness has failed. The evidence can lapse between
     /// the end of the wait and this call, as when the worker looks for its key again.
     pub(crate) fn application_that_ended_wait(&self) -> Option<SocketAddr> {
-        self.refusing_application.or_else(|| self.other_application())
+        self.startup.refusing_application.or_else(|| self.other_application())
     }
 
     /// A port of this worker's range whose node keeps refusing this one, while no ready neighbour has accepted it.
@@ -57,7 +57,7 @@ impl Machine {
         let Some(addr) = self.other_application() else { return };
         for id in self.context.tasks.of(|kind| kind == TaskKind::Ready) {
             if self.context.own_wait != Some(id) {
-                self.refusing_application = Some(addr);
+                self.startup.refusing_application = Some(addr);
                 self.end_wait(id);
             }
         }
@@ -65,7 +65,7 @@ impl Machine {
 
     /// The address in `record`, if it describes a neighbour whose leave has arrived first. A starting worker would list that
     /// neighbour, and wait for its map until it is declared dead.
-    pub(super) fn unlisted_leaver(&self, record: &NodeRecord<'_>) -> Option<SocketAddr> {
+    pub(in crate::pool::machine) fn unlisted_leaver(&self, record: &NodeRecord<'_>) -> Option<SocketAddr> {
         let context = &self.context;
         let is_starting = context.is_worker() && !self.rejoin.is_ready_for_good();
         if !is_starting || !context.swim.has_left_unlisted(&record.name, record.incarnation) {
@@ -75,7 +75,7 @@ impl Machine {
     }
 
     /// Handles that leave again after the record. The load then asks the neighbour for the map only until it exits.
-    pub(super) fn repeat_leave(&mut self, addr: SocketAddr, record: &NodeRecord<'_>) {
+    pub(in crate::pool::machine) fn repeat_leave(&mut self, addr: SocketAddr, record: &NodeRecord<'_>) {
         let (name, incarnation) = (&*record.name, record.incarnation);
         self.admission.on_gone(&mut self.context, name, incarnation, true);
         let leave = Dead { incarnation, node: name.into(), from: name.into() };

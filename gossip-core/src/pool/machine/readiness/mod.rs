@@ -1,0 +1,23 @@
+//! When a node may serve. Begin with the table in [`verdict`].
+//!
+//! | file | job |
+//! | --- | --- |
+//! | `verdict` | decides, as a pure function of the facts |
+//! | `waits` | gathers the facts, and acts on the verdict |
+//! | `minimums`, `counted_hosts` | count the members and hosts that a start needs |
+//! | `last_host`, `behind` | keep the two notes beside the map file, which the next start reads |
+//! | `worker` | the inputs that concern only a worker |
+//! | `obstacles`, `missing_hosts`, `absent` | tell operators why a node waits, and let them forget a host |
+//! | `state` | the fields that the machine keeps for all of these |
+
+mod absent;
+mod behind;
+mod counted_hosts;
+mod last_host;
+mod minimums;
+mod missing_hosts;
+mod obstacles;
+pub(super) mod state;
+mod verdict;
+mod waits;
+mod worker;
