@@ -11,9 +11,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip_core::internal::base::time::Time;
-use gossip_core::internal::pool::api::action::Asks;
 use gossip_core::internal::pool::api::config::PoolConfig;
-use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::pool::machine::{Identity, Machine, Received, Setup};
 use gossip_core::internal::wire::encode::encode;
 use gossip_core::internal::wire::layers::Wire;
 use gossip_core::internal::wire::message::{Ack, Alive, Dead, Message, Ping, PingSource, Suspect};
@@ -33,8 +32,7 @@ fn addr(number: usize) -> SocketAddr {
 
 fn machine(config: PoolConfig) -> Machine {
     let identity = Identity { name: "self".into(), addr: SocketAddr::from(([10, 0, 0, 1], 7946)).into() };
-    Machine::new(config.check().unwrap(), identity, Asks::default(), 1, Nonces::seeded(1), Time::ZERO)
-        .unwrap()
+    Machine::new(Setup::for_test(config.check().unwrap(), identity, 1), Time::ZERO).unwrap()
 }
 
 /// The messages about member `number` that a node receives repeatedly.

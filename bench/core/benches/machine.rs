@@ -7,13 +7,12 @@ use std::time::Duration;
 
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
 use gossip_core::internal::base::time::Time;
-use gossip_core::internal::pool::api::action::{Action, Asks};
+use gossip_core::internal::pool::api::action::Action;
 use gossip_core::internal::pool::api::config::PoolConfig;
-use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::pool::machine::{Identity, Machine, Received, Setup};
 use gossip_core::internal::wire::encode::encode;
 use gossip_core::internal::wire::layers::Wire;
 use gossip_core::internal::wire::message::{Ack, Alive, Message};
-use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::internal::wire::packet::{self, Scratch};
 
 const MEMBERS: usize = 1000;
@@ -56,8 +55,7 @@ impl Driven {
         let addr = SocketAddr::from(([10, 0, 0, 1], 7946)).into();
         let identity = Identity { name: "self".into(), addr };
         let pool = config.check().unwrap_or_else(|error| panic!("{error}"));
-        let nonces = Nonces::seeded(1);
-        let machine = Machine::new(pool, identity, Asks::default(), 1, nonces, Time::ZERO);
+        let machine = Machine::new(Setup::for_test(pool, identity, 1), Time::ZERO);
         let machine = machine.unwrap_or_else(|error| panic!("{error}"));
         let mut driven = Self { machine, now: Time::ZERO, out: Vec::new() };
         for number in 0..MEMBERS {

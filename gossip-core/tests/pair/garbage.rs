@@ -1,9 +1,8 @@
 //! Garbage of every kind: each is counted under its own reason, and changes nothing else.
 
 use gossip_core::internal::base::time::Time;
-use gossip_core::internal::pool::api::action::Asks;
 use gossip_core::internal::pool::api::config::PoolConfig;
-use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::pool::machine::{Identity, Machine, Received, Setup};
 use gossip_core::internal::wire::compress::Coder;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::internal::wire::layers::Wire;
@@ -20,8 +19,7 @@ fn key(byte: u8) -> Keyring {
 
 fn machine(config: PoolConfig) -> Machine {
     let identity = Identity { name: "n0".into(), addr: addr(0).into() };
-    Machine::new(config.check().unwrap(), identity, Asks::default(), 1, Nonces::seeded(1), Time::ZERO)
-        .unwrap()
+    Machine::new(Setup::for_test(config.check().unwrap(), identity, 1), Time::ZERO).unwrap()
 }
 
 /// A message as `wire` sends it.

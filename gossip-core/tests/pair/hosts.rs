@@ -9,7 +9,7 @@ use gossip_core::internal::base::time::Time;
 use gossip_core::internal::pool::api::action::{Action, Asks, Notice, Outcome, Question};
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::pool::exchange::{Exchange, ExchangeError, ExchangeInput, ExchangeNews, Opening};
-use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::pool::machine::{Identity, Machine, Received, Setup};
 use gossip_core::internal::swim::node::State;
 use gossip_core::internal::wire::nonce::Nonces;
 
@@ -23,6 +23,7 @@ pub(crate) struct Host {
     /// Datagrams to it and from it get lost.
     pub(crate) is_deaf: bool,
     config: PoolConfig,
+    has_links: bool,
     notices: Vec<Notice>,
     done: Vec<(TaskId, Outcome)>,
     asked: Vec<(AskId, Question)>,
@@ -70,23 +71,19 @@ pub(crate) fn names(hosts: &Hosts, host: usize, state: State) -> Vec<String> {
 
 /// `count` hosts that have all joined through the first.
 pub(crate) fn joined(count: usize, config: &PoolConfig) -> Hosts {
-    let mut hosts = Hosts::new(&vec![config.clone(); count]);
-    for host in 1..count {
-        hosts.join(host, 0);
-    }
-    hosts.run_for(Duration::from_secs(3));
-    for host in &mut hosts.list {
-        host.notices.clear();
-        host.done.clear();
-    }
-    hosts
+    Hosts::new(&vec![config.clone(); count]).joined()
 }
 
 impl Hosts {
     pub(crate) fn new(configs: &[PoolConfig]) -> Self {
+        Self::with_links(configs, true)
+    }
+
+    /// Without links, each reliable message has a connection of its own, as with a Go member.
+    pub(crate) fn with_links(configs: &[PoolConfig], has_links: bool) -> Self {
         let now = Time::ZERO + Duration::from_secs(1);
         let host = |(number, config): (usize, &PoolConfig)| {
-            host(number, config, Asks::default(), number as u64, now)
+            host(number, config, has_links, Asks::default(), number as u64, now)
         };
         Self {
             list: configs.iter().enumerate().map(host).collect(),
@@ -97,15 +94,30 @@ impl Hosts {
         }
     }
 
+    /// Lets all join through the first.
+    pub(crate) fn joined(mut self) -> Self {
+        for host in 1..self.list.len() {
+            self.join(host, 0);
+        }
+        self.run_for(Duration::from_secs(3));
+        for host in &mut self.list {
+            host.notices.clear();
+            host.done.clear();
+        }
+        self
+    }
+
     /// Puts a machine that asks in the place of a host's.
     pub(crate) fn replace(&mut self, number: usize, asks: Asks) {
-        self.list[number] = host(number, &self.list[number].config.clone(), asks, number as u64, self.now);
+        let Host { config, has_links, .. } = &self.list[number];
+        self.list[number] = host(number, config, *has_links, asks, number as u64, self.now);
     }
 
     /// Replaces a host's machine with one that has other random numbers.
     pub(crate) fn restart(&mut self, number: usize) {
         self.open.retain(|open| open.ends.iter().all(|(host, ..)| *host != number));
-        self.list[number] = host(number, &self.list[number].config.clone(), Asks::default(), 1000, self.now);
+        let Host { config, has_links, .. } = &self.list[number];
+        self.list[number] = host(number, config, *has_links, Asks::default(), 1000, self.now);
     }
 
     /// Sends a recording to host `to`, from its original address.
@@ -308,17 +320,18 @@ fn pass(now: Time, writer: &mut Exchange, reader: &mut Exchange) -> bool {
     said
 }
 
-fn host(number: usize, config: &PoolConfig, asks: Asks, seed: u64, now: Time) -> Host {
+fn host(number: usize, config: &PoolConfig, has_links: bool, asks: Asks, seed: u64, now: Time) -> Host {
     let name = format!("n{number}").as_str().into();
     let identity = Identity { name, addr: addr(number).into() };
-    let nonces = Nonces::seeded(seed);
     let pool = config.clone().check().unwrap();
-    let machine = Machine::new(pool, identity, asks, seed, nonces, now).unwrap();
+    let machine =
+        Machine::new(Setup { asks, has_links, ..Setup::for_test(pool, identity, seed) }, now).unwrap();
     Host {
         machine,
         is_down: false,
         is_deaf: false,
         config: config.clone(),
+        has_links,
         notices: Vec::new(),
         done: Vec::new(),
         asked: Vec::new(),

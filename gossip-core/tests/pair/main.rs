@@ -27,9 +27,8 @@ use gossip_core::internal::base::time::Time;
 use gossip_core::internal::pool::api::action::{Action, Asks, Delivery, Notice, Outcome, Question, Reply};
 use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
 use gossip_core::internal::pool::api::error::CommandError;
-use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::pool::machine::{Identity, Machine, Received, Setup};
 use gossip_core::internal::swim::node::State;
-use gossip_core::internal::wire::nonce::Nonces;
 
 use hosts::{Hosts, addr, joined, names};
 
@@ -372,7 +371,7 @@ fn a_name_cannot_forge_a_line_of_an_explanation() {
     let name = NodeName::from("b\nconclusion: all is well");
     let identity = Identity { name: name.clone(), addr: addr(1).into() };
     let pool = PoolConfig::lan(1).check().unwrap();
-    let machine = Machine::new(pool, identity, Asks::default(), 1, Nonces::seeded(1), now).unwrap();
+    let machine = Machine::new(Setup::for_test(pool, identity, 1), now).unwrap();
 
     let text = machine.explain(now, &name).unwrap().to_string();
 

@@ -42,10 +42,7 @@ fn send(kind: &str, machine: &mut Machine, now: Time) {
         "join or push/pull" => machine.join(now, vec![n1()], None).map(drop),
         "best-effort message" => machine.send(&n1(), b"hello"),
         "plain broadcast" | "relayed broadcast" => machine.broadcast(now, b"hello"),
-        "reliable message" => {
-            machine.decline_links();
-            machine.send_reliable(now, n1(), "hello".into(), None).map(drop)
-        }
+        "reliable message" => machine.send_reliable(now, n1(), "hello".into(), None).map(drop),
         "migration step" => machine.migrate(now, Migration::Key(key(2)), options, Some(SECOND)).map(drop),
         _ => panic!("no test for {kind}"),
     }
@@ -74,15 +71,16 @@ fn observe(kind: &str) -> [bool; 5] {
     let sending = |hosts: &mut Hosts| send(kind, &mut hosts.list[0].machine, hosts.now);
     let broadcast_mode = if kind == "plain broadcast" { BroadcastMode::Plain } else { BroadcastMode::Auto };
     let config = PoolConfig { broadcast_mode, ..quiet() };
+    let three_joined = || Hosts::with_links(&vec![config.clone(); 3], kind != "reliable message").joined();
 
-    let mut hosts = joined(3, &config);
+    let mut hosts = three_joined();
     let outsider = &mut hosts.list[0].machine;
     outsider.add_key(key(9)).unwrap();
     outsider.use_key(&key(9)).unwrap();
     outsider.remove_key(&key(1)).unwrap();
     let without_key = acts(&mut hosts, 1, &sending);
 
-    let mut hosts = joined(3, &config);
+    let mut hosts = three_joined();
     hosts.recording = Some(Vec::new());
     let with_key = acts(&mut hosts, 1, &sending);
     let mut recording = hosts.recording.take().unwrap();
@@ -111,9 +109,12 @@ fn the_table_of_replays_matches_the_behaviour_of_receivers() {
     }
 }
 
-/// Sends a message on a connection of its own.
+/// These send each reliable message on a connection of its own.
+fn without_links(count: usize) -> Hosts {
+    Hosts::with_links(&vec![quiet(); count], false)
+}
+
 fn send_reliable(hosts: &mut Hosts, to: Target) -> Outcome {
-    hosts.list[0].machine.decline_links();
     hosts.list[0].machine.send_reliable(hosts.now, to, "hello".into(), None).unwrap();
     hosts.run_for(SECOND);
     hosts.done(0).pop().unwrap().1
@@ -121,9 +122,9 @@ fn send_reliable(hosts: &mut Hosts, to: Target) -> Outcome {
 
 #[test]
 fn a_reliable_message_reaches_a_process_whose_start_the_sender_does_not_know() {
-    let mut restarted = joined(2, &quiet());
+    let mut restarted = without_links(2).joined();
     restarted.restart(1);
-    for mut hosts in [restarted, Hosts::new(&[quiet(), quiet()])] {
+    for mut hosts in [restarted, without_links(2)] {
         for _ in 0..3 {
             assert!(matches!(
                 send_reliable(&mut hosts, addr(1).into()),
@@ -137,13 +138,13 @@ fn a_reliable_message_reaches_a_process_whose_start_the_sender_does_not_know() {
 
 #[test]
 fn a_reliable_message_that_is_diverted_to_another_member_is_refused() {
-    let outcome = send_reliable(&mut joined(3, &quiet()), Target { addr: addr(2), ..n1() });
+    let outcome = send_reliable(&mut without_links(3).joined(), Target { addr: addr(2), ..n1() });
     assert!(matches!(outcome, Outcome::Failed(ExchangeError::NotTaken(Refusal::OtherName))));
 }
 
 #[test]
 fn a_restarted_sender_expects_other_acks() {
-    let mut hosts = Hosts::new(&[quiet()]);
+    let mut hosts = without_links(1);
     let expected = [(); 2].map(|()| {
         let machine = &mut hosts.list[0].machine;
         send("reliable message", machine, hosts.now);

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::internal::base::time::Time;
-use gossip_core::internal::pool::api::action::{Action, Asks, Notice};
+use gossip_core::internal::pool::api::action::{Action, Notice};
 use gossip_core::internal::pool::api::config::PoolConfig;
-use gossip_core::internal::pool::machine::{Identity, Machine, Received};
+use gossip_core::internal::pool::machine::{Identity, Machine, Received, Setup};
 use gossip_core::internal::swim::node::State;
 use gossip_core::internal::wire::compound;
 use gossip_core::internal::wire::encode::encode;
@@ -15,7 +15,6 @@ use gossip_core::internal::wire::layers::Wire;
 use gossip_core::internal::wire::message::{
     Ack, Alive, Dead, IndirectPing, Message, Nack, Ping, PingSource, Suspect,
 };
-use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::internal::wire::packet::{self, Scratch};
 
 use crate::hosts::addr;
@@ -45,7 +44,7 @@ impl Lone {
         let now = Time::ZERO + Duration::from_secs(1000);
         let identity = Identity { name: "n0".into(), addr: addr(0).into() };
         let pool = config.check().unwrap();
-        let machine = Machine::new(pool, identity, Asks::default(), seed, Nonces::seeded(1), now).unwrap();
+        let machine = Machine::new(Setup::for_test(pool, identity, seed), now).unwrap();
         Self { machine, now }
     }
 

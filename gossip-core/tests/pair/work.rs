@@ -150,10 +150,9 @@ fn an_answer_in_a_migration_costs_no_more_where_many_are_asked() {
     let off = Duration::ZERO;
     let (probe_interval, gossip_interval, push_pull_interval) = (off, off, off);
     let quiet = PoolConfig { probe_interval, gossip_interval, push_pull_interval, ..PoolConfig::lan(1) };
-    let mut hosts = Hosts::new(&[quiet]);
+    // The members answer only the steps, and no request for their lost members.
+    let mut hosts = Hosts::with_links(&[quiet], false);
     let (host, mut now) = (&mut hosts.list[0], hosts.now);
-    // These members answer only the steps, and no request for their lost members.
-    host.machine.decline_links();
     for number in 1..=MANY {
         introduce(host, now, number);
     }

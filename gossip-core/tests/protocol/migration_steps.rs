@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use gossip_core::internal::base::time::Time;
-use gossip_core::internal::pool::api::action::{Action, Asks, Notice};
+use gossip_core::internal::pool::api::action::{Action, Notice};
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::pool::api::migration::{MigrationKind, RemoteMigration, Step, StepRefusal};
 use gossip_core::internal::pool::exchange::ExchangeNews;
-use gossip_core::internal::pool::machine::{Identity, Machine};
+use gossip_core::internal::pool::machine::{Identity, Machine, Setup};
 use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::internal::wire::message::Ticket;
-use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::internal::wire::step::{StepAnswer, StepRequest, StepStatus, Token, seal_token};
 use gossip_core::internal::wire::stream;
 use zeroize::Zeroizing;
@@ -34,8 +33,8 @@ impl Node {
     fn of(config: PoolConfig) -> Self {
         let identity =
             Identity { name: "n".into(), addr: std::net::SocketAddr::from(([10, 0, 0, 1], 7946)).into() };
-        let (now, nonces) = (Time::ZERO + Duration::from_secs(1), Nonces::seeded(7));
-        let machine = Machine::new(config.check().unwrap(), identity, Asks::default(), 7, nonces, now);
+        let now = Time::ZERO + Duration::from_secs(1);
+        let machine = Machine::new(Setup::for_test(config.check().unwrap(), identity, 7), now);
         Self { machine: machine.unwrap(), now }
     }
 

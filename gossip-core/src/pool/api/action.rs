@@ -186,17 +186,17 @@ pub enum Action {
     Forget(NodeName),
 }
 
-/// What the host must do with the `map_file`. Only a machine that has restored one asks for it.
+/// What the host must do with the `map_file`. Only a machine that has restored one asks for it. The results go to
+/// `Machine::handle_map_file`.
 #[derive(Debug)]
 pub enum MapFileAction {
-    /// Write the snapshot of `Machine::begin_map_save`, and report the result with `Machine::end_map_save`.
+    /// Write the snapshot of `Machine::begin_map_save`, and answer with `Saved`.
     Save,
     /// Append these entries to the worker's journal.
     Append(Vec<MapEntry>),
-    /// Compare the file and the journals with `Machine::map_snapshot`. Pass newer entries to `Machine::end_map_reread`.
+    /// Compare the file and the journals with `Machine::map_snapshot`, and answer with `Reread`.
     Reread,
-    /// A neighbour has failed. Compare the journals with `Machine::map_snapshot`, and pass newer entries to
-    /// `Machine::end_journal_read`.
+    /// A neighbour has failed. Compare the journals with `Machine::map_snapshot`, and answer with `JournalsRead`.
     ReadJournals,
     /// Change the notes beside the file. `None` leaves one as it is.
     ChangeNotes {

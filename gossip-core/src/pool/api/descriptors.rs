@@ -4,7 +4,7 @@
 pub type ConnectionCounts = [usize; 4];
 
 /// The usual limit on the file descriptors of a process.
-pub(crate) const USUAL_DESCRIPTORS: usize = 1024;
+pub const USUAL_DESCRIPTORS: usize = 1024;
 
 /// In each direction, the tunnels of a process use at most this part of its file descriptors, and at most this many.
 const TUNNELS_DIVISOR: usize = 16;

@@ -11,7 +11,7 @@ use crate::wire::message::NodeRecord;
 
 /// The ports of a node with `worker_ports`.
 #[derive(Debug, Clone)]
-pub(crate) struct Worker {
+pub struct Worker {
     /// `0..=0` if workers take any free port.
     pub(crate) ports: RangeInclusive<u16>,
     /// Any worker of a host may answer on this port, and advertises its own.

@@ -13,7 +13,6 @@ use crate::pool::api::check::CheckedPool;
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::labels::Labels;
 use crate::pool::machine::Machine;
-use crate::wire::budget::Budget;
 use crate::wire::keyring::{Key, KeyChange, Keyring};
 use crate::wire::layers::Wire;
 
@@ -66,7 +65,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Sets whether the host saves the keys. If so, a migration changes them only after an `Action::SaveKeys` and its answer.
+    /// Changes [`Setup::saves_keys`](super::Setup::saves_keys), as when the agent gets another key file.
     pub fn set_saves_keys(&mut self, saves_keys: bool) {
         self.participant.host_saves_keys = saves_keys;
     }
@@ -141,10 +140,5 @@ impl Machine {
             self.wire().other_label.as_ref().map(|other| tracing::field::display(other.escape_ascii()));
         info!(%label, also, "label changed");
         Ok(())
-    }
-
-    /// Takes the memory for large messages from `budget`, which the pools of a node share.
-    pub fn set_budget(&mut self, budget: Budget) {
-        self.context.layers.set_budget(budget);
     }
 }

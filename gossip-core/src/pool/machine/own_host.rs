@@ -1,7 +1,7 @@
 //! A pool without an encryption key talks only to its own host, unless it has `allow_unencrypted`. Such a worker also
 //! keeps other users out, with a key that `runtime/worker/user_key.rs` generates.
 //!
-//! Only the runtime applies these rules, and tells the machine the host's addresses. A simulated network has no strangers.
+//! The driver decides whether these rules apply, and tells the machine the host's addresses.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -12,15 +12,16 @@ use crate::base::networks::OwnHost;
 use crate::base::time::Time;
 use crate::pool::api::error::CommandError;
 use crate::pool::context::UserKey;
-use crate::pool::machine::Machine;
-use crate::wire::keyring::{Key, Keyring};
+use crate::pool::machine::{GeneratedKey, Machine};
+use crate::wire::keyring::Keyring;
 use crate::wire::layers::Wire;
 
 const HINT: &str =
     "give all nodes the same encryption key, or set allow_unencrypted if you trust every host of the network";
 
 impl Machine {
-    /// Limits the pool to loopback and these addresses. The limit ends when the pool gets a key and demands it.
+    /// Limits the pool to loopback and these addresses, in place of the earlier ones. The limit ends when the pool gets a key
+    /// and demands it.
     pub fn keep_to_host(&mut self, addresses: Vec<IpAddr>) {
         self.context.swim.own_host = Some(OwnHost::new(addresses));
     }
@@ -36,9 +37,9 @@ impl Machine {
         self.context.swim.is_other_host(ip)
     }
 
-    /// Encrypts with the key that the workers of one user have generated. The program can neither see nor change it. With
-    /// a provisional key, the refusals of other workers prove nothing.
-    pub fn use_user_key(&mut self, key: Key, is_provisional: bool) -> Result<(), CommandError> {
+    /// Encrypts with this key from now on. A worker that has started with a provisional key gets the real one this way.
+    pub fn use_generated_key(&mut self, generated: GeneratedKey) -> Result<(), CommandError> {
+        let GeneratedKey { key, is_provisional } = generated;
         let wire = Wire {
             keyring: Keyring::new([], Some(key))?,
             verify_incoming: true,

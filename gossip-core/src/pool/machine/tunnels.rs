@@ -14,11 +14,6 @@ use crate::wire::error::Refused;
 const DATAGRAM_MAX: usize = 65_527;
 
 impl Machine {
-    /// Makes this node behave like an older one without tunnels, to test the rules for such members. Call it before the first connection of that kind.
-    pub fn decline_tunnels(&mut self) {
-        self.has_tunnels = false;
-    }
-
     pub(super) fn on_link_news(&mut self, id: ExchangeId, news: LinkNews) {
         if !self.has_tunnels || !self.tunnels.is_concerned(id, &news) {
             return self.with_links(|links, context| links.on_news(context, id, news));

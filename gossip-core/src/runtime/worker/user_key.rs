@@ -22,7 +22,7 @@ use crate::net::failure::is_shortage;
 use crate::net::worker::key_socket::{KeyAnswer, KeyPlace, KeySocket, Secret};
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
-use crate::pool::machine::{Machine, Worker};
+use crate::pool::machine::{GeneratedKey, Worker};
 use crate::runtime::clock::Clock;
 use crate::runtime::entropy;
 use crate::runtime::error::Error;
@@ -69,22 +69,14 @@ pub(crate) struct Applicant {
 }
 
 impl Applicant {
-    /// Gets the key of a worker's pool that has none, and gives it to the `machine`. Blocks for up to twice `PATIENCE`.
-    pub(crate) fn user_key(
-        &self,
-        machine: &mut Machine,
-        worker: Option<&Worker>,
-    ) -> Result<Option<UserKey>, Error> {
-        let Some(worker) = worker else { return Ok(None) };
-        if !machine.has_user_key() {
-            return Ok(None);
-        }
-        if let Some(seed) = foreign_seed(machine.config(), worker, geteuid().as_raw())
+    /// Gets the key of a worker's pool that has none. Blocks for up to twice `PATIENCE`.
+    pub(crate) fn user_key(&self, pool: &PoolConfig, worker: &Worker) -> Result<UserKey, Error> {
+        if let Some(seed) = foreign_seed(pool, worker, geteuid().as_raw())
             && !self.is_command_of_root()
         {
             return Err(other_application(seed, true).into());
         }
-        let key = self.obtain_key(machine.config(), worker).map_err(|error| {
+        self.obtain_key(pool, worker).map_err(|error| {
             if is_shortage(&error) {
                 return Error::Net(NetError::Register(error));
             }
@@ -92,12 +84,7 @@ impl Applicant {
                 "and the workers cannot share a generated key: {error}; set GOSSIP_KEY_FILE or key_file, or set allow_unencrypted if you trust every user of this host"
             );
             ConfigError::new("keys", "not set", rule).into()
-        })?;
-        match &key {
-            UserKey::Real(socket) | UserKey::OfRoot(socket, _) => install(machine, &socket.secret, false)?,
-            UserKey::Provisional { secret, .. } => install(machine, secret, true)?,
-        }
-        Ok(Some(key))
+        })
     }
 
     fn obtain_key(&self, pool: &PoolConfig, worker: &Worker) -> io::Result<UserKey> {
@@ -151,6 +138,13 @@ impl Applicant {
 }
 
 impl UserKey {
+    pub(crate) fn for_machine(&self) -> Result<GeneratedKey, CommandError> {
+        match self {
+            Self::Real(socket) | Self::OfRoot(socket, _) => generated(&socket.secret, false),
+            Self::Provisional { secret, .. } => generated(secret, true),
+        }
+    }
+
     /// Passes the key to new workers until the pool ends.
     pub(crate) fn share(self, pool: &Arc<PoolInner>, runtime: &Handle) {
         let pool = Arc::clone(pool);
@@ -176,7 +170,8 @@ impl UserKey {
         };
         let secret = real.secret.clone();
         // It fails only if the pool has ended.
-        let _ = pool.with_machine(move |machine, _| install(machine, &secret, false)).await;
+        let _ =
+            pool.with_machine(move |machine, _| machine.use_generated_key(generated(&secret, false)?)).await;
         real.serve().await;
     }
 }
@@ -220,13 +215,11 @@ async fn await_real_key(place: &KeyPlace, provisional: &Secret) -> KeySocket {
     }
 }
 
-/// Gives a new machine a key that nobody else has. Its size limits are then the final ones.
-pub(crate) fn reserve(machine: &mut Machine) -> Result<(), Error> {
-    let mut secret = Secret::default();
-    entropy::try_fill(&mut *secret).map_err(Error::System)?;
-    Ok(install(machine, &secret, true)?)
+/// Gives a machine that never sends the size limits of a generated key.
+pub(crate) fn for_trial() -> Result<GeneratedKey, CommandError> {
+    generated(&Secret::default(), true)
 }
 
-fn install(machine: &mut Machine, secret: &Secret, is_provisional: bool) -> Result<(), CommandError> {
-    machine.use_user_key(Key::new(&**secret)?, is_provisional)
+fn generated(secret: &Secret, is_provisional: bool) -> Result<GeneratedKey, CommandError> {
+    Ok(GeneratedKey { key: Key::new(&**secret)?, is_provisional })
 }

@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime};
 
 use crate::base::time::Time;
 use crate::pool::api::action::{MapFileAction, MarkChange};
-use crate::pool::machine::Machine;
-use crate::pool::machine::map_file::{MapSnapshot, RestoredMap};
+use crate::pool::machine::StoredMap;
+use crate::pool::machine::map_file::{MapFileAnswer, MapSnapshot, RestoredMap, SaveEnd};
 use crate::sim::host::Host;
 use crate::sim::log;
 use crate::sim::network::event_queue::HostReply;
@@ -68,24 +68,24 @@ impl Host {
     }
 
     /// Where a real pool would not start, the scenario fails.
-    pub(super) fn restore_map(&mut self, fabric: &Fabric, machine: &mut Machine) {
+    pub(super) fn stored_map(&mut self, fabric: &Fabric) -> Option<StoredMap> {
         let (now, config) = (fabric.now, self.pool.config());
         let restored = match &self.disk.file {
-            _ if config.map_file.is_empty() => return,
+            _ if config.map_file.is_empty() => return None,
             Some(file) => RestoredMap::read(config, file, now, self.clock(now)),
             None => Ok(RestoredMap::empty(config)),
         };
-        match restored {
-            Ok(restored) => machine.restore_map(restored),
-            Err(error) => return self.fail_invariant(error.at(&config.map_file).to_string()),
-        }
-        if self.disk.behind.is_none() {
-            self.disk.behind = Some((now, self.disk.file.is_none() && !config.seeds.is_empty()));
-        }
-        machine.set_file_behind(self.disk.behind.is_some_and(|(_, is_behind)| is_behind));
-        if let Some(marked) = fabric.last_host_marks.get(&self.disk_address()) {
-            machine.resume_as_last_host(now.since(*marked));
-        }
+        let restored = match restored {
+            Ok(restored) => restored,
+            Err(error) => {
+                self.fail_invariant(error.at(&config.map_file).to_string());
+                return None;
+            }
+        };
+        let is_new = self.disk.file.is_none() && !config.seeds.is_empty();
+        let (_, is_behind) = *self.disk.behind.get_or_insert((now, is_new));
+        let mark_age = fabric.last_host_marks.get(&self.disk_address()).map(|marked| now.since(*marked));
+        Some(StoredMap { restored, is_behind, mark_age, is_shared: false })
     }
 
     /// The address of the computer that has this host's disk.
@@ -132,7 +132,7 @@ impl Host {
         let Some(snapshot) = self.disk.writing.take_if(|_| !self.disk.is_stuck) else { return };
         let saved = self.disk.write(now, &snapshot);
         if let Some(machine) = self.machine_mut() {
-            machine.end_map_save(now, saved);
+            machine.handle_map_file(now, MapFileAnswer::Saved(saved.map(SaveEnd::written)));
         }
     }
 

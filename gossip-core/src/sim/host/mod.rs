@@ -22,16 +22,17 @@ use std::time::Duration;
 use crate::base::ids::{AskId, BroadcastId, ExchangeId, PoolId, TaskId};
 use crate::base::rng::Rng;
 use crate::base::time::Time;
+use crate::pool::api::action::Asks;
 use crate::pool::api::action::kinds::EventKinds;
 use crate::pool::api::check::CheckedPool;
-use crate::pool::api::descriptors::{USUAL_DESCRIPTORS, connection_budgets};
+use crate::pool::api::descriptors::USUAL_DESCRIPTORS;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::exchange::Exchange;
-use crate::pool::machine::{Identity, Machine, Received, Worker};
+use crate::pool::machine::{CALL_MEMORY, Identity, Machine, Received, Setup, Worker};
 use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
 use crate::sim::checks::members::Observer;
@@ -46,6 +47,7 @@ use crate::sim::network::fabric::Fabric;
 pub use crate::sim::network::ports::HostId;
 use crate::sim::network::stream::{Piece, Side, StreamId};
 use crate::sim::random::{self, SeedPurpose};
+use crate::wire::budget::Budget;
 use crate::wire::nonce::Nonces;
 
 /// A simulated host.
@@ -68,7 +70,7 @@ pub(crate) struct Host {
     pub(crate) has_links: bool,
     pub(crate) has_tunnels: bool,
     pub(crate) descriptors: usize,
-    pub(crate) call_memory: Option<usize>,
+    pub(crate) call_memory: usize,
     /// `None` while it is down.
     machine: Option<Box<Machine>>,
     turn: Turn,
@@ -163,7 +165,7 @@ impl Host {
             has_links: true,
             has_tunnels: true,
             descriptors: USUAL_DESCRIPTORS,
-            call_memory: None,
+            call_memory: CALL_MEMORY,
             machine: None,
             turn: Turn::new(0),
             calls: HostCalls::default(),
@@ -213,38 +215,31 @@ impl Host {
         self.calls = HostCalls::default();
         let asks =
             self.program.as_mut().map_or_else(|| self.script.asks(), |program| program.start(self.life));
-        let machine = Machine::new(
-            self.pool.clone(),
-            self.identity.clone(),
-            asks,
-            self.child(SeedPurpose::Machine, 0),
-            Nonces::seeded(self.child(SeedPurpose::Nonces, 0)),
-            fabric.now,
-        );
-        match machine {
-            Ok(mut machine) => {
-                self.describe_node(fabric, &mut machine);
-                self.machine = Some(Box::new(machine));
-            }
+        match Machine::new(self.setup(fabric, asks), fabric.now) {
+            Ok(machine) => self.machine = Some(Box::new(machine)),
             Err(error) => self.fail_invariant(format!("the machine was not made: {error}")),
         }
         self.end_turn(fabric);
     }
 
-    fn describe_node(&mut self, fabric: &Fabric, machine: &mut Machine) {
-        self.restore_map(fabric, machine);
-        if !self.has_links {
-            machine.decline_links();
-        }
-        if !self.has_tunnels {
-            machine.decline_tunnels();
-        }
-        if let Some(bytes) = self.call_memory {
-            machine.set_call_memory(bytes);
-        }
-        machine.allow_connections(connection_budgets(self.descriptors));
-        if let Some(worker) = &self.worker {
-            machine.set_worker(worker.clone());
+    fn setup(&mut self, fabric: &Fabric, asks: Asks) -> Setup {
+        Setup {
+            pool: self.pool.clone(),
+            identity: self.identity.clone(),
+            asks,
+            seed: self.child(SeedPurpose::Machine, 0),
+            phase_seed: None,
+            nonces: Nonces::seeded(self.child(SeedPurpose::Nonces, 0)),
+            budget: Budget::default(),
+            call_memory: self.call_memory,
+            descriptors: self.descriptors,
+            has_links: self.has_links,
+            has_tunnels: self.has_tunnels,
+            saves_keys: false,
+            own_addresses: None,
+            generated_key: None,
+            map_file: self.stored_map(fabric).map(Box::new),
+            worker: self.worker.clone(),
         }
     }
 

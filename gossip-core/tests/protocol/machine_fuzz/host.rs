@@ -11,15 +11,16 @@ use gossip_core::internal::base::ids::{ExchangeId, TaskId};
 use gossip_core::internal::base::time::Time;
 use gossip_core::internal::pool::api::action::{Action, Asks, MapFileAction, Question, Reply};
 use gossip_core::internal::pool::api::config::PoolConfig;
-use gossip_core::internal::pool::api::descriptors::connection_budgets;
+use gossip_core::internal::pool::api::descriptors::USUAL_DESCRIPTORS;
 use gossip_core::internal::pool::api::publication::SubscriptionId;
 use gossip_core::internal::pool::api::request::RequestId;
 use gossip_core::internal::pool::api::selection::Progress;
 use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::internal::pool::exchange::{Exchange, ExchangeError, Opening, Refusal};
 use gossip_core::internal::pool::machine::crashes::{WatchTable, Watcher};
-use gossip_core::internal::pool::machine::map_file::RestoredMap;
-use gossip_core::internal::pool::machine::{HostTables, Identity, Machine};
+use gossip_core::internal::pool::machine::map_file::{MapFileAnswer, RestoredMap, SaveEnd};
+use gossip_core::internal::pool::machine::{CALL_MEMORY, HostTables, Identity, Machine, Setup, StoredMap};
+use gossip_core::internal::wire::budget::Budget;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::internal::wire::step::{StepAnswer, Token};
@@ -126,16 +127,32 @@ impl Host {
         let asks =
             Asks { admit_alive: has(2), admit_merge: has(3), local_state: has(4), allow_stream_ping: has(5) };
         let identity = Identity { name: "n0".into(), addr: peer(1).into() };
-        let nonces = Nonces::seeded(7);
-        let mut machine = Machine::new(pool.check().unwrap(), identity, asks, 7, nonces, Time::ZERO).unwrap();
-        if has(7) {
-            machine.allow_connections(connection_budgets(FEW_DESCRIPTORS));
-            machine.set_call_memory(LITTLE_MEMORY);
-            machine.set_saves_keys(true);
-        }
-        if !machine.config().map_file.is_empty() {
-            machine.restore_map(RestoredMap::empty(machine.config()));
-        }
+        let map_file = (!pool.map_file.is_empty()).then(|| StoredMap {
+            restored: RestoredMap::empty(&pool),
+            is_behind: false,
+            mark_age: None,
+            is_shared: false,
+        });
+        let descriptors = if has(7) { FEW_DESCRIPTORS } else { USUAL_DESCRIPTORS };
+        let setup = Setup {
+            pool: pool.check().unwrap(),
+            identity,
+            asks,
+            seed: 7,
+            phase_seed: None,
+            nonces: Nonces::seeded(7),
+            budget: Budget::default(),
+            call_memory: if has(7) { LITTLE_MEMORY } else { CALL_MEMORY },
+            descriptors,
+            has_links: true,
+            has_tunnels: true,
+            saves_keys: has(7),
+            own_addresses: None,
+            generated_key: None,
+            map_file: map_file.map(Box::new),
+            worker: None,
+        };
+        let machine = Machine::new(setup, Time::ZERO).unwrap();
         let mut host = Self {
             machine,
             now: Time::ZERO,
@@ -346,7 +363,8 @@ impl Host {
             Action::MapFile(MapFileAction::Save) => {
                 let snapshot = self.machine.begin_map_save(now, self.clock());
                 debug_assert!(snapshot.is_some(), "no save is due");
-                self.machine.end_map_save(now, if self.admits { Ok(1) } else { Err("full".to_owned()) });
+                let saved = if self.admits { Ok(SaveEnd::written(1)) } else { Err("full".to_owned()) };
+                self.machine.handle_map_file(now, MapFileAnswer::Saved(saved));
             }
             Action::Tell(_)
             | Action::Progress { .. }

@@ -2,11 +2,10 @@
 
 use std::net::SocketAddr;
 
-use gossip_core::internal::pool::api::action::{Action, Asks};
+use gossip_core::internal::pool::api::action::Action;
 use gossip_core::internal::pool::exchange::{ExchangeError, ExchangeNews};
-use gossip_core::internal::pool::machine::{Identity, Machine};
+use gossip_core::internal::pool::machine::{Identity, Machine, Setup};
 use gossip_core::internal::swim::node::State;
-use gossip_core::internal::wire::nonce::Nonces;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
 use gossip_core::sim::link::{Latency, Quality};
 
@@ -303,7 +302,7 @@ fn the_first_event_waits_while_seeds_are_being_looked_up() {
         let config = PoolConfig { seeds: vec!["slow".to_owned()], min_hosts: 1, ..config() };
         let identity = Identity { name: "n".into(), addr: SocketAddr::from(([10, 0, 0, 9], 1)).into() };
         let (pool, now) = (config.check().unwrap(), world.now());
-        let mut machine = Machine::new(pool, identity, Asks::default(), 1, Nonces::seeded(1), now).unwrap();
+        let mut machine = Machine::new(Setup::for_test(pool, identity, 1), now).unwrap();
 
         machine.try_seeds(now, vec![SocketAddr::from(([10, 0, 0, 8], 1)).into()]);
         while let Some(action) = machine.poll_action() {

@@ -12,8 +12,7 @@ use crate::swim::node::State;
 use crate::swim::roster::Record;
 
 impl Machine {
-    /// Says whether the restored file is behind. Call it after the restore, and before any input.
-    pub(crate) fn set_file_behind(&mut self, is_behind: bool) {
+    pub(in crate::pool::machine) fn note_file_behind(&mut self, is_behind: bool) {
         // A script without seeds may have created the file, and leaves no note.
         let is_behind = is_behind || self.map.as_ref().is_some_and(|map| !map.has_shared_entries());
         let freshness = if is_behind { Freshness::Behind } else { Freshness::Current };

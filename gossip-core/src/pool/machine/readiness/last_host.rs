@@ -47,8 +47,8 @@ impl LastHost {
 }
 
 impl Machine {
-    /// The restored file has a mark of this age, from this boot. Call it before any input.
-    pub(crate) fn resume_as_last_host(&mut self, age: Duration) {
+    /// The restored file has a mark of this age, from this boot.
+    pub(in crate::pool::machine) fn resume_as_last_host(&mut self, age: Duration) {
         if self.context.counts_hosts() {
             self.rejoin.on_mark(self.context.now() + VALID_FOR.saturating_sub(age));
         }

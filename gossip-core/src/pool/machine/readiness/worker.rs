@@ -9,8 +9,7 @@ use crate::pool::machine::Machine;
 use crate::wire::message::{Dead, NodeRecord};
 
 impl Machine {
-    /// Makes this node a worker. Call it before any input.
-    pub(crate) fn set_worker(&mut self, worker: Worker) {
+    pub(in crate::pool::machine) fn become_worker(&mut self, worker: Worker) {
         if worker.is_command {
             self.context.swim.announce_as_command(self.context.now());
         }

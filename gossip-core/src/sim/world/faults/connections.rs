@@ -64,7 +64,7 @@ impl World {
     /// Sets the limit on the memory of a host's calls, from its next start on. Real nodes have 64 MiB. With less, a
     /// test reaches the limit with smaller calls.
     pub fn set_call_memory(&mut self, host: HostId, bytes: usize) {
-        self.hosts[host.index()].call_memory = Some(bytes);
+        self.hosts[host.index()].call_memory = bytes;
     }
 
     /// Passes each message and frame that a host writes to a connection to `interceptor`, and sends its result instead.
