@@ -21,7 +21,7 @@
 //! A test is one call of [`seed::for_each_seed`], which passes it a [`world::World`]. Its functions are in five groups:
 //!
 //! - **Setup**: `spawn`, `spawn_with` (an [`app::Script`] for the application), `spawn_beside` (several pools on one
-//!   port), `spawn_crowd` (thousands of hosts), `spawn_workers`, `set_dns`, `set_balancer`,
+//!   port), `spawn_crowd` (thousands of hosts), `spawn_workers`, `set_user`, `set_key_file`, `set_dns`, `set_balancer`,
 //!   `set_quality` ([`link::Quality`]), `rule` (a
 //!   [`fabric::Rule`], until its guard is dropped) and `after` (schedules an action).
 //! - **Commands**: `join`, `add_seeds`, `leave`, `update`, `send`, `broadcast` and `broadcast_within` (which waits for

@@ -151,6 +151,15 @@ impl Keyring {
         self.keys.is_empty()
     }
 
+    /// The steps from this ring to another. There are none to an empty ring, because a pool keeps its primary key.
+    pub(crate) fn changes_to(&self, keys: &Self) -> Vec<KeyChange> {
+        let Some(primary) = keys.primary() else { return Vec::new() };
+        let added = keys.keys().iter().filter(|key| !self.contains(key)).cloned().map(KeyChange::Add);
+        let used = (self.primary() != Some(primary)).then(|| KeyChange::Use(primary.clone()));
+        let removed = self.keys().iter().filter(|key| !keys.contains(key)).cloned().map(KeyChange::Remove);
+        added.chain(used).chain(removed).collect()
+    }
+
     pub(crate) fn contains(&self, key: &Key) -> bool {
         self.keys.contains(key)
     }

@@ -5,7 +5,7 @@
 //! Each seed picks a `mix` of settings, `traffic`, `episodes` and `troubles`, and leaves the others out altogether, so
 //! that rare combinations become common. A `run` plays the mix: its `programs` make the calls, and the `checks` look at
 //! each promise at the moment when it applies. `findings` decides how many seeds may fail.
-//! `scenarios` are scripted runs under the same checks. `starts` adds load balancers, workers and alerts to each seed.
+//! `scenarios` are scripted runs under the same checks. `starts` adds load balancers, workers, keys and alerts to each seed.
 //!
 //! `campaign` runs the seeds, and lists the variables that select them.
 
@@ -58,6 +58,12 @@ fn balancers_and_workers_keep_the_promises() {
 #[ignore = "make test-release"]
 fn hosts_with_workers_keep_the_promises() {
     check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() }, starts::play_workers);
+}
+
+#[test]
+#[ignore = "make test-release"]
+fn keyless_and_locked_out_workers_keep_the_promises() {
+    check_seeds(&[], |seed, _| Findings { seed, ..Findings::default() }, starts::play_keys);
 }
 
 #[test]

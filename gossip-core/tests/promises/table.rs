@@ -82,6 +82,8 @@ promises! {
     CommandsHideNoFault: Safety, "rule 22", "a command changes neither the missing hosts nor the lost members", "during and after the command";
     LostMembersBlockRotations: Safety, "key-rotation.md", "a rotation doesn't succeed beside a host that is cut off", "when it ends";
     WorkersKeepTheirNames: Safety, "rule 8", "workers that start before their network have no name conflict", "once all hosts run";
+    KeylessPoolIsClosed: Safety, "security.md", "without a key, a pool admits no other host, and workers no other user", "after such an attempt";
+    LockedOutWorkerReturns: Eventually, "key-rotation.md", "a worker that has missed a rotation takes the key from its file, and rejoins", "45 s after its pause";
     LastHostReloads: Eventually, "rule 24", "the last running host can replace all its workers", "after its reload";
     MajorityServesInTime: Timeliness, "lifecycle.md", "beside a healthy majority, a worker is ready within ready_timeout and 2 s", "after a reload beside troubled hosts";
     ReadyHostIsCurrent: Safety, "rule 23", "no ready worker lacks a confirmed write, unless crashes have left an outdated majority", "when it becomes ready";
@@ -161,9 +163,12 @@ impl Promise {
                 // Members disagree for good.
                 | Self::MembersAgree
                 | Self::WorkersFormOnePool
+                | Self::LockedOutWorkerReturns
                 | Self::MapsAgree
                 | Self::ServersAgree
                 | Self::OwnEntriesEndWithTheirProcess
+                // Others can read and change the data.
+                | Self::KeylessPoolIsClosed
                 // The run has ended early, so it may hide any of these.
                 | Self::SimulatorInvariants
         )

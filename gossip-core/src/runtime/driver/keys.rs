@@ -13,15 +13,6 @@ use crate::runtime::driver::input::{Input, Requester};
 use crate::runtime::error::Error;
 use crate::wire::keyring::{KeyChange, Keyring};
 
-/// The steps from one ring to another. There are none to an empty ring, because a pool keeps its primary key.
-fn changes_between(former: &Keyring, keys: &Keyring) -> Vec<KeyChange> {
-    let Some(primary) = keys.primary() else { return Vec::new() };
-    let added = keys.keys().iter().filter(|key| !former.contains(key)).cloned().map(KeyChange::Add);
-    let used = (former.primary() != Some(primary)).then(|| KeyChange::Use(primary.clone()));
-    let removed = former.keys().iter().filter(|key| !keys.contains(key)).cloned().map(KeyChange::Remove);
-    added.chain(used).chain(removed).collect()
-}
-
 impl Driver {
     pub(super) fn change_keys(&mut self, now: Time, change: KeyChange, requester: Requester) {
         self.key_changes.push_back((change, requester));
@@ -35,7 +26,7 @@ impl Driver {
         self.key_followers.retain(|follower| !follower.inputs.is_closed());
         for follower in self.key_followers.iter_mut().filter(|follower| follower.keys != *keys) {
             let former = std::mem::replace(&mut follower.keys, keys.clone());
-            for change in changes_between(&former, keys) {
+            for change in former.changes_to(keys) {
                 let _ = follower.inputs.send(Input::FollowKeys(Box::new(change)));
             }
         }
@@ -62,7 +53,7 @@ impl Driver {
                     hint = "do nothing if the key was rotated while this worker was paused or cut off; otherwise check who has changed the file",
                     "this worker is isolated and its key is refused, so it takes the newer key from its key file"
                 );
-                for change in changes_between(self.machine.keyring(), &keys) {
+                for change in self.machine.keyring().changes_to(&keys) {
                     self.change_keys(now, change, Requester::KeyFile);
                 }
             }

@@ -85,7 +85,7 @@ interruptible!(
             && let Ok(Some(addr)) =
                 self.0.with_machine(|machine, _| Ok(machine.application_that_ended_wait())).await
         {
-            return Err(ports::other_application(addr, own_host::is_keyless(self.config())).into());
+            return Err(ports::other_application(addr, self.config().is_keyless()).into());
         }
         Ok(readiness)
     }

@@ -24,7 +24,6 @@ use crate::net::error::NetError;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::Machine;
 use crate::runtime::config::Config;
-use crate::runtime::node::own_host;
 use crate::swim::node::Member;
 
 /// How often a pool checks that the host still has its address: while it is busy, and while it is idle.
@@ -93,7 +92,7 @@ pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAdd
             "the port does not listen on the family of the advertised address"
         );
     }
-    if own_host::is_keyless(config) || config.is_encrypted() && config.gossip_verify_outgoing {
+    if config.is_keyless() || config.is_encrypted() && config.gossip_verify_outgoing {
         return;
     }
     if is_public(ip) {

@@ -24,11 +24,6 @@ pub(crate) fn addresses(bound: &[SocketAddr]) -> Option<Vec<IpAddr>> {
     }
 }
 
-/// Whether a pool with these settings keeps to its host from the start. Its `key_file` must have been read.
-pub(crate) fn is_keyless(pool: &PoolConfig) -> bool {
-    !pool.is_encrypted() && !pool.allow_unencrypted
-}
-
 /// Refuses the settings of a pool that keeps to its host if they name another one.
 pub(super) fn check_settings(
     node: &Config,

@@ -13,9 +13,9 @@ use crate::pool::machine::{CALL_MEMORY, Identity, Machine, Setup, Worker};
 use crate::runtime::driver::descriptors::descriptor_limit;
 use crate::runtime::entropy;
 use crate::runtime::error::Error;
+use crate::runtime::node::NodeInner;
 use crate::runtime::node::launch::{launch, new_machine};
 use crate::runtime::node::pool::PoolInner;
-use crate::runtime::node::{NodeInner, own_host};
 use crate::runtime::worker::further_pools::{first_pool_before, link_to_first_pool};
 use crate::runtime::worker::ports;
 use crate::runtime::worker::user_key::{self, Applicant, UserKey};
@@ -36,7 +36,7 @@ impl NodeInner {
         identity: &Identity,
     ) -> Result<Box<Machine>, Error> {
         let mut setup = self.setup(pool, identity.clone(), Asks::default())?;
-        if self.config.worker_ports.is_some() && own_host::is_keyless(pool.config()) {
+        if self.config.worker_ports.is_some() && pool.config().is_keyless() {
             setup.generated_key = Some(user_key::for_trial()?);
         }
         Ok(new_machine(setup, self.clock)?)
@@ -51,7 +51,7 @@ impl NodeInner {
     ) -> Result<PreparedStart, Error> {
         let worker = self.as_worker(pool.config(), &identity)?;
         let user_key = match &worker {
-            Some(worker) if own_host::is_keyless(pool.config()) => {
+            Some(worker) if pool.config().is_keyless() => {
                 Some(self.applicant().user_key(pool.config(), worker)?)
             }
             _ => None,

@@ -43,7 +43,15 @@ impl Host {
         opening: Opening,
         deadline: Time,
     ) {
-        let Some(machine) = self.machine() else { return };
+        let Some(machine) = self.machine_mut() else { return };
+        if machine.is_other_host(to.addr.ip()) {
+            machine.refuse_other_host(fabric.now, to.addr);
+            return machine.handle_exchange(
+                fabric.now,
+                id,
+                ExchangeNews::Failed(ExchangeError::other_host()),
+            );
+        }
         let wire = machine.wire_of(id, to.addr).clone();
         let timeout = self.pool.tuning().stream_timeout;
         let mut exchange =

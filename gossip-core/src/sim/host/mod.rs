@@ -7,6 +7,7 @@
 mod connections;
 mod disk;
 mod inspect;
+mod key_file;
 mod outputs;
 pub(crate) mod publications;
 mod seeds;
@@ -32,7 +33,7 @@ use crate::pool::api::labels::Labels;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::exchange::Exchange;
-use crate::pool::machine::{CALL_MEMORY, Identity, Machine, Received, Setup, Worker};
+use crate::pool::machine::{CALL_MEMORY, GeneratedKey, Identity, Machine, Received, Setup, Worker};
 use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
 use crate::sim::checks::members::Observer;
@@ -48,6 +49,7 @@ pub use crate::sim::network::ports::HostId;
 use crate::sim::network::stream::{Piece, Side, StreamId};
 use crate::sim::random::{self, SeedPurpose};
 use crate::wire::budget::Budget;
+use crate::wire::keyring::Key;
 use crate::wire::nonce::Nonces;
 
 /// A simulated host.
@@ -60,6 +62,11 @@ pub(crate) struct Host {
     pub(crate) worker: Option<Worker>,
     /// The address of a worker's host, which it may not advertise yet.
     pub(crate) worker_host: Option<IpAddr>,
+    /// The user that runs it, if it follows the rules for pools without an encryption key.
+    pub(crate) user: Option<u32>,
+    pub(crate) generated_key: Option<GeneratedKey>,
+    /// The keys with which it has encrypted since its start, and before a change of its key file.
+    used_keys: Vec<Key>,
     /// The source and the destination of the datagram that a worker is handling.
     reply_route: Option<(SocketAddr, IpAddr)>,
     /// The events that its guest receives.
@@ -157,6 +164,9 @@ impl Host {
             program: None,
             worker: None,
             worker_host: None,
+            user: None,
+            generated_key: None,
+            used_keys: Vec::new(),
             reply_route: None,
             pool,
             app: App::default(),
@@ -213,6 +223,7 @@ impl Host {
         self.lateness = Rng::from_seed(self.child(SeedPurpose::Lateness, 0));
         self.turn = Turn::new(self.child(SeedPurpose::Turns, 0));
         self.calls = HostCalls::default();
+        self.used_keys.clear();
         let asks =
             self.program.as_mut().map_or_else(|| self.script.asks(), |program| program.start(self.life));
         match Machine::new(self.setup(fabric, asks), fabric.now) {
@@ -224,7 +235,7 @@ impl Host {
 
     fn setup(&mut self, fabric: &Fabric, asks: Asks) -> Setup {
         Setup {
-            pool: self.pool.clone(),
+            pool: self.pool_with_stored_keys(fabric),
             identity: self.identity.clone(),
             asks,
             seed: self.child(SeedPurpose::Machine, 0),
@@ -235,12 +246,17 @@ impl Host {
             descriptors: self.descriptors,
             has_links: self.has_links,
             has_tunnels: self.has_tunnels,
-            saves_keys: false,
-            own_addresses: None,
-            generated_key: None,
+            saves_keys: self.key_file(fabric).is_some(),
+            own_addresses: self.keeps_to_host(fabric).then(|| vec![self.disk_address()]),
+            generated_key: self.generated_key.clone(),
             map_file: self.stored_map(fabric).map(Box::new),
             worker: self.worker.clone(),
         }
+    }
+
+    /// Whether it follows the rules for pools without an encryption key.
+    pub(crate) fn keeps_to_host(&self, fabric: &Fabric) -> bool {
+        self.user.is_some() && self.pool_with_stored_keys(fabric).config().is_keyless()
     }
 
     /// Ends the process without a leave. The peers of its connections see a reset.
@@ -413,6 +429,8 @@ impl Host {
             HostReply::Seeds { targets, unresolved } => machine.set_seeds(now, targets, unresolved),
             HostReply::AddedSeeds(attempt, targets) => self.begin_attempt(now, *attempt, targets),
             HostReply::MapSaved => self.end_save(now),
+            HostReply::KeysSaved => machine.handle_keys_saved(now, true),
+            HostReply::KeysRead(stored) => self.take_newer_keys(now, &stored),
             HostReply::Watch(signal) => machine.handle_watch_signal(now, signal),
             HostReply::Verdict(id, verdict) => machine.handle_verdict(now, id, verdict),
             HostReply::Reply(id, reply) => {

@@ -29,6 +29,11 @@ impl Host {
                 self.violation
                     .get_or_insert_with(|| format!("datagram of {length} bytes, at most {limit} fit"));
             }
+            if machine.is_other_host(to.ip()) {
+                machine.refuse_other_host(fabric.now, to);
+                bytes.clear();
+                continue;
+            }
             // As in the runtime, a response comes from the address at which the request arrived.
             let asked = self.reply_route.filter(|(peer, _)| *peer == to);
             let from = asked.map_or(from, |(_, ip)| (ip, from.port()).into());
@@ -124,9 +129,10 @@ impl Host {
                 }
             }
             Action::MapFile(action) => self.work_on_map_file(fabric, action),
-            // A simulated worker has no key file with newer keys, and no further pools.
-            Action::ReadKeys | Action::Forget(_) => {}
-            Action::SaveKeys(_) => self.fail_invariant("keys are to be saved without a key file".to_owned()),
+            Action::SaveKeys(change) => self.save_keys(fabric, &change),
+            Action::ReadKeys => self.read_keys(fabric),
+            // A simulated worker has no further pools.
+            Action::Forget(_) => {}
             Action::FindWorkers(host) => {
                 self.fail_invariant(format!("a pool that is not a further one looks for workers on {host}"));
             }

@@ -13,6 +13,7 @@ use crate::pool::machine::crashes::WatchSignal;
 use crate::sim::network::ports::HostId;
 use crate::sim::network::stream::{Piece, Side, StreamId};
 use crate::sim::random::Fingerprint;
+use crate::wire::keyring::Keyring;
 
 /// An event of the simulation.
 #[derive(Debug)]
@@ -42,7 +43,7 @@ pub(crate) enum HostInput {
     Answer { life: u32, answer: HostReply },
 }
 
-/// A response from the application or the name servers.
+/// A response from the application, the disk or the name servers.
 #[derive(Debug)]
 pub(crate) enum HostReply {
     /// The addresses of the configured seeds, and the number of seeds without one.
@@ -61,6 +62,9 @@ pub(crate) enum HostReply {
     Watch(WatchSignal),
     /// The time for a save of the map has passed.
     MapSaved,
+    KeysSaved,
+    /// The content of the key file.
+    KeysRead(Box<Keyring>),
 }
 
 /// The first attempt to join added seeds.

@@ -22,6 +22,7 @@ pub use crate::sim::network::stream::{OpenConnection, StreamWrite};
 use crate::sim::network::stream::{SimStream, StreamId};
 use crate::sim::random::{self, Fingerprint, SeedPurpose};
 use crate::swim::node::Node;
+use crate::wire::keyring::Keyring;
 
 /// A packet that takes longer than this counts as stalled.
 const STALL: Duration = Duration::from_millis(100);
@@ -119,6 +120,8 @@ pub(crate) struct Fabric {
     pub(crate) watches: BTreeMap<HostId, WatchTable>,
     /// When the workers at each address have last renewed their mark, in this boot.
     pub(crate) last_host_marks: BTreeMap<IpAddr, Time>,
+    /// The key file at each address that has one.
+    pub(crate) key_files: BTreeMap<IpAddr, Keyring>,
     pub(crate) traffic: Vec<HostTraffic>,
     pub(crate) streams: BTreeMap<StreamId, SimStream>,
     pub(crate) streams_dialed: u64,

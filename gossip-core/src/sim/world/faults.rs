@@ -88,6 +88,7 @@ impl World {
             self.report.detections.push(Detection { host: id, at: now, after: Vec::new() });
         }
         self.offer_seed_port(host);
+        self.offer_real_key(host);
     }
 
     /// Like [`crash`](Self::crash), but its pools first try to save their maps, as in a shutdown.
@@ -192,6 +193,7 @@ impl World {
         if self.is_paused(host) {
             self.fabric.note_suspension(host);
             self.offer_seed_port(host);
+            self.offer_real_key(host);
         }
         for host in self.process(host) {
             self.hosts[host.index()].resume(&mut self.fabric);

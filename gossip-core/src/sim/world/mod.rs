@@ -3,6 +3,7 @@
 mod calls;
 pub(crate) mod delegate;
 mod faults;
+mod keys;
 mod map;
 mod publications;
 mod queries;
@@ -59,6 +60,8 @@ pub struct World {
     pub(crate) ledgers: BTreeMap<PoolId, GroundTruth>,
     scheduled: BTreeMap<u64, Scheduled>,
     cues_given: u64,
+    /// The user of the nodes that are spawned next.
+    user: Option<u32>,
     /// The rules that silence the computers without power.
     powered_off: BTreeMap<HostId, RuleGuard>,
     /// Exists once a host has a delegate.
@@ -92,6 +95,7 @@ impl World {
             ledgers: BTreeMap::new(),
             scheduled: BTreeMap::new(),
             cues_given: 0,
+            user: None,
             powered_off: BTreeMap::new(),
             deferred: None,
             test: None,
@@ -396,6 +400,7 @@ impl World {
         let identity = Identity { name: name.clone(), addr: NodeAddr::from(addr) };
         self.names.entry(name).or_insert(id);
         let mut host = Host::new(id, identity, pool, script, self.seed);
+        host.user = self.user;
         // The pools of one process restart together, so they share the start count.
         host.life = beside.map_or(0, |host| self.life(host) - 1);
         self.hosts.push(host);

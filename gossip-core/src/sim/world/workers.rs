@@ -112,13 +112,14 @@ impl World {
             workers.push(id);
         }
         for &id in &workers {
+            self.obtain_key(id);
             self.start(id);
         }
         self.fill_seed_port(ip);
         workers
     }
 
-    fn hosts_at(&self, ip: IpAddr) -> impl Iterator<Item = &Host> {
+    pub(super) fn hosts_at(&self, ip: IpAddr) -> impl Iterator<Item = &Host> {
         self.hosts.iter().filter(move |host| host.worker_host.unwrap_or_else(|| host.addr().ip()) == ip)
     }
 

@@ -1,9 +1,11 @@
 //! Deployments in which an address isn't one process: replicas behind a load balancer, and hosts with several workers.
-//! The [`shapes`] also check the alerts.
+//! The [`shapes`] also check the alerts, and [`keyless`] and [`lockout`] the keys that settings don't give.
 //!
 //! The other checks identify a process by its host, so each seed plays these in worlds of their own.
 
 mod balancer;
+mod keyless;
+mod lockout;
 mod outages;
 mod shapes;
 mod troubled_hosts;
@@ -22,6 +24,13 @@ pub fn play(findings: &mut Findings, is_replay: bool) {
     play_script(balancer::play, findings, is_replay);
     play_workers(findings, is_replay);
     play_shapes(findings, is_replay);
+    play_keys(findings, is_replay);
+}
+
+pub fn play_keys(findings: &mut Findings, is_replay: bool) {
+    play_script(keyless::play_workers, findings, is_replay);
+    play_script(keyless::play_plain_nodes, findings, is_replay);
+    play_script(lockout::play, findings, is_replay);
 }
 
 pub fn play_shapes(findings: &mut Findings, is_replay: bool) {
