@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use self::Verdict::{Accept, Ask, Complete, Downgrade, Hold, Ignore};
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
@@ -105,38 +106,125 @@ fn rows_a_and_c_follow_the_settings() {
     assert_eq!(classify("bob"), update(ELSEWHERE));
 }
 
-#[test]
-fn rows_f_to_l_cover_every_boot_id_and_incarnation() {
-    let (live, gone) = ([State::Alive, State::Suspect], [State::Dead, State::Left]);
-    // Each word has the rows for a lower, an equal and a higher incarnation. The words are for the same, the former,
-    // another and an unknown id. The first text is for reports, and the second for direct announcements.
-    for (states, boot_ids, texts) in [
-        (live, COMPLETE, ["llg lkf lkg llg", "llg kkf kkg lig"]),
-        (live, STRIPPED, ["ljg lff ljg llg", "ljg kff kjg lig"]),
-        (live, NEVER_KNOWN, ["ljg ljg ljg llg"; 2]),
-        (gone, COMPLETE, ["llg hhg hhg llg"; 2]),
-        (gone, STRIPPED, ["ljg hhg hhg llg"; 2]),
-        (gone, NEVER_KNOWN, ["hhg hhg hhg llg"; 2]),
-    ] {
-        let meaning = |row| match row {
-            'f' => Meaning::Late,
-            'g' => update(HOME),
-            'i' if boot_ids == STRIPPED => Meaning::Downgrade,
-            'h' | 'i' | 'k' => Meaning::Disputed,
-            'j' => Meaning::Completion,
-            _ => Meaning::Nothing,
-        };
-        for (text, is_direct) in texts.into_iter().zip([false, true]) {
-            let expected: Vec<_> = text.replace(' ', "").chars().map(meaning).collect();
-            for state in states {
-                let swim = node(state, boot_ids);
-                let word =
-                    |id| [LOWER, EQUAL, HIGHER].map(|it| swim.classify(NOW, &alive(it, id), is_direct));
-                let found = [SAME, FORMER, OTHER, UNKNOWN].map(word).concat();
-                assert_eq!(found, expected, "{state}, {boot_ids:?}, direct: {is_direct}");
+/// What rule 2 does with an announcement from the member's own address.
+#[derive(Debug, Clone, Copy)]
+enum Verdict {
+    /// Row f.
+    Hold,
+    /// Row g.
+    Accept,
+    /// Rows h, i and k.
+    Ask,
+    /// Row i, if the record is already stripped.
+    Downgrade,
+    /// Row j.
+    Complete,
+    /// Row l.
+    Ignore,
+}
+
+const LIVE: [State; 2] = [State::Alive, State::Suspect];
+const GONE: [State; 2] = [State::Dead, State::Left];
+
+/// Who has sent an announcement, as the values of `is_direct`.
+const ANOTHER_NODE: &[bool] = &[false];
+const THE_MEMBER: &[bool] = &[true];
+const ANYONE: &[bool] = &[false, true];
+
+/// Each row has an announced boot id, its sender, and the verdicts for a lower, an equal and a higher incarnation.
+fn assert_verdicts(states: [State; 2], record: [u64; 3], rows: &[(u64, &[bool], [Verdict; 3])]) {
+    let meaning = |verdict| match verdict {
+        Hold => Meaning::Late,
+        Accept => update(HOME),
+        Ask => Meaning::Disputed,
+        Downgrade => Meaning::Downgrade,
+        Complete => Meaning::Completion,
+        Ignore => Meaning::Nothing,
+    };
+    for state in states {
+        let swim = node(state, record);
+        for &(boot_id, senders, verdicts) in rows {
+            for &is_direct in senders {
+                let found =
+                    [LOWER, EQUAL, HIGHER].map(|it| swim.classify(NOW, &alive(it, boot_id), is_direct));
+                assert_eq!(
+                    found,
+                    verdicts.map(meaning),
+                    "{state}, {record:?}, id {boot_id}, direct: {is_direct}"
+                );
             }
         }
     }
+}
+
+#[test]
+fn rows_f_to_l_cover_every_boot_id_and_incarnation() {
+    assert_verdicts(
+        LIVE,
+        COMPLETE,
+        &[
+            (SAME, ANYONE, [Ignore, Ignore, Accept]),
+            (FORMER, ANOTHER_NODE, [Ignore, Ask, Hold]),
+            (FORMER, THE_MEMBER, [Ask, Ask, Hold]),
+            (OTHER, ANOTHER_NODE, [Ignore, Ask, Accept]),
+            (OTHER, THE_MEMBER, [Ask, Ask, Accept]),
+            (UNKNOWN, ANOTHER_NODE, [Ignore, Ignore, Accept]),
+            (UNKNOWN, THE_MEMBER, [Ignore, Ask, Accept]),
+        ],
+    );
+    assert_verdicts(
+        LIVE,
+        STRIPPED,
+        &[
+            (SAME, ANYONE, [Ignore, Complete, Accept]),
+            (FORMER, ANOTHER_NODE, [Ignore, Hold, Hold]),
+            (FORMER, THE_MEMBER, [Ask, Hold, Hold]),
+            (OTHER, ANOTHER_NODE, [Ignore, Complete, Accept]),
+            (OTHER, THE_MEMBER, [Ask, Complete, Accept]),
+            (UNKNOWN, ANOTHER_NODE, [Ignore, Ignore, Accept]),
+            (UNKNOWN, THE_MEMBER, [Ignore, Downgrade, Accept]),
+        ],
+    );
+    assert_verdicts(
+        LIVE,
+        NEVER_KNOWN,
+        &[
+            (SAME, ANYONE, [Ignore, Complete, Accept]),
+            (FORMER, ANYONE, [Ignore, Complete, Accept]),
+            (OTHER, ANYONE, [Ignore, Complete, Accept]),
+            (UNKNOWN, ANYONE, [Ignore, Ignore, Accept]),
+        ],
+    );
+    assert_verdicts(
+        GONE,
+        COMPLETE,
+        &[
+            (SAME, ANYONE, [Ignore, Ignore, Accept]),
+            (FORMER, ANYONE, [Ask, Ask, Accept]),
+            (OTHER, ANYONE, [Ask, Ask, Accept]),
+            (UNKNOWN, ANYONE, [Ignore, Ignore, Accept]),
+        ],
+    );
+    assert_verdicts(
+        GONE,
+        STRIPPED,
+        &[
+            (SAME, ANYONE, [Ignore, Complete, Accept]),
+            (FORMER, ANYONE, [Ask, Ask, Accept]),
+            (OTHER, ANYONE, [Ask, Ask, Accept]),
+            (UNKNOWN, ANYONE, [Ignore, Ignore, Accept]),
+        ],
+    );
+    assert_verdicts(
+        GONE,
+        NEVER_KNOWN,
+        &[
+            (SAME, ANYONE, [Ask, Ask, Accept]),
+            (FORMER, ANYONE, [Ask, Ask, Accept]),
+            (OTHER, ANYONE, [Ask, Ask, Accept]),
+            (UNKNOWN, ANYONE, [Ignore, Ignore, Accept]),
+        ],
+    );
 }
 
 #[test]
