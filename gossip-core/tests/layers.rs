@@ -25,18 +25,18 @@ const FLOORS: [(&str, &[&str]); 8] = [
 /// What `swim` may use of `wire`: types and their encoding, no layers.
 const SWIM_USES_OF_WIRE: [&str; 3] = ["wire/message", "wire/encode", "wire/decode"];
 
-/// Folders of `pool`, and the others of it that each may name. Hosts are above all of them.
+/// Folders of `pool`, and the others of it that each may name. Drivers are above all of them.
 const LAYERS: [(&str, &[&str]); 7] = [
     ("pool/exchange", &[]),
     ("pool/api", &["pool/exchange"]),
     ("pool/context", &["pool/api", "pool/exchange"]),
     ("pool/parts", &["pool/context", "pool/api", "pool/exchange"]),
     ("pool/machine", &["pool/parts", "pool/context", "pool/api", "pool/exchange"]),
-    ("runtime", HOSTS_USE),
-    ("sim", HOSTS_USE),
+    ("runtime", DRIVERS_USE),
+    ("sim", DRIVERS_USE),
 ];
 
-const HOSTS_USE: &[&str] = &["pool/machine", "pool/api", "pool/exchange"];
+const DRIVERS_USE: &[&str] = &["pool/machine", "pool/api", "pool/exchange"];
 
 fn folder(module: &str) -> &str {
     module.split('/').next().unwrap_or_default()

@@ -4,12 +4,12 @@ use std::fmt;
 use std::ops::{Add, AddAssign, Sub};
 use std::time::Duration;
 
-/// A point in time: nanoseconds since the host's epoch. Arithmetic saturates.
+/// A point in time: nanoseconds since the driver's epoch. Arithmetic saturates.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(u64);
 
 impl Time {
-    /// The host's epoch.
+    /// The driver's epoch.
     pub const ZERO: Self = Self(0);
     /// Later than anything that happens.
     pub const FAR: Self = Self(u64::MAX);

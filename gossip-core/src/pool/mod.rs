@@ -2,11 +2,11 @@
 //!
 //! A [`Machine`](machine::Machine) is one node's membership in one pool, and an [`Exchange`](exchange::Exchange) is one
 //! of its TCP connections. Neither has a socket, clock, thread or lock: they take time, randomness and bytes as
-//! arguments, and return what must be done. The runtime and the simulator are two hosts of the same machines.
+//! arguments, and return what must be done. The runtime and the simulator are two drivers of the same machines.
 //!
 //! # The contract
 //!
-//! [`Machine`](machine::Machine) lists what a host must do, and what the machine promises in return.
+//! [`Machine`](machine::Machine) lists what a driver must do, and what the machine promises in return.
 
 #![cfg_attr(
     not(test),

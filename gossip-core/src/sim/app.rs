@@ -17,9 +17,9 @@ use crate::pool::exchange::{Refusal, Verdict};
 use crate::sim::network::ports::HostId;
 use crate::swim::node::State;
 
-/// Application code that a host calls directly, such as a delegate.
+/// Application code that a node calls directly, such as a delegate.
 pub(crate) trait Program: std::fmt::Debug + Send {
-    /// Called at each start of the host. Returns the questions that the program answers.
+    /// Called at each start of the node. Returns the questions that the program answers.
     fn start(&mut self, life: u32) -> Asks;
     fn crash(&mut self);
     fn tell(&self, notice: &Notice);
@@ -147,7 +147,7 @@ pub enum Connectivity {
     },
 }
 
-/// The events that a host has received since its last start, in order.
+/// The events that a node has received since its last start, in order.
 #[derive(Debug, Default)]
 pub struct App {
     /// Membership changes, including this node's own.
@@ -230,40 +230,40 @@ impl App {
 /// An event that a guest must fetch before virtual time advances.
 #[derive(Debug)]
 pub enum GuestEvent {
-    /// An event for the application of `host`.
+    /// An event for the application of `node`.
     Told {
-        /// The host.
+        /// The node.
         host: HostId,
-        /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
+        /// The node's start count at that time; see [`World::life`](crate::sim::World::life).
         life: u32,
         /// The event.
         notice: Notice,
     },
-    /// A question for the application of `host`. Answer it with [`World::reply`](crate::sim::world::World::reply).
+    /// A question for the application of `node`. Answer it with [`World::reply`](crate::sim::world::World::reply).
     Asked {
-        /// The host.
+        /// The node.
         host: HostId,
-        /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
+        /// The node's start count at that time; see [`World::life`](crate::sim::World::life).
         life: u32,
         /// The id for the answer.
         ask: AskId,
         /// The question.
         question: Question,
     },
-    /// A request has arrived at `host`; use [`World::respond`](crate::sim::world::World::respond).
+    /// A request has arrived at `node`; use [`World::respond`](crate::sim::world::World::respond).
     Requested {
-        /// The host.
+        /// The node.
         host: HostId,
-        /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
+        /// The node's start count at that time; see [`World::life`](crate::sim::World::life).
         life: u32,
         /// The request.
         request: IncomingRequest,
     },
-    /// A subscription of `host` has new events; use [`World::next_publication`](crate::sim::World::next_publication).
+    /// A subscription of `node` has new events; use [`World::next_publication`](crate::sim::World::next_publication).
     Readable {
-        /// The host.
+        /// The node.
         host: HostId,
-        /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
+        /// The node's start count at that time; see [`World::life`](crate::sim::World::life).
         life: u32,
         /// The subscription.
         subscription: SubscriptionId,

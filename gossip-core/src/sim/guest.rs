@@ -18,25 +18,25 @@ use crate::pool::api::error::CommandError;
 use crate::pool::machine::Machine;
 pub use crate::sim::app::GuestEvent;
 use crate::sim::app::Script;
-use crate::sim::network::event_queue::{HostInput, HostReply};
+use crate::sim::network::event_queue::{NodeInput, NodeReply};
 use crate::sim::network::ports::HostId;
 pub use crate::sim::report::Failure;
 use crate::sim::world::World;
 
 impl World {
-    /// Starts a host with a guest that answers the questions in `asks`.
+    /// Starts a node with a guest that answers the questions in `asks`.
     pub fn spawn_guest(&mut self, name: NodeName, pool: CheckedPool, asks: Asks) -> HostId {
         self.add(None, Some(name), pool, Script { guest: Some(asks), ..Script::default() })
     }
 
-    /// Sets the questions that the guest of `host` answers, from the host's next start on.
-    pub fn set_asks(&mut self, host: HostId, asks: Asks) {
-        self.hosts[host.index()].script.guest = Some(asks);
+    /// Sets the questions that the guest of `node` answers, from the node's next start on.
+    pub fn set_asks(&mut self, node: HostId, asks: Asks) {
+        self.nodes[node.index()].script.guest = Some(asks);
     }
 
-    /// Selects the events that the guest of `host` receives. The default is [`EventKinds::ALL`].
-    pub fn set_wants(&mut self, host: HostId, wants: EventKinds) {
-        self.hosts[host.index()].wants = wants;
+    /// Selects the events that the guest of `node` receives. The default is [`EventKinds::ALL`].
+    pub fn set_wants(&mut self, node: HostId, wants: EventKinds) {
+        self.nodes[node.index()].wants = wants;
     }
 
     /// Runs until `end`, but stops when an event is queued for a guest, or after `events` events. Returns whether `end`
@@ -60,16 +60,16 @@ impl World {
         self.fabric.guest_events.pop_front()
     }
 
-    /// Answers a question at once. The answer is ignored if it is too late, or if the host has restarted since `life`.
-    pub fn reply(&mut self, host: HostId, life: u32, ask: AskId, reply: Reply) {
-        let answer = HostReply::Reply(ask, reply);
-        self.fabric.schedule_at(self.fabric.now, host, HostInput::Answer { life, answer });
+    /// Answers a question at once. The answer is ignored if it is too late, or if the node has restarted since `life`.
+    pub fn reply(&mut self, node: HostId, life: u32, ask: AskId, reply: Reply) {
+        let answer = NodeReply::Reply(ask, reply);
+        self.fabric.schedule_at(self.fabric.now, node, NodeInput::Answer { life, answer });
     }
 
     /// Answers a question with a refusal. A node whose join is refused gets the `reason`.
-    pub fn refuse(&mut self, host: HostId, life: u32, ask: AskId, reason: &str) {
-        let answer = HostReply::Refusal(ask, reason.to_owned());
-        self.fabric.schedule_at(self.fabric.now, host, HostInput::Answer { life, answer });
+    pub fn refuse(&mut self, node: HostId, life: u32, ask: AskId, reason: &str) {
+        let answer = NodeReply::Refusal(ask, reason.to_owned());
+        self.fabric.schedule_at(self.fabric.now, node, NodeInput::Answer { life, answer });
     }
 
     /// Queues a [`GuestEvent::Alarm`] with this number after `delay`.
@@ -80,17 +80,17 @@ impl World {
     /// Begins a command that completes later, or returns why it was refused.
     pub fn begin(
         &mut self,
-        host: HostId,
+        node: HostId,
         run: impl FnOnce(&mut Machine, Time) -> Result<TaskId, CommandError>,
     ) -> Result<TaskId, CommandError> {
-        let result = self.hosts[host.index()].begin(&mut self.fabric, None, run);
-        self.inspect(host);
+        let result = self.nodes[node.index()].begin(&mut self.fabric, None, run);
+        self.inspect(node);
         result
     }
 
     /// Sends a message in a datagram to any address.
     pub fn send_to(&mut self, from: HostId, to: &Target, message: &[u8]) -> Result<(), CommandError> {
-        let longest = &mut self.hosts[from.index()].longest_sent;
+        let longest = &mut self.nodes[from.index()].longest_sent;
         *longest = message.len().max(*longest);
         self.command(from, |machine, _| machine.send(to, message))
     }
@@ -125,8 +125,8 @@ mod tests {
     fn guests(seed: u64, asks: Asks) -> (World, [HostId; 2]) {
         let mut world = World::new(seed);
         let pool = PoolConfig::local(1).check().unwrap();
-        let hosts = ["a", "b"].map(|name| world.spawn_guest(name.into(), pool.clone(), asks));
-        (world, hosts)
+        let nodes = ["a", "b"].map(|name| world.spawn_guest(name.into(), pool.clone(), asks));
+        (world, nodes)
     }
 
     #[test]
@@ -158,9 +158,9 @@ mod tests {
             let mut asked = 0;
 
             while !world.run_some(Time::ZERO + Duration::from_secs(1), 1000) {
-                if let Some(GuestEvent::Asked { host, life, ask, .. }) = world.hear() {
+                if let Some(GuestEvent::Asked { host: node, life, ask, .. }) = world.hear() {
                     asked += 1;
-                    world.reply(host, life, ask, reply.clone());
+                    world.reply(node, life, ask, reply.clone());
                 }
             }
 
@@ -192,7 +192,7 @@ mod tests {
         let mut world = world.quiet();
 
         let failure = Failure::catch(|| {
-            world.hosts[a.index()].fail_invariant("made up".to_owned());
+            world.nodes[a.index()].fail_invariant("made up".to_owned());
             world.inspect(a);
         });
 

@@ -1,4 +1,4 @@
-//! Prints the library's log with the simulated time and the host, if `GOSSIP_SIM_LOG` names a level.
+//! Prints the library's log with the simulated time and the node, if `GOSSIP_SIM_LOG` names a level.
 
 use std::cell::RefCell;
 use std::env;
@@ -27,23 +27,23 @@ thread_local! {
     static TURN: RefCell<Option<Turn>> = const { RefCell::new(None) };
 }
 
-/// The host that runs on this thread.
+/// The node that runs on this thread.
 #[derive(Clone)]
 struct Turn {
-    host: NodeName,
+    node: NodeName,
     now: Time,
     /// The scenario's own subscriber, which still gets its records.
     outer: Dispatch,
 }
 
-/// Prints this thread's records as those of `host`, until the guard is dropped.
-pub(crate) fn print(host: &NodeName, now: Time) -> Option<DefaultGuard> {
+/// Prints this thread's records as those of `node`, until the guard is dropped.
+pub(crate) fn print(node: &NodeName, now: Time) -> Option<DefaultGuard> {
     let [printer, _] = PRINTERS.as_ref()?;
     let outer = dispatcher::get_default(Dispatch::clone);
     if outer.is::<Printer>() {
         return None;
     }
-    TURN.set(Some(Turn { host: host.clone(), now, outer }));
+    TURN.set(Some(Turn { node: node.clone(), now, outer }));
     Some(dispatcher::set_default(printer))
 }
 
@@ -67,7 +67,7 @@ impl Subscriber for Printer {
     }
 
     fn event(&self, event: &Event<'_>) {
-        let Some(Turn { host, now, outer }) = TURN.with_borrow(Clone::clone) else { return };
+        let Some(Turn { node, now, outer }) = TURN.with_borrow(Clone::clone) else { return };
         let metadata = event.metadata();
         if *metadata.level() <= self.0 {
             let (mut message, mut fields) = (String::new(), String::new());
@@ -77,7 +77,7 @@ impl Subscriber for Printer {
                     name => write!(fields, " {name}={value:?}"),
                 };
             });
-            println!("{now:?}     {host} {} {}: {message}{fields}", metadata.level(), metadata.target());
+            println!("{now:?}     {node} {} {}: {message}{fields}", metadata.level(), metadata.target());
         }
         if outer.enabled(metadata) {
             outer.event(event);

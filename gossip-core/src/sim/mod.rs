@@ -21,7 +21,7 @@
 //! A test is one call of [`seed::for_each_seed`], which passes it a [`world::World`]. Its functions are in five groups:
 //!
 //! - **Setup**: `spawn`, `spawn_with` (an [`app::Script`] for the application), `spawn_beside` (several pools on one
-//!   port), `spawn_crowd` (thousands of hosts), `spawn_workers`, `set_user`, `set_key_file`, `set_dns`, `set_balancer`,
+//!   port), `spawn_crowd` (thousands of nodes), `spawn_workers`, `set_user`, `set_key_file`, `set_dns`, `set_balancer`,
 //!   `set_quality` ([`link::Quality`]), `rule` (a
 //!   [`fabric::Rule`], until its guard is dropped) and `after` (schedules an action).
 //! - **Commands**: `join`, `add_seeds`, `leave`, `update`, `send`, `broadcast` and `broadcast_within` (which waits for
@@ -36,7 +36,7 @@
 //!
 //! # Invariants
 //!
-//! After every event, the simulator checks the affected host (`checks/`): incarnations never decrease and only their
+//! After every event, the simulator checks the affected node (`checks/`): incarnations never decrease and only their
 //! owner raises them, no node lists itself as dead, no name moves away from a running process or into another pool,
 //! joins and leaves alternate, datagrams fit, queues keep their limits, gauges are right, timers lie in the future, and
 //! each task ends once. After time has passed, it checks that no exchange or task is overdue or forgotten. Scenarios
@@ -54,7 +54,7 @@
 //!
 //! `GOSSIP_SIM_SEEDS=1000` runs every scenario with the seeds below 1000, `GOSSIP_SIM_FIRST=5000` with those from 5000 on.
 //!
-//! `GOSSIP_SIM_LOG=debug`, or another level, prints the library's log with the simulated time and the host. It doesn't
+//! `GOSSIP_SIM_LOG=debug`, or another level, prints the library's log with the simulated time and the node. It doesn't
 //! change the run. Use it with `GOSSIP_SEED` and `--nocapture`.
 //!
 //! At any level, the log also has a line `world ended` with the hash of all events of each world. A change that only moves
@@ -65,7 +65,7 @@
 //! ```text
 //!   world/      the API for scenarios: calls, faults, queries
 //!     |
-//!   host/       one machine, its connections and its application
+//!   node/       one machine, its connections and its application
 //!     |   \
 //!     |   checks/   the invariants
 //!     |
@@ -76,10 +76,10 @@ pub mod app;
 pub mod bounds;
 mod checks;
 pub mod guest;
-pub mod host;
 mod load;
 mod log;
 mod network;
+mod node;
 pub mod protection;
 mod random;
 pub mod report;
@@ -89,12 +89,12 @@ pub mod world;
 pub use crate::base::ids::BroadcastId;
 pub use crate::pool::api::publication::SubscriptionId;
 pub use crate::pool::api::request::{Callee, IncomingRequest, Rejection, RequestError, RequestId};
-pub use host::Disk;
-pub use host::publications::{Received, SubscriptionCounts};
-pub use host::turn::TURN_TIME_MAX;
 pub use network::balancer::Balancing;
 pub use network::ports::HostId;
 pub use network::{fabric, link};
+pub use node::Disk;
+pub use node::publications::{Received, SubscriptionCounts};
+pub use node::turn::TURN_TIME_MAX;
 pub use seed::for_each_seed;
 pub use world::World;
 pub use world::delegate::HostHandle;

@@ -21,7 +21,7 @@ pub struct Protection {
 }
 
 impl World {
-    /// Starts `count` hosts that use only the enabled defences.
+    /// Starts `count` nodes that use only the enabled defences.
     pub fn spawn_protected(&mut self, count: usize, config: &PoolConfig, by: Protection) -> Vec<HostId> {
         let mut pool = self.checked(config);
         if !by.probe {

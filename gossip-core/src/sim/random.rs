@@ -1,7 +1,7 @@
 //! The random numbers of a run, and its fingerprint.
 //!
-//! A world has one seed. Each host, link and application gets a child seed that depends only on its number, so adding a
-//! host doesn't change the random numbers of the others.
+//! A world has one seed. Each node, link and application gets a child seed that depends only on its number, so adding a
+//! node doesn't change the random numbers of the others.
 
 /// The user of a child seed.
 #[derive(Debug, Clone, Copy)]
@@ -15,7 +15,7 @@ pub(crate) enum SeedPurpose {
     Turns = 7,
 }
 
-/// Derives a child seed from a purpose and two numbers: a host and its start count, or both ends of a link.
+/// Derives a child seed from a purpose and two numbers: a node and its start count, or both ends of a link.
 pub(crate) fn child(seed: u64, purpose: SeedPurpose, first: u64, second: u64) -> u64 {
     [purpose as u64, first, second].into_iter().fold(mix(seed), |state, word| mix(state ^ word))
 }

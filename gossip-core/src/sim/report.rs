@@ -12,11 +12,11 @@ use crate::sim::network::ports::HostId;
 pub struct Report {
     /// The seed of the run.
     pub seed: u64,
-    /// The number of hosts.
+    /// The number of nodes.
     pub hosts: usize,
     /// Virtual time that has passed.
     pub elapsed: Duration,
-    /// Time that hosts were up, summed over all hosts.
+    /// Time that nodes were up, summed over all nodes.
     pub uptime: Duration,
     /// The number of events that the simulator has run.
     pub events: u64,
@@ -28,23 +28,23 @@ pub struct Report {
     pub suspicions: u64,
     /// Nodes that were declared dead although they were running and not paused, counted once for each observer.
     pub false_alarms: u64,
-    /// The total traffic of all hosts.
+    /// The total traffic of all nodes.
     pub traffic: HostTraffic,
 }
 
-/// A crash, and how long the other hosts took to detect it.
+/// A crash, and how long the other nodes took to detect it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Detection {
-    /// The host that crashed.
+    /// The node that crashed.
     pub host: HostId,
     /// When it crashed.
     pub at: Time,
-    /// For each host that declared the node dead, the time since the crash, shortest first.
+    /// For each node that declared the node dead, the time since the crash, shortest first.
     pub after: Vec<Duration>,
 }
 
 impl Detection {
-    /// The time until the first host declared the node dead.
+    /// The time until the first node declared the node dead.
     pub fn first(&self) -> Option<Duration> {
         self.after.first().copied()
     }
@@ -75,7 +75,7 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "seed {}: {} hosts, {:?}, {} events", self.seed, self.hosts, self.elapsed, self.events)?;
+        writeln!(f, "seed {}: {} nodes, {:?}, {} events", self.seed, self.hosts, self.elapsed, self.events)?;
         writeln!(f, "  fingerprint      {:016x}", self.fingerprint)?;
         writeln!(f, "  suspicions       {}", self.suspicions)?;
         writeln!(

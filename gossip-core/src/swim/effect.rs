@@ -12,7 +12,7 @@ use crate::base::time::Time;
 use crate::swim::node::{Member, Node};
 use crate::wire::message::Alive;
 
-/// A datagram. It is encoded only when the host sends it, with the broadcasts that are new then.
+/// A datagram. It is encoded only when the driver sends it, with the broadcasts that are new then.
 #[derive(Debug, Clone)]
 pub struct OutgoingPacket {
     /// The receiver's address.

@@ -21,7 +21,7 @@ pub struct Budget {
     pub(crate) buffers: Buffers,
 }
 
-/// How the records of links get their memory. A host can reuse it.
+/// How the records of links get their memory. A driver can reuse it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Buffers {
     /// An empty buffer with at least this capacity.

@@ -11,7 +11,7 @@ use super::seal;
 /// The layers at one moment. A change of keys makes a new value; streams keep the one with which they began.
 #[derive(Debug, Clone)]
 pub struct Wire {
-    /// Written before each datagram and at the start of each connection. The host removes it from input.
+    /// Written before each datagram and at the start of each connection. The driver removes it from input.
     pub prefix: Option<[u8; 2]>,
     /// Empty for none.
     pub label: Bytes,

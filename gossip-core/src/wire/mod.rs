@@ -6,7 +6,7 @@
 //! The layers of a datagram, the outermost first. All but the message may be absent:
 //!
 //! ```text
-//!  prefix     FE id                                 stripped by the host
+//!  prefix     FE id                                 stripped by the driver
 //!  label      F4 length label          ┐ label.rs
 //!  encrypted  version nonce ... tag    │ seal.rs, keyring.rs, cipher.rs, vaes.rs, nonce.rs
 //!  checksum   0C crc32                 │                        packet.rs

@@ -445,12 +445,12 @@ fn only_a_leave_without_a_time_limit_warns_early_of_a_handler_that_does_not_retu
     for (timeout, returns, warnings) in [(None, false, 1), (None, true, 0), (Some(SECOND * 30), false, 0)] {
         let world = &mut World::new(1);
         let node = world.spawn(1, &PoolConfig::lan(1))[0];
-        world.command(node, |machine, _| machine.set_host_busy(true));
+        world.command(node, |machine, _| machine.set_driver_busy(true));
         capture::begin();
 
         world.task(node, |machine, now| machine.leave(now, timeout));
         world.run_for(SECOND * 4);
-        world.command(node, |machine, _| machine.set_host_busy(!returns));
+        world.command(node, |machine, _| machine.set_driver_busy(!returns));
         world.run_for(SECOND * 2);
 
         let lines = capture::take("WARN");

@@ -8,8 +8,8 @@ use std::fs;
 use std::time::Duration;
 
 use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::sim::HostId;
 use gossip_core::sim::bounds;
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 use gossip_testing::Progress;
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::swim::node::State;
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::News;
 use gossip_core::sim::bounds;
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
 

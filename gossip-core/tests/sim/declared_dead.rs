@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::swim::node::State;
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
 

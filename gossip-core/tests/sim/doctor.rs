@@ -10,8 +10,8 @@ use gossip_core::internal::pool::api::diagnosis::{CheckKind, CheckResult, Diagno
 use gossip_core::internal::pool::api::error::CommandError;
 use gossip_core::internal::swim::node::State;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::sim::HostId;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
 

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::swim::node::State;
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::{MemberEvent, News};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::protection::Protection;
 use gossip_core::sim::world::World;
 

@@ -51,7 +51,7 @@ mod workers;
 use std::cell::Cell;
 
 use gossip_core::internal::pool::api::config::PoolConfig;
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::seed;
 use gossip_core::sim::world::World;
 use gossip_testing::Progress;

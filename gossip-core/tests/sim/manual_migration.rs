@@ -9,7 +9,7 @@ use gossip_core::internal::pool::api::error::CommandError;
 use gossip_core::internal::pool::api::labels::Labels;
 use gossip_core::internal::pool::machine::Machine;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::world::World;
 
 use crate::{cluster, for_each_seed};

@@ -6,7 +6,7 @@ use gossip_core::BroadcastMode;
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
 

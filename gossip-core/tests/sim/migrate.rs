@@ -15,7 +15,7 @@ use gossip_core::internal::pool::api::migration::{
 use gossip_core::internal::pool::exchange::ExchangeError;
 use gossip_core::internal::swim::node::State;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
 

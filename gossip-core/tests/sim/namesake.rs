@@ -9,8 +9,8 @@ use gossip_core::internal::pool::machine::Received;
 use gossip_core::internal::swim::node::State;
 use gossip_core::internal::wire::encode::{encode_alive, encode_dead, encode_suspect};
 use gossip_core::internal::wire::message::{Alive, Dead, Suspect};
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::News;
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
 

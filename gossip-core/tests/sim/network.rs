@@ -6,9 +6,9 @@ use gossip_core::internal::base::rng::Rng;
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::swim::node::State;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
+use gossip_core::sim::HostId;
 use gossip_core::sim::bounds;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Bursts, Latency, Quality};
 
 use crate::{cluster, for_each_seed};

@@ -7,9 +7,9 @@ use gossip_core::internal::pool::machine::Received;
 use gossip_core::internal::swim::node::State;
 use gossip_core::internal::wire::encode::encode_alive;
 use gossip_core::internal::wire::message::Alive;
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::{Habit, News, Script};
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
 

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 use gossip_core::internal::base::ids::TaskId;
 use gossip_core::internal::base::time::Time;
 use gossip_core::internal::pool::api::action::{Delivery, Outcome};
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::News;
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 
 /// Clones share what was sent.

@@ -6,7 +6,7 @@ use gossip_core::Framing;
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::pool::api::labels::Labels;
 use gossip_core::internal::swim::node::State;
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::world::World;
 
 use crate::for_each_seed;

@@ -10,7 +10,7 @@ mod seeds;
 use std::time::Duration;
 
 use gossip_core::internal::pool::machine::Task;
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
 use gossip_core::{CommandError, Key, Keyring, Outcome, PoolConfig, Put, Readiness, TaskId};

@@ -10,9 +10,9 @@ use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
 use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::internal::pool::exchange::{ExchangeError, IDLE_TIMEOUT, Refusal};
 use gossip_core::internal::wire::keyring::Key;
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::Script;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::world::World;
 

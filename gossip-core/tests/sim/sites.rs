@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::News;
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 
 use crate::for_each_seed;

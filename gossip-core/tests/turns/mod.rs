@@ -4,7 +4,7 @@ use gossip_core::internal::base::time::Time;
 use gossip_core::internal::pool::api::publication::SubscriptionId;
 use gossip_core::internal::pool::api::selection::Progress;
 use gossip_core::internal::pool::machine::crashes::{WatchTable, Watcher};
-use gossip_core::internal::pool::machine::{HostTables, Machine};
+use gossip_core::internal::pool::machine::{DriverTables, Machine};
 
 #[derive(Default)]
 pub(crate) struct LoneTables(WatchTable);
@@ -20,7 +20,7 @@ impl LoneTables {
     }
 }
 
-impl HostTables for LoneTables {
+impl DriverTables for LoneTables {
     fn with_watches(&mut self, work: &mut dyn FnMut(&mut WatchTable, Watcher)) {
         work(&mut self.0, Watcher(0));
     }

@@ -1,4 +1,4 @@
-//! Actions for the host of a machine: open a connection, notify the application, or ask it a question.
+//! Actions for the driver of a machine: open a connection, notify the application, or ask it a question.
 
 pub mod kinds;
 
@@ -29,7 +29,7 @@ use crate::swim::node::{Member, Node};
 use crate::wire::keyring::KeyChange;
 use crate::wire::message::Ticket;
 
-/// One thing the host of a machine must do. Hosts match it without a wildcard, so that none can overlook a new variant.
+/// One thing the driver of a machine must do. Drivers match it without a wildcard, so that none can overlook a new variant.
 #[derive(Debug)]
 pub enum Action {
     /// Connect to `to` and run an outbound exchange that begins with `opening`. Pass its news to `handle_exchange`; the
@@ -186,7 +186,7 @@ pub enum Action {
     Forget(NodeName),
 }
 
-/// What the host must do with the `map_file`. Only a machine that has restored one asks for it. The results go to
+/// What the driver must do with the `map_file`. Only a machine that has restored one asks for it. The results go to
 /// `Machine::handle_map_file`.
 #[derive(Debug)]
 pub enum MapFileAction {
@@ -207,7 +207,7 @@ pub enum MapFileAction {
     },
 }
 
-/// What the host is to do with the mark of the last running host.
+/// What the driver is to do with the mark of the last running host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MarkChange {
     /// Write it with the present time.
@@ -282,12 +282,12 @@ pub enum Notice {
     /// The result of the first attempt to join added seeds.
     SeedsTried(Joined),
     /// This many events were dropped because the application was too slow. Membership changes are never dropped. It
-    /// comes from the host of the machine.
+    /// comes from the driver of the machine.
     Overflow {
         /// The number of dropped events.
         dropped: u64,
     },
-    /// The pool has ended; this is its last event. It comes from the host of the machine.
+    /// The pool has ended; this is its last event. It comes from the driver of the machine.
     Ended,
     /// A member was restarted, so it has lost what it kept in memory. Either it was never declared dead, or it has
     /// returned within seconds of a crash, in which case this event follows `Left` and `Joined`.

@@ -1,4 +1,4 @@
-//! The plain types that a pool exchanges with its host and its application. They don't depend on the machine.
+//! The plain types that a pool exchanges with its driver and its application. They don't depend on the machine.
 
 pub mod action;
 pub mod check;

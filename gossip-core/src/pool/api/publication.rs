@@ -1,4 +1,4 @@
-//! Publications and subscriptions as a host of the machine sees them.
+//! Publications and subscriptions as a driver of the machine sees them.
 
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::rendezvous::fnv1a;
@@ -70,11 +70,11 @@ pub(crate) fn checked_record<'a>(
     Ok(Record { subject: subject.as_bytes(), headers: headers.encoded().as_bytes(), data })
 }
 
-/// Identifies a subscription in its pool. The host chooses it.
+/// Identifies a subscription in its pool. The driver chooses it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SubscriptionId(pub u64);
 
-/// One step of the machine or of its host begins no further work once it has visited this many subscriptions. The pool
+/// One step of the machine or of its driver begins no further work once it has visited this many subscriptions. The pool
 /// answers probes between the steps.
 pub(crate) const SUBSCRIPTIONS_PER_STEP: usize = 2048;
 

@@ -1,4 +1,4 @@
-//! The unread events of the subscriptions that share a queue, for both hosts.
+//! The unread events of the subscriptions that share a queue, for both drivers.
 //!
 //! Each subscription owns its items, so ending it visits no other. The queue only merges them by their positions.
 
@@ -12,7 +12,7 @@ use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::reader_credit::ReaderCredit;
 use crate::pool::api::selection::{QueueItem, Selection};
 
-/// What a host keeps with the events of a subscription.
+/// What a driver keeps with the events of a subscription.
 pub(crate) trait Owner: Clone {
     fn id(&self) -> SubscriptionId;
 
@@ -48,7 +48,7 @@ struct Span {
     end: u64,
     /// The number of its events.
     len: usize,
-    /// The host's number for the next event of another kind.
+    /// The driver's number for the next event of another kind.
     precedes: u64,
 }
 
@@ -101,7 +101,7 @@ impl<T: Owner> Lane<T> {
     }
 }
 
-/// Fibonacci hashing is enough, because the host counts the ids up.
+/// Fibonacci hashing is enough, because the driver counts the ids up.
 #[inline]
 fn hash(id: SubscriptionId) -> u64 {
     id.0.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(26)
@@ -124,7 +124,7 @@ impl<T: Owner> PublicationQueue<T> {
         self.len
     }
 
-    /// Appends an item that `precedes` the host's event with that number. Returns the number of its events.
+    /// Appends an item that `precedes` the driver's event with that number. Returns the number of its events.
     pub(crate) fn push(&mut self, owner: &T, precedes: u64, item: QueueItem) -> usize {
         let (end, len, size) = match &item {
             QueueItem::Publications(it, first) => (it.end(), it.places.len() - first, it.size()),
@@ -162,7 +162,7 @@ impl<T: Owner> PublicationQueue<T> {
         self.lanes.find(hash(id), |lane| lane.owner.id() == id)
     }
 
-    /// Whether the oldest event precedes the host's event with this number.
+    /// Whether the oldest event precedes the driver's event with this number.
     pub(crate) fn precedes(&self, number: u64) -> bool {
         self.first_lane().and_then(|lane| lane.spans.front()).is_some_and(|span| span.precedes <= number)
     }
@@ -216,7 +216,7 @@ impl<T: Owner> PublicationQueue<T> {
         }
     }
 
-    /// Appends the events of `later`, which then precede the host's event with that number.
+    /// Appends the events of `later`, which then precede the driver's event with that number.
     pub(crate) fn append(&mut self, precedes: u64, later: Self) {
         self.credit.on_queued(later.pushed, self.len == 0);
         for Lane { owner, spans } in later.lanes {

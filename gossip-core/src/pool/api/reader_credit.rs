@@ -1,6 +1,6 @@
 //! Rule 6 of publications: the reader of an event queue earns time with each publication that it takes.
 //!
-//! The host counts that, because the machine sees neither which subscriptions share a queue, nor when it is read.
+//! The driver counts that, because the machine sees neither which subscriptions share a queue, nor when it is read.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const PAYMENTS_PER_LOG: u64 = 256;
 /// one batch for minutes.
 const COPIES_MAX: u64 = 4;
 
-/// Sizes are in bytes, and times in nanoseconds on the host's scale.
+/// Sizes are in bytes, and times in nanoseconds on the driver's scale.
 #[derive(Debug, Default)]
 pub(crate) struct ReaderCredit {
     /// A healthy reader comes back for more by this time.

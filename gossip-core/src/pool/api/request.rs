@@ -1,4 +1,4 @@
-//! Requests as a host of the machine sees them, and the ways in which they fail.
+//! Requests as a driver of the machine sees them, and the ways in which they fail.
 
 use std::fmt;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! What the machine and its host tell each other about the queue of a subscription.
+//! What the machine and its driver tell each other about the queue of a subscription.
 //!
 //! Each publication that a node receives, and each loss that it reports, gets a *position*. Positions ascend across all
 //! subscriptions of a pool, so they give the order in a shared queue. They also keep up with the pool's time in
@@ -92,7 +92,7 @@ pub enum QueueItem {
     Lost(u64),
 }
 
-/// One thing that the host must do with the queue of a subscription.
+/// One thing that the driver must do with the queue of a subscription.
 #[derive(Debug)]
 pub enum QueueAction {
     /// Add these events.
@@ -115,6 +115,6 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// For a subscription that the host has already ended. The machine never waits for it.
+    /// For a subscription that the driver has already ended. The machine never waits for it.
     pub const ENDED: Self = Self { position: u64::MAX, publications: 0, busy_until: Time::ZERO };
 }

@@ -1,6 +1,6 @@
 //! The file descriptors of the links, or those of the tunnels, in one direction.
 
-/// The host sets the limit, because it divides a budget between the pools of its process.
+/// The driver sets the limit, because it divides a budget between the pools of its process.
 #[derive(Debug)]
 pub(crate) struct Descriptors {
     allowed: usize,
@@ -25,7 +25,7 @@ impl Descriptors {
         self.used
     }
 
-    /// Notes for the host how many connections the pool has.
+    /// Notes for the driver how many connections the pool has.
     pub(crate) fn report(&mut self, connections: usize) {
         self.used = connections;
     }

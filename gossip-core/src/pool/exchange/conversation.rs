@@ -64,9 +64,9 @@ pub struct Exchange {
     begun: Time,
     /// The peer is on the local network, so neither requests of the shared map nor records of a link are compressed.
     is_near: bool,
-    /// The host can keep an inbound connection as a watch.
+    /// The driver can keep an inbound connection as a watch.
     allows_watch: bool,
-    /// The host has links.
+    /// The node has links.
     allows_link: bool,
     /// The peer may regard this connection as a watch.
     is_watch: bool,
@@ -144,7 +144,7 @@ impl Exchange {
         }
     }
 
-    /// Whether the peer would interpret a FIN as the end of this process. The host must reset such a connection when it
+    /// Whether the peer would interpret a FIN as the end of this process. The driver must reset such a connection when it
     /// closes it, but must not set `SO_LINGER` earlier.
     pub(crate) fn is_watch(&self) -> bool {
         self.is_watch
@@ -370,7 +370,7 @@ impl Exchange {
         }
     }
 
-    /// The connection could not be opened or has broken, or the host gives up.
+    /// The connection could not be opened or has broken, or the driver gives up.
     pub fn handle_failure(&mut self, _now: Time, error: ExchangeError) {
         self.gave_up |= matches!(self.stage, ExchangeStage::Awaiting(Expected::State));
         match std::mem::replace(&mut self.stage, ExchangeStage::Over) {

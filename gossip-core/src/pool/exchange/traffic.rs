@@ -1,6 +1,6 @@
 //! The traffic counters of an exchange.
 //!
-//! An exchange runs separately from the machine, so it has its own counters. The host passes them to the machine once,
+//! An exchange runs separately from the machine, so it has its own counters. The driver passes them to the machine once,
 //! however the exchange ends.
 
 /// The traffic of one exchange.

@@ -2,7 +2,7 @@
 
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::machine::{HostTables, Machine};
+use crate::pool::machine::{DriverTables, Machine};
 use crate::pool::parts::crashes::Crashes;
 pub use crate::pool::parts::crashes::table::{WatchSignal, WatchTable, Watcher};
 
@@ -20,7 +20,7 @@ impl Machine {
     }
 
     /// Returns false if there was nothing to do.
-    pub(super) fn serve_crashes(&mut self, now: Time, tables: &mut dyn HostTables) -> bool {
+    pub(super) fn serve_crashes(&mut self, now: Time, tables: &mut dyn DriverTables) -> bool {
         if !self.crashes.as_ref().is_some_and(|crashes| crashes.has_work(&self.context)) {
             return false;
         }

@@ -67,10 +67,10 @@ impl Machine {
 
     /// Changes [`Setup::saves_keys`](super::Setup::saves_keys), as when the agent gets another key file.
     pub fn set_saves_keys(&mut self, saves_keys: bool) {
-        self.participant.host_saves_keys = saves_keys;
+        self.participant.driver_saves_keys = saves_keys;
     }
 
-    /// Reports whether the host has saved the change of an `Action::SaveKeys`.
+    /// Reports whether the driver has saved the change of an `Action::SaveKeys`.
     pub fn handle_keys_saved(&mut self, now: Time, is_saved: bool) {
         self.at(now);
         let own_step = self.participant.on_keys_saved(&mut self.context, is_saved);

@@ -1,6 +1,6 @@
 //! Notices that a rotation may have locked this worker out: it is alone, and its keys don't match those of a peer.
 //!
-//! The host then reads the key file, which the other workers of this host have updated. A worker that has members never
+//! The driver then reads the key file, which the other workers of this host have updated. A worker that has members never
 //! does, because a restored file would split the pool.
 
 use std::time::Duration;
@@ -44,7 +44,7 @@ impl Lockout {
 }
 
 impl Machine {
-    /// Whether the host is to read the key file now.
+    /// Whether the driver is to read the key file now.
     pub(super) fn poll_lockout(&mut self, now: Time) -> bool {
         let Some(mismatch) = self.lockout.mismatch else { return false };
         if now < self.lockout.next_read || !self.is_lone_worker() {

@@ -103,7 +103,7 @@ impl Machine {
         if self.metrics_askers.len() == METRICS_ASKERS_MAX {
             return self.send_report(asked, None);
         }
-        // Requests that arrive while the text is being written share it, so they occupy only one thread of the host.
+        // Requests that arrive while the text is being written share it, so they occupy only one thread of the driver.
         if self.metrics_askers.iter().all(|other| other.kind != asked.kind) {
             self.context.act(Action::WriteMetrics(asked.kind));
         }

@@ -14,7 +14,7 @@ use crate::pool::machine::Machine;
 use crate::pool::parts::rejoin::JoinAttempt;
 
 impl Machine {
-    /// Replaces the configured seeds, and tries to join those that aren't members. The host finds the new list in
+    /// Replaces the configured seeds, and tries to join those that aren't members. The driver finds the new list in
     /// [`config`](Self::config).
     pub fn change_seeds(&mut self, now: Time, seeds: Vec<String>) {
         self.at(now);
@@ -24,7 +24,7 @@ impl Machine {
         self.serve_rejoin();
     }
 
-    /// The host has begun to try added seeds, so [`wait_ready`](Self::wait_ready) has something to wait for.
+    /// The driver has begun to try added seeds, so [`wait_ready`](Self::wait_ready) has something to wait for.
     #[doc(hidden)]
     pub fn expect_seeds(&mut self, now: Time, seeds: &[String]) {
         self.at(now);

@@ -79,7 +79,7 @@ impl Machine {
         }
     }
 
-    /// How many leaves have begun. A host notes it before it resolves seeds, so that a later leave cancels the join.
+    /// How many leaves have begun. A driver notes it before it resolves seeds, so that a later leave cancels the join.
     pub fn leaves(&self) -> usize {
         self.leaves_begun
     }

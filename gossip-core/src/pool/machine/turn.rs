@@ -1,4 +1,4 @@
-//! The order of the parts: what they do after each input, and what they leave to the end of the host's turn.
+//! The order of the parts: what they do after each input, and what they leave to the end of the driver's turn.
 
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Notice};
@@ -8,15 +8,15 @@ use crate::pool::machine::Machine;
 use crate::pool::machine::crashes::{WatchTable, Watcher};
 use crate::pool::parts::links::Links;
 
-/// What a machine borrows from its host at the end of a turn, because other pools or threads use it too.
-pub trait HostTables {
+/// What a machine borrows from its driver at the end of a turn, because other pools or threads use it too.
+pub trait DriverTables {
     /// Runs `work` with the node's table of watches and this pool's number in it. Then passes on the table's signals.
     fn with_watches(&mut self, work: &mut dyn FnMut(&mut WatchTable, Watcher));
 
     /// How far the program has read a subscription.
     fn progress(&self, id: SubscriptionId) -> Progress;
 
-    /// Whether the host has performed all earlier actions on the queues of subscriptions. Publications wait until then.
+    /// Whether the driver has performed all earlier actions on the queues of subscriptions. Publications wait until then.
     fn can_fill_queues(&self) -> bool {
         true
     }
@@ -35,12 +35,12 @@ impl Machine {
     /// results and publications of one turn thus share frames. Drain the machine before each call.
     ///
     /// Each step may give work to an earlier one, so the next call begins with the first again.
-    pub fn end_turn(&mut self, now: Time, tables: &mut dyn HostTables) -> bool {
+    pub fn end_turn(&mut self, now: Time, tables: &mut dyn DriverTables) -> bool {
         self.flush_publications(now, tables)
             || self.flush_links(now)
             || self.retry_broadcasts(now)
             || self.serve_crashes(now, tables)
-            || self.ask_host(now)
+            || self.ask_driver(now)
             || self.close_links()
             // The last call of `poll_action` may have caused a datagram.
             || self.has_datagrams()
@@ -61,8 +61,8 @@ impl Machine {
         true
     }
 
-    /// Queues the next action for the host's files or its other pools, or returns false.
-    fn ask_host(&mut self, now: Time) -> bool {
+    /// Queues the next action for the driver's files or its other pools, or returns false.
+    fn ask_driver(&mut self, now: Time) -> bool {
         let action = if let Some(change) = self.participant.to_save.take() {
             Action::SaveKeys(Box::new(change))
         } else if self.poll_lockout(now) {
@@ -80,7 +80,7 @@ impl Machine {
         true
     }
 
-    /// The next thing for the host to do.
+    /// The next thing for the driver to do.
     pub fn poll_action(&mut self) -> Option<Action> {
         loop {
             self.advance_parts();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::time::Time;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::selection::Progress;
-use crate::pool::machine::HostTables;
+use crate::pool::machine::DriverTables;
 use crate::pool::machine::crashes::{WatchTable, Watcher};
 use crate::runtime::buffers;
 use crate::runtime::driver::Driver;
@@ -21,7 +21,7 @@ struct Tables<'a> {
     publications: &'a PublicationQueues,
 }
 
-impl HostTables for Tables<'_> {
+impl DriverTables for Tables<'_> {
     fn with_watches(&mut self, work: &mut dyn FnMut(&mut WatchTable, Watcher)) {
         self.watches.with_table(|table| work(table, self.watches.watcher()));
     }

@@ -1,4 +1,4 @@
-//! The invariants of the shared map, checked on each host after every event.
+//! The invariants of the shared map, checked on each node after every event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub(crate) struct MapObserver {
     checked: (u64, u64),
 }
 
-/// The shared entries with a time to live that any host of a pool has had.
+/// The shared entries with a time to live that any node of a pool has had.
 #[derive(Debug, Default)]
 pub(crate) struct Expiries {
     entries: BTreeMap<(MapEntry, EntryVersion), Expiry>,
@@ -38,7 +38,7 @@ pub(crate) struct Expiries {
     rewritten: BTreeMap<(MapEntry, EntryVersion), Time>,
     /// A program is calling `put`, so an entry that appears is new.
     pub(crate) is_writing: bool,
-    /// The last stall of a host that passes entries on without events: it is loading the map, or has no observer.
+    /// The last stall of a node that passes entries on without events: it is loading the map, or has no observer.
     unobserved_stall: Option<Time>,
 }
 
@@ -47,12 +47,12 @@ struct Expiry {
     first_seen: Time,
     /// The earliest of all copies, which is the writer's.
     at: Time,
-    /// The latest of the copies that stalled hosts have received, and may have passed on.
+    /// The latest of the copies that stalled nodes have received, and may have passed on.
     delayed: Time,
 }
 
 impl Expiries {
-    /// A host has this copy. `stalled_until` is the last time at which data from or to that host was delayed.
+    /// A node has this copy. `stalled_until` is the last time at which data from or to that node was delayed.
     pub(crate) fn note(&mut self, now: Time, entry: &MapEntry, stalled_until: Option<Time>) {
         if self.is_writing {
             self.note_write(now, entry);
@@ -107,7 +107,7 @@ impl MapObserver {
         self.changes.push(change.clone());
     }
 
-    /// `stalled_until` is the last time at which data from or to this host was delayed.
+    /// `stalled_until` is the last time at which data from or to this node was delayed.
     pub(crate) fn check(
         &mut self,
         now: Time,
@@ -188,7 +188,7 @@ impl MapObserver {
     }
 }
 
-/// Whether the host must still know of a deletion that it received `ago`.
+/// Whether the node must still know of a deletion that it received `ago`.
 fn is_remembered(machine: &Machine, ago: Duration) -> bool {
     let timeout = machine.config().reconnect_timeout;
     let memory = if timeout.is_zero() { DAY } else { timeout };
@@ -214,7 +214,7 @@ mod tests {
         EntryFields { expires: at(expires), kept: at(expires), ..fields }.at(Time::ZERO)
     }
 
-    /// The writer's copy expires after 20 s. Another host, whose last stall ended at `stall`, has it five seconds late.
+    /// The writer's copy expires after 20 s. Another node, whose last stall ended at `stall`, has it five seconds late.
     fn with_late_copy(stall: Option<u64>) -> Expiries {
         let mut expiries = Expiries::default();
         expiries.note(at(10), &copy(20), None);
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stall_excuses_only_the_delay_of_the_stalled_host() {
+    fn a_stall_excuses_only_the_delay_of_the_stalled_node() {
         let mut expiries = with_late_copy(Some(15));
 
         expiries.note(at(21), &copy(28), None);

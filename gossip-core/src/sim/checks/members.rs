@@ -1,8 +1,8 @@
-//! The invariants of membership, checked on each host after every event.
+//! The invariants of membership, checked on each node after every event.
 //!
-//! An [`Observer`] compares its host's member list with the one at the previous check. For each member, the incarnation
+//! An [`Observer`] compares its node's member list with the one at the previous check. For each member, the incarnation
 //! and then the state (alive, suspect, gone) may only rise, unless the member was forgotten in between or its name has
-//! moved. The [`GroundTruth`] records the incarnations that nodes have announced, so that no host can list a higher one. It
+//! moved. The [`GroundTruth`] records the incarnations that nodes have announced, so that no node can list a higher one. It
 //! also records where they run, so that no name moves away from a running process.
 //!
 //! Checks are cheap: they run only when a machine's version has changed, and members that have kept their position in
@@ -55,7 +55,7 @@ impl GroundTruth {
     }
 }
 
-/// The member list of one run of a host, as of the last check.
+/// The member list of one run of a node, as of the last check.
 #[derive(Debug, Default)]
 pub(crate) struct Observer {
     reclaim: Duration,
@@ -76,7 +76,7 @@ struct SeenMember {
 }
 
 impl Observer {
-    /// `reclaim` is the host's `dead_node_reclaim_time`.
+    /// `reclaim` is the node's `dead_node_reclaim_time`.
     pub(crate) fn new(reclaim: Duration) -> Self {
         Self { reclaim, ..Self::default() }
     }
@@ -118,7 +118,7 @@ impl Observer {
         }
     }
 
-    /// Checks the host's current member list. Returns the numbers of members that are alive, suspect, dead and have
+    /// Checks the node's current member list. Returns the numbers of members that are alive, suspect, dead and have
     /// left.
     pub(crate) fn check(
         &mut self,
@@ -189,7 +189,7 @@ impl Observer {
         truth: &GroundTruth,
     ) -> Result<(), String> {
         let before = &old.member;
-        // In one event, a host may remove a dead member and add it again. That creates a new record.
+        // In one event, a node may remove a dead member and add it again. That creates a new record.
         let is_new_record = !before.state.is_live() && !Arc::ptr_eq(&before.node, &new.node);
         let from = (before.incarnation, rank(before.state));
         let to = (new.incarnation, rank(new.state));

@@ -1,4 +1,4 @@
-//! Summarises a host's live members in three numbers, so that member lists are cheap to compare.
+//! Summarises a node's live members in three numbers, so that member lists are cheap to compare.
 
 use crate::sim::random::Fingerprint;
 use crate::swim::node::Member;

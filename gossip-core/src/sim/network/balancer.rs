@@ -1,16 +1,16 @@
-//! A virtual address that passes each connection on to one of several hosts. It carries no datagrams.
+//! A virtual address that passes each connection on to one of several nodes. It carries no datagrams.
 
 use std::net::SocketAddr;
 
 use crate::base::rng::Rng;
 
-/// How a load balancer chooses the host for a connection.
+/// How a load balancer chooses the node for a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Balancing {
-    /// The hosts take turns.
+    /// The nodes take turns.
     RoundRobin,
-    /// Each host is equally likely.
+    /// Each node is equally likely.
     Random,
 }
 

@@ -18,34 +18,34 @@ use crate::wire::keyring::Keyring;
 /// An event of the simulation.
 #[derive(Debug)]
 pub(crate) enum SimEvent {
-    /// An input arrives at a host.
-    Input(HostId, HostInput),
+    /// An input arrives at a node.
+    Input(HostId, NodeInput),
     /// The retransmission timer of a stream fires.
     Resend { stream: StreamId, from: Side },
     /// A function that the scenario has scheduled is due.
     Scheduled(u64),
 }
 
-/// An input of a host.
+/// An input of a node.
 #[derive(Debug)]
-pub(crate) enum HostInput {
+pub(crate) enum NodeInput {
     /// A datagram, prefix included.
     Packet { from: SocketAddr, to: SocketAddr, bytes: Vec<u8> },
     /// The next part of a stream, at that side of it.
     Piece { stream: StreamId, at: Side, piece: Piece },
     /// The machine's timer. It is ignored if the timer has been set again.
     Timer,
-    /// No further input has arrived in time for the host's turn.
+    /// No further input has arrived in time for the node's turn.
     EndOfTurn,
     /// An exchange's timer. It is ignored if the timer has been set again.
     ExchangeTimer(ExchangeId),
-    /// A response for the machine. It is ignored if the host has restarted since `life`.
-    Answer { life: u32, answer: HostReply },
+    /// A response for the machine. It is ignored if the node has restarted since `life`.
+    Answer { life: u32, answer: NodeReply },
 }
 
 /// A response from the application, the disk or the name servers.
 #[derive(Debug)]
-pub(crate) enum HostReply {
+pub(crate) enum NodeReply {
     /// The addresses of the configured seeds, and the number of seeds without one.
     Seeds {
         targets: Vec<Target>,
@@ -98,22 +98,22 @@ impl EventQueue {
     }
 }
 
-impl HostInput {
+impl NodeInput {
     pub(crate) fn is_packet(&self) -> bool {
         matches!(self, Self::Packet { .. })
     }
 }
 
 impl SimEvent {
-    /// Adds the host and the received bytes to a fingerprint. Any other difference between two runs changes later
+    /// Adds the node and the received bytes to a fingerprint. Any other difference between two runs changes later
     /// bytes.
     pub(crate) fn add_to_fingerprint(&self, fingerprint: &mut Fingerprint) {
         match self {
-            Self::Input(host, input) => {
-                fingerprint.word(host.index() as u64);
+            Self::Input(node, input) => {
+                fingerprint.word(node.index() as u64);
                 match input {
-                    HostInput::Packet { bytes, .. } => fingerprint.bytes(bytes),
-                    HostInput::Piece { piece, .. } => fingerprint.bytes(piece.bytes()),
+                    NodeInput::Packet { bytes, .. } => fingerprint.bytes(bytes),
+                    NodeInput::Piece { piece, .. } => fingerprint.bytes(piece.bytes()),
                     _ => {}
                 }
             }

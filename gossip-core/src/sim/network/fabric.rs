@@ -1,4 +1,4 @@
-//! The network between the hosts: virtual time, future events, the quality of paths, and rules that override it.
+//! The network between the nodes: virtual time, future events, the quality of paths, and rules that override it.
 //!
 //! The rules are applied to a datagram in order, and the first result other than `Pass` decides. Otherwise the
 //! quality of the path does. The same holds for the segments of streams (`tcp.rs`), but lost ones are retransmitted.
@@ -15,7 +15,7 @@ use crate::base::time::Time;
 use crate::pool::machine::crashes::WatchTable;
 use crate::sim::app::GuestEvent;
 use crate::sim::network::balancer::SimBalancer;
-use crate::sim::network::event_queue::{EventQueue, HostInput, SimEvent};
+use crate::sim::network::event_queue::{EventQueue, NodeInput, SimEvent};
 use crate::sim::network::link::{Link, Quality};
 use crate::sim::network::ports::{HostId, Ports};
 pub use crate::sim::network::stream::{OpenConnection, StreamWrite};
@@ -35,7 +35,7 @@ const SEND_BUFFER: usize = 4 << 20;
 pub struct Packet<'a> {
     /// When it was sent.
     pub sent: Time,
-    /// The computer that sent it, by its first host.
+    /// The computer that sent it, by its first node.
     pub from: HostId,
     /// The computer that will get it.
     pub to: HostId,
@@ -82,7 +82,7 @@ impl<F: FnMut(&Packet<'_>) -> PacketFate + Send> Rule for F {
 #[must_use = "a rule ends when its guard is dropped"]
 pub struct RuleGuard(#[expect(dead_code, reason = "held, never read")] Arc<()>);
 
-/// The traffic that a host has sent.
+/// The traffic that a node has sent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct HostTraffic {
     /// Datagrams sent.
@@ -95,7 +95,7 @@ pub struct HostTraffic {
     pub doubled: u64,
     /// Datagrams among them that were damaged on the way.
     pub corrupted: u64,
-    /// Datagrams among them whose destination has no host.
+    /// Datagrams among them whose destination has no node.
     pub unroutable: u64,
     /// Streams dialed.
     pub streams: u64,
@@ -103,7 +103,7 @@ pub struct HostTraffic {
     pub stream_bytes: u64,
 }
 
-/// Replaces the bytes that a host writes to a connection.
+/// Replaces the bytes that a node writes to a connection.
 pub(crate) type Interceptor = Box<dyn FnMut(StreamWrite) -> Bytes + Send>;
 
 /// The state of the network.
@@ -112,7 +112,7 @@ pub(crate) struct Fabric {
     pub(crate) now: Time,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) events: u64,
-    /// Whether a turn of a host may have several inputs.
+    /// Whether a turn of a node may have several inputs.
     pub(crate) has_long_turns: bool,
     /// By computer: until when its data was last held up, by a suspension, a retransmission or a very slow link.
     stalls: Vec<Option<Time>>,
@@ -154,13 +154,13 @@ impl Fabric {
         Self { seed, send_buffer: SEND_BUFFER, ..Self::default() }
     }
 
-    /// Adds the next host, on a computer of its own or beside another.
-    pub(crate) fn add_host(&mut self, beside: Option<HostId>) {
+    /// Adds the next node, on a computer of its own or beside another.
+    pub(crate) fn add_node(&mut self, beside: Option<HostId>) {
         let number = self.links.len() as u64;
         self.links.push(Link::new(random::child(self.seed, SeedPurpose::Link, number, 0)));
         self.traffic.push(HostTraffic::default());
         self.stalls.push(None);
-        self.ports.add_host(beside);
+        self.ports.add_node(beside);
     }
 
     /// Adds a rule after the existing ones.
@@ -175,9 +175,9 @@ impl Fabric {
         self.queue.push(self.now + delay, event);
     }
 
-    /// Schedules an input of `host`. A time in the past means now.
-    pub(crate) fn schedule_at(&mut self, at: Time, host: HostId, input: HostInput) {
-        self.queue.push(at.max(self.now), SimEvent::Input(host, input));
+    /// Schedules an input of `node`. A time in the past means now.
+    pub(crate) fn schedule_at(&mut self, at: Time, node: HostId, input: NodeInput) {
+        self.queue.push(at.max(self.now), SimEvent::Input(node, input));
     }
 
     /// Advances the time to the next event, unless that is after `limit`.
@@ -190,7 +190,7 @@ impl Fabric {
         Some(event)
     }
 
-    /// The copy of `node` that the hosts of a crowd share.
+    /// The copy of `node` that the nodes of a crowd share.
     pub(crate) fn shared(&mut self, node: &Arc<Node>) -> &Arc<Node> {
         let known = self.nodes.entry(node.name.clone()).or_insert_with(|| Arc::clone(node));
         if known != node {
@@ -199,29 +199,29 @@ impl Fabric {
         known
     }
 
-    pub(crate) fn send(&mut self, host: HostId, from: SocketAddr, to: SocketAddr, mut bytes: Vec<u8>) {
-        let traffic = &mut self.traffic[host.index()];
+    pub(crate) fn send(&mut self, node: HostId, from: SocketAddr, to: SocketAddr, mut bytes: Vec<u8>) {
+        let traffic = &mut self.traffic[node.index()];
         traffic.datagrams += 1;
         traffic.datagram_bytes += bytes.len() as u64;
         let Some(receiver) = self.ports.at(to) else {
             traffic.unroutable += 1;
             return;
         };
-        let sender = self.ports.computer(host);
+        let sender = self.ports.computer(node);
         let packet =
             Packet { sent: self.now, from: sender, to: receiver, carrier: Carrier::Datagram, bytes: &bytes };
         let Some(delay) = self.fate(&packet) else {
-            self.traffic[host.index()].dropped += 1;
+            self.traffic[node.index()].dropped += 1;
             return;
         };
         let (link, quality) = self.link(sender, receiver);
         let double = link.double(quality).map(|later| (later, bytes.clone()));
         let is_corrupted = link.corrupt(quality, &mut bytes);
-        let traffic = &mut self.traffic[host.index()];
+        let traffic = &mut self.traffic[node.index()];
         traffic.doubled += u64::from(double.is_some());
         traffic.corrupted += u64::from(is_corrupted);
         for (delay, bytes) in double.into_iter().chain([(delay, bytes)]) {
-            self.schedule(delay, SimEvent::Input(receiver, HostInput::Packet { from, to, bytes }));
+            self.schedule(delay, SimEvent::Input(receiver, NodeInput::Packet { from, to, bytes }));
         }
     }
 
@@ -234,26 +234,26 @@ impl Fabric {
         Some(delay)
     }
 
-    /// Data of these hosts is held up for `time` from now.
-    pub(crate) fn note_stall(&mut self, hosts: impl IntoIterator<Item = HostId>, time: Duration) {
-        for host in hosts {
-            let until = &mut self.stalls[self.ports.computer(host).index()];
+    /// Data of these nodes is held up for `time` from now.
+    pub(crate) fn note_stall(&mut self, nodes: impl IntoIterator<Item = HostId>, time: Duration) {
+        for node in nodes {
+            let until = &mut self.stalls[self.ports.computer(node).index()];
             *until = Some(self.now + time).max(*until);
         }
     }
 
-    /// A suspension ends. It has held up the host's input, and the first message of each connection that it has opened.
-    pub(crate) fn note_suspension(&mut self, host: HostId) {
-        let computer = self.ports.computer(host);
-        let ends = self.streams.values().map(|stream| stream.ends.each_ref().map(|end| end.host));
+    /// A suspension ends. It has held up the node's input, and the first message of each connection that it has opened.
+    pub(crate) fn note_suspension(&mut self, node: HostId) {
+        let computer = self.ports.computer(node);
+        let ends = self.streams.values().map(|stream| stream.ends.each_ref().map(|end| end.node));
         let opened = ends.filter(|[dialer, _]| self.ports.computer(*dialer) == computer);
-        let hosts: Vec<_> = opened.map(|[_, acceptor]| acceptor).chain([host]).collect();
-        self.note_stall(hosts, Duration::ZERO);
+        let nodes: Vec<_> = opened.map(|[_, acceptor]| acceptor).chain([node]).collect();
+        self.note_stall(nodes, Duration::ZERO);
     }
 
-    /// Until when data from or to this host was last held up.
-    pub(crate) fn stalled_until(&self, host: HostId) -> Option<Time> {
-        self.stalls[self.ports.computer(host).index()]
+    /// Until when data from or to this node was last held up.
+    pub(crate) fn stalled_until(&self, node: HostId) -> Option<Time> {
+        self.stalls[self.ports.computer(node).index()]
     }
 
     fn delay(&mut self, packet: &Packet<'_>) -> Option<Duration> {
@@ -283,13 +283,13 @@ mod tests {
         /// Two computers with a pool each.
         pub(crate) fn of_two() -> (Self, [HostId; 2], [SocketAddr; 2]) {
             let mut fabric = Self::new(5);
-            let hosts = [HostId::new(0), HostId::new(1)];
+            let nodes = [HostId::new(0), HostId::new(1)];
             let addrs = [1, 2].map(|last| SocketAddr::from(([10, 0, 0, last], 7946)));
-            for (host, addr) in hosts.into_iter().zip(addrs) {
-                fabric.add_host(None);
-                fabric.ports.open(addr, host, &PoolConfig::lan(1).check().unwrap()).unwrap();
+            for (node, addr) in nodes.into_iter().zip(addrs) {
+                fabric.add_node(None);
+                fabric.ports.open(addr, node, &PoolConfig::lan(1).check().unwrap()).unwrap();
             }
-            (fabric, hosts, addrs)
+            (fabric, nodes, addrs)
         }
     }
 
@@ -315,15 +315,15 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_packet_stalls_only_its_two_hosts() {
+    fn a_slow_packet_stalls_only_its_two_nodes() {
         let (mut fabric, [a, b], [from, to]) = Fabric::of_two();
-        fabric.add_host(None);
+        fabric.add_node(None);
         let _slow = fabric.install(|_: &Packet<'_>| PacketFate::Deliver(STALL * 2));
 
         fabric.send(a, from, to, vec![1]);
 
         let until = Some(Time::ZERO + STALL * 2);
-        assert_eq!([a, b, HostId::new(2)].map(|host| fabric.stalled_until(host)), [until, until, None]);
+        assert_eq!([a, b, HostId::new(2)].map(|node| fabric.stalled_until(node)), [until, until, None]);
     }
 
     #[test]

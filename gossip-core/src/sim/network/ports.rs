@@ -8,7 +8,7 @@ use crate::base::ids::PoolId;
 use crate::mux::routes::{MoreBytes, Owner, RouteError, Routes, Routing};
 use crate::pool::api::check::CheckedPool;
 
-/// Identifies a simulated host in its world: a node of one pool, with its application.
+/// Identifies a simulated node in its world: one pool and its application. Most nodes have a host to themselves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostId(usize);
 
@@ -27,7 +27,7 @@ impl HostId {
 #[derive(Debug, Default)]
 pub(crate) struct Ports {
     ports: BTreeMap<SocketAddr, SimPort>,
-    /// The computer of each host. The first host on a computer identifies it.
+    /// The computer of each node. The first node on a computer identifies it.
     computers: Vec<HostId>,
 }
 
@@ -38,10 +38,10 @@ struct SimPort {
     pools: BTreeMap<PoolId, HostId>,
 }
 
-/// The host that gets a datagram or a connection, without its first `skip` bytes.
+/// The node that gets a datagram or a connection, without its first `skip` bytes.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum PortReceiver {
-    Host {
+    SimNode {
         id: HostId,
         skip: usize,
     },
@@ -51,26 +51,26 @@ pub(crate) enum PortReceiver {
 }
 
 impl Ports {
-    /// Adds the next host, on a computer of its own or on that of another.
-    pub(crate) fn add_host(&mut self, beside: Option<HostId>) {
+    /// Adds the next node, on a computer of its own or on that of another.
+    pub(crate) fn add_node(&mut self, beside: Option<HostId>) {
         let own = HostId::new(self.computers.len());
-        self.computers.push(beside.map_or(own, |host| self.computer(host)));
+        self.computers.push(beside.map_or(own, |node| self.computer(node)));
     }
 
-    /// The first host on the computer of `host`.
-    pub(crate) fn computer(&self, host: HostId) -> HostId {
-        self.computers[host.index()]
+    /// The first node on the computer of `node`.
+    pub(crate) fn computer(&self, node: HostId) -> HostId {
+        self.computers[node.index()]
     }
 
-    /// Adds the pool of `host` to the port at `addr`, or updates its labels there. Another computer that had the
+    /// Adds the pool of `node` to the port at `addr`, or updates its labels there. Another computer that had the
     /// address loses it.
     pub(crate) fn open(
         &mut self,
         addr: SocketAddr,
-        host: HostId,
+        node: HostId,
         pool: &CheckedPool,
     ) -> Result<(), RouteError> {
-        let computer = self.computer(host);
+        let computer = self.computer(node);
         let new = || SimPort { computer, routes: Routes::default(), pools: BTreeMap::new() };
         let port = self.ports.entry(addr).or_insert_with(new);
         if port.computer != computer {
@@ -79,15 +79,15 @@ impl Ports {
         let id = pool.config().id;
         let framing = pool.config().framing.clone();
         let other = pool.other_framing();
-        match port.pools.insert(id, host) {
+        match port.pools.insert(id, node) {
             Some(_) => port.routes.set_framing(id, framing, other),
             None => port.routes.add_pool_under(id, framing, other),
         }
     }
 
-    /// The computer of `host` gives up the address, if it still has it.
-    pub(crate) fn close(&mut self, addr: SocketAddr, host: HostId) {
-        if self.at(addr) == Some(self.computer(host)) {
+    /// The computer of `node` gives up the address, if it still has it.
+    pub(crate) fn close(&mut self, addr: SocketAddr, node: HostId) {
+        if self.at(addr) == Some(self.computer(node)) {
             self.ports.remove(&addr);
         }
     }
@@ -97,13 +97,13 @@ impl Ports {
         self.ports.get(&addr).map(|port| port.computer)
     }
 
-    /// Which host gets a datagram.
+    /// Which node gets a datagram.
     pub(crate) fn judge_datagram(&self, addr: SocketAddr, datagram: &[u8]) -> PortReceiver {
         let port = self.ports.get(&addr);
         port.map_or(PortReceiver::None, |port| port.receiver(&port.routes.judge_datagram(datagram)))
     }
 
-    /// Which host gets a connection that begins with `first`.
+    /// Which node gets a connection that begins with `first`.
     pub(crate) fn judge_stream(&self, addr: SocketAddr, first: &[u8]) -> PortReceiver {
         let port = self.ports.get(&addr);
         port.map_or(PortReceiver::None, |port| {
@@ -116,7 +116,7 @@ impl SimPort {
     fn receiver(&self, verdict: &Routing) -> PortReceiver {
         match verdict {
             Routing::Owned { owner: Owner::Pool(id), skip } => {
-                self.pools.get(id).map_or(PortReceiver::None, |&id| PortReceiver::Host { id, skip: *skip })
+                self.pools.get(id).map_or(PortReceiver::None, |&id| PortReceiver::SimNode { id, skip: *skip })
             }
             Routing::Undecided => PortReceiver::Undecided,
             Routing::Owned { .. } | Routing::Stray(_) => PortReceiver::None,

@@ -65,14 +65,14 @@ pub(crate) struct SimStream {
     pub(crate) is_forgotten: bool,
 }
 
-/// One end of a connection, held by one life of a host.
+/// One end of a connection, held by one life of a node.
 #[derive(Debug)]
 pub(crate) struct End {
-    pub(crate) host: HostId,
+    pub(crate) node: HostId,
     pub(crate) life: u32,
     pub(crate) exchange: Option<ExchangeId>,
     pub(crate) open: bool,
-    /// Whether the port has routed it to `host`.
+    /// Whether the port has routed it to `node`.
     pub(crate) owned: bool,
 }
 
@@ -95,7 +95,7 @@ pub(crate) struct StreamDirection {
     pub(crate) read: usize,
 }
 
-/// A message or a frame that a host writes to a connection; see [`World::intercept`](crate::sim::World::intercept).
+/// A message or a frame that a node writes to a connection; see [`World::intercept`](crate::sim::World::intercept).
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct StreamWrite {
@@ -115,13 +115,13 @@ pub struct StreamWrite {
     pub bytes: Bytes,
 }
 
-/// A connection that a host has open, or is opening.
+/// A connection that a node has open, or is opening.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OpenConnection {
-    /// The host at the other end.
+    /// The node at the other end.
     pub peer: HostId,
-    /// Whether this host has opened it.
+    /// Whether this node has opened it.
     pub is_outbound: bool,
     /// Whether it belongs to a link, and has completed the handshake.
     pub is_link: bool,

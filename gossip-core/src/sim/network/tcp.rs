@@ -18,31 +18,31 @@ use bytes::Bytes;
 
 use crate::base::ids::ExchangeId;
 use crate::sim::network::balancer::SimBalancer;
-use crate::sim::network::event_queue::{HostInput, SimEvent};
+use crate::sim::network::event_queue::{NodeInput, SimEvent};
 use crate::sim::network::fabric::{Carrier, Fabric, Packet};
 use crate::sim::network::ports::HostId;
 use crate::sim::network::ports::PortReceiver;
 use crate::sim::network::stream::{End, Piece, Side, SimStream, StreamId, StreamWrite};
 
 impl Fabric {
-    /// Dials `to` for an exchange of `host`. If no computer has the address, there is no response.
+    /// Dials `to` for an exchange of `node`. If no computer has the address, there is no response.
     pub(crate) fn dial(
         &mut self,
-        host: HostId,
+        node: HostId,
         life: u32,
         exchange: ExchangeId,
         from: SocketAddr,
         to: SocketAddr,
     ) -> StreamId {
         self.streams_dialed += 1;
-        self.traffic[host.index()].streams += 1;
+        self.traffic[node.index()].streams += 1;
         let id = StreamId(self.streams_dialed);
         let to = self.balancers.get_mut(&to).and_then(SimBalancer::choose).unwrap_or(to);
         let Some(acceptor) = self.ports.at(to) else { return id };
         let port = EPHEMERAL + u16::try_from(id.0 % 20_000).unwrap_or_default();
         let ends = [
-            End { host, life, exchange: Some(exchange), open: true, owned: true },
-            End { host: acceptor, life: 0, exchange: None, open: false, owned: false },
+            End { node, life, exchange: Some(exchange), open: true, owned: true },
+            End { node: acceptor, life: 0, exchange: None, open: false, owned: false },
         ];
         let dialer = SocketAddr::new(from.ip(), port);
         let stream = SimStream {
@@ -62,7 +62,7 @@ impl Fabric {
     pub(crate) fn accept(&mut self, id: StreamId, life: u32) {
         if let Some(stream) = self.streams.get_mut(&id) {
             let end = &mut stream.ends[Side::Acceptor as usize];
-            if self.not_listening.contains(&end.host) {
+            if self.not_listening.contains(&end.node) {
                 return self.refuse(id);
             }
             end.life = life;
@@ -76,25 +76,25 @@ impl Fabric {
         self.push(id, Side::Acceptor, Piece::Refused);
     }
 
-    /// Routes an input of a computer to one of its hosts.
-    pub(crate) fn arrive(&mut self, id: HostId, input: HostInput) -> Option<(HostId, HostInput)> {
+    /// Routes an input of a computer to one of its nodes.
+    pub(crate) fn arrive(&mut self, id: HostId, input: NodeInput) -> Option<(HostId, NodeInput)> {
         match input {
-            HostInput::Packet { from, to, mut bytes } => {
-                let PortReceiver::Host { id, skip } = self.ports.judge_datagram(to, &bytes) else {
+            NodeInput::Packet { from, to, mut bytes } => {
+                let PortReceiver::SimNode { id, skip } = self.ports.judge_datagram(to, &bytes) else {
                     return None;
                 };
                 bytes.drain(..skip);
-                Some((id, HostInput::Packet { from, to, bytes }))
+                Some((id, NodeInput::Packet { from, to, bytes }))
             }
-            HostInput::Piece { stream, at, piece } => {
+            NodeInput::Piece { stream, at, piece } => {
                 let (id, piece) = self.receive(stream, at, piece)?;
-                Some((id, HostInput::Piece { stream, at, piece }))
+                Some((id, NodeInput::Piece { stream, at, piece }))
             }
             input => Some((id, input)),
         }
     }
 
-    /// Routes a piece to a host, without the prefix. The first pieces of a stream are buffered until the port can tell
+    /// Routes a piece to a node, without the prefix. The first pieces of a stream are buffered until the port can tell
     /// which pool they are for.
     fn receive(&mut self, id: StreamId, at: Side, piece: Piece) -> Option<(HostId, Piece)> {
         let stream = self.streams.get_mut(&id)?;
@@ -105,12 +105,12 @@ impl Fabric {
                 self.abort(id, at);
                 return None;
             }
-            piece => return Some((end.host, piece)),
+            piece => return Some((end.node, piece)),
         };
         stream.first.extend_from_slice(&bytes);
         match self.ports.judge_stream(stream.port, &stream.first) {
-            PortReceiver::Host { id, skip } => {
-                end.host = id;
+            PortReceiver::SimNode { id, skip } => {
+                end.node = id;
                 end.owned = true;
                 let first = Bytes::from(std::mem::take(&mut stream.first));
                 Some((id, Piece::Bytes(first.slice(skip..))))
@@ -130,7 +130,7 @@ impl Fabric {
         }
     }
 
-    /// The exchange of an end, or `None` if the end is closed or belongs to another life of its host.
+    /// The exchange of an end, or `None` if the end is closed or belongs to another life of its node.
     pub(crate) fn owner_of(&self, id: StreamId, side: Side, life: u32) -> Option<Option<ExchangeId>> {
         let end = &self.streams.get(&id)?.ends[side as usize];
         (end.open && end.life == life).then_some(end.exchange)
@@ -139,7 +139,7 @@ impl Fabric {
     /// Writes `bytes` from one side; they are sent in pieces of random size.
     pub(crate) fn write(&mut self, id: StreamId, side: Side, mut bytes: Bytes) {
         let Some(stream) = self.streams.get(&id) else { return };
-        let from = stream.ends[side as usize].host;
+        let from = stream.ends[side as usize].node;
         self.traffic[from.index()].stream_bytes += bytes.len() as u64;
         while !bytes.is_empty() {
             let length = self.links[from.index()].cut(bytes.len());
@@ -155,8 +155,8 @@ impl Fabric {
         let Some(interceptor) = &mut self.interceptor else { return bytes };
         interceptor(StreamWrite {
             at: self.now,
-            from: stream.ends[side as usize].host,
-            to: stream.ends[side.other() as usize].host,
+            from: stream.ends[side as usize].node,
+            to: stream.ends[side.other() as usize].node,
             source: stream.dialer,
             is_outbound: side == Side::Dialer,
             is_frame: is_link && way.writes > 1,
@@ -208,10 +208,10 @@ impl Fabric {
     }
 
     /// The streams between two computers that the acceptor's kernel has accepted.
-    pub(crate) fn streams_between(&self, hosts: [HostId; 2]) -> Vec<StreamId> {
-        let [a, b] = hosts.map(|host| self.ports.computer(host));
+    pub(crate) fn streams_between(&self, nodes: [HostId; 2]) -> Vec<StreamId> {
+        let [a, b] = nodes.map(|node| self.ports.computer(node));
         let is_meant = |stream: &SimStream| {
-            let ends = stream.ends.each_ref().map(|end| self.ports.computer(end.host));
+            let ends = stream.ends.each_ref().map(|end| self.ports.computer(end.node));
             stream.ends[Side::Acceptor as usize].life != 0 && (ends == [a, b] || ends == [b, a])
         };
         self.streams.iter().filter(|(_, stream)| is_meant(stream)).map(|(id, _)| *id).collect()
@@ -221,8 +221,8 @@ impl Fabric {
     pub(crate) fn reset(&mut self, id: StreamId) {
         for at in [Side::Dialer, Side::Acceptor] {
             let Some(stream) = self.streams.get(&id) else { return };
-            let host = self.ports.computer(stream.ends[at as usize].host);
-            self.schedule_at(self.now, host, HostInput::Piece { stream: id, at, piece: Piece::Reset });
+            let node = self.ports.computer(stream.ends[at as usize].node);
+            self.schedule_at(self.now, node, NodeInput::Piece { stream: id, at, piece: Piece::Reset });
         }
     }
 
@@ -239,12 +239,12 @@ impl Fabric {
         }
     }
 
-    /// Aborts every stream of a host.
-    pub(crate) fn abort_all(&mut self, host: HostId) {
+    /// Aborts every stream of a node.
+    pub(crate) fn abort_all(&mut self, node: HostId) {
         let ends = |(&id, stream): (&StreamId, &SimStream)| {
             [Side::Dialer, Side::Acceptor]
                 .into_iter()
-                .filter(|&side| stream.ends[side as usize].host == host && stream.ends[side as usize].open)
+                .filter(|&side| stream.ends[side as usize].node == node && stream.ends[side as usize].open)
                 .map(|side| (id, side))
                 .collect::<Vec<_>>()
         };
@@ -258,8 +258,8 @@ impl Fabric {
     pub(crate) fn resend(&mut self, id: StreamId, from: Side) {
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.ways[from as usize].resending = false;
-            let hosts = stream.ends.each_ref().map(|end| end.host);
-            self.note_stall(hosts, Duration::ZERO);
+            let nodes = stream.ends.each_ref().map(|end| end.node);
+            self.note_stall(nodes, Duration::ZERO);
             self.pump(id, from);
         }
     }
@@ -286,7 +286,7 @@ impl Fabric {
     fn pump(&mut self, id: StreamId, side: Side) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         let [from, to] =
-            [side, side.other()].map(|side| self.ports.computer(stream.ends[side as usize].host));
+            [side, side.other()].map(|side| self.ports.computer(stream.ends[side as usize].node));
         let is_forgotten = stream.is_forgotten;
         let mut way = std::mem::take(&mut stream.ways[side as usize]);
         while !way.resending {
@@ -298,14 +298,14 @@ impl Fabric {
                     way.arrival = way.arrival.max(self.now + delay);
                     if let Some(piece) = way.waiting.pop_front() {
                         let at = side.other();
-                        self.schedule_at(way.arrival, to, HostInput::Piece { stream: id, at, piece });
+                        self.schedule_at(way.arrival, to, NodeInput::Piece { stream: id, at, piece });
                     }
                 }
                 None if way.losses == LOSSES_MAX => {
                     way.waiting.clear();
-                    for (host, at) in [(to, side.other()), (from, side)] {
-                        let input = HostInput::Piece { stream: id, at, piece: Piece::Reset };
-                        self.schedule_at(self.now, host, input);
+                    for (node, at) in [(to, side.other()), (from, side)] {
+                        let input = NodeInput::Piece { stream: id, at, piece: Piece::Reset };
+                        self.schedule_at(self.now, node, input);
                     }
                 }
                 None => {
@@ -354,10 +354,10 @@ mod tests {
         while let Some(event) = fabric.next(Time::FAR) {
             match event {
                 SimEvent::Resend { stream, from } => fabric.resend(stream, from),
-                SimEvent::Input(_, HostInput::Piece { piece: Piece::Bytes(piece), .. }) => {
+                SimEvent::Input(_, NodeInput::Piece { piece: Piece::Bytes(piece), .. }) => {
                     bytes.extend(piece)
                 }
-                SimEvent::Input(_, HostInput::Piece { piece, .. }) => others.push(piece),
+                SimEvent::Input(_, NodeInput::Piece { piece, .. }) => others.push(piece),
                 other => panic!("{other:?}"),
             }
         }

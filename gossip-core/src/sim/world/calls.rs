@@ -29,9 +29,9 @@ impl World {
         self.command(from, |machine, now| machine.broadcast_or_wait(now, name, message, timeout))
     }
 
-    /// The result of a broadcast of the host's current life, once it has stopped waiting for room.
+    /// The result of a broadcast of the node's current life, once it has stopped waiting for room.
     pub fn broadcast_result(&self, from: HostId, id: BroadcastId) -> Option<&Result<(), CommandError>> {
-        self.hosts[from.index()].calls.broadcasts.get(&id)
+        self.nodes[from.index()].calls.broadcasts.get(&id)
     }
 
     /// Drops a broadcast if it is still waiting for room. It then has no result.
@@ -39,51 +39,51 @@ impl World {
         self.command(from, |machine, _| machine.cancel_broadcast(id));
     }
 
-    /// Adds seeds like `Pool::add_seeds`: addresses, or names from [`set_dns`](Self::set_dns). The host tries to join
+    /// Adds seeds like `Pool::add_seeds`: addresses, or names from [`set_dns`](Self::set_dns). The node tries to join
     /// them, reports that in [`seeds_tried`](Self::seeds_tried), and keeps trying.
-    pub fn add_seeds<S: AsRef<str>>(&mut self, host: HostId, seeds: &[S]) -> Result<(), ConfigError> {
+    pub fn add_seeds<S: AsRef<str>>(&mut self, node: HostId, seeds: &[S]) -> Result<(), ConfigError> {
         let seeds: Vec<_> = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
-        PoolConfig { seeds: seeds.clone(), ..self.machine(host).config().clone() }.check()?;
-        let leaves = self.machine(host).leaves();
-        self.command(host, |machine, now| machine.expect_seeds(now, &seeds));
-        self.hosts[host.index()].look_up_added_seeds(&mut self.fabric, seeds, leaves);
+        PoolConfig { seeds: seeds.clone(), ..self.machine(node).config().clone() }.check()?;
+        let leaves = self.machine(node).leaves();
+        self.command(node, |machine, now| machine.expect_seeds(now, &seeds));
+        self.nodes[node.index()].look_up_added_seeds(&mut self.fabric, seeds, leaves);
         Ok(())
     }
 
-    /// The result of each `Notice::SeedsTried` in the host's current life.
-    pub fn seeds_tried(&self, host: HostId) -> &[Joined] {
-        &self.hosts[host.index()].calls.seeds_tried
+    /// The result of each `Notice::SeedsTried` in the node's current life.
+    pub fn seeds_tried(&self, node: HostId) -> &[Joined] {
+        &self.nodes[node.index()].calls.seeds_tried
     }
 
     /// Begins a command as a real pool does. It ends with an [`outcome`](Self::outcome).
     #[doc(hidden)]
     pub fn begin_task(
         &mut self,
-        host: HostId,
+        node: HostId,
         task: Task,
         timeout: Option<Duration>,
     ) -> Result<TaskId, CommandError> {
-        let begun = self.hosts[host.index()]
+        let begun = self.nodes[node.index()]
             .begin(&mut self.fabric, timeout, |machine, now| machine.begin(now, task, timeout));
-        self.inspect(host);
+        self.inspect(node);
         begun
     }
 
     /// Leaves the pool. The process goes on until it is crashed.
-    pub fn leave(&mut self, host: HostId) -> TaskId {
-        self.leave_within(host, None)
+    pub fn leave(&mut self, node: HostId) -> TaskId {
+        self.leave_within(node, None)
     }
 
-    /// Whether the host's latest leave is confirmed, like `Pool::leave_confirmed`. The host must be running.
-    pub fn leave_confirmed(&self, host: HostId) -> bool {
-        self.machine(host).leave_confirmed()
+    /// Whether the node's latest leave is confirmed, like `Pool::leave_confirmed`. The node must be running.
+    pub fn leave_confirmed(&self, node: HostId) -> bool {
+        self.machine(node).leave_confirmed()
     }
 
     /// Leaves the pool, with a timeout.
-    pub fn leave_within(&mut self, host: HostId, timeout: impl Into<Option<Duration>>) -> TaskId {
-        match self.begin_task(host, Task::Leave, timeout.into()) {
+    pub fn leave_within(&mut self, node: HostId, timeout: impl Into<Option<Duration>>) -> TaskId {
+        match self.begin_task(node, Task::Leave, timeout.into()) {
             Ok(task) => task,
-            Err(error) => self.fail(&format!("{} refused to leave: {error}", self.name(host))),
+            Err(error) => self.fail(&format!("{} refused to leave: {error}", self.name(node))),
         }
     }
 }

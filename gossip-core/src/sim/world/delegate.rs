@@ -1,4 +1,4 @@
-//! Runs an application's [`Delegate`] on a simulated host.
+//! Runs an application's [`Delegate`] on a simulated node.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, Weak};
@@ -17,7 +17,7 @@ use crate::sim::network::ports::HostId;
 use crate::sim::world::{Deferred, World};
 
 impl World {
-    /// Starts a host with a delegate. `make` is called now and at every restart, so that a crash loses the state.
+    /// Starts a node with a delegate. `make` is called now and at every restart, so that a crash loses the state.
     ///
     /// Callbacks run on the scenario's thread and take no virtual time. A panic in one fails the scenario. They
     /// act on the pool through the [`HostHandle`].
@@ -27,29 +27,29 @@ impl World {
         make: impl FnMut(HostHandle) -> Arc<dyn Delegate> + Send + 'static,
     ) -> HostId {
         let name = (!config.name.is_empty()).then(|| config.name.as_str().into());
-        let host = self.add_stopped(None, name, self.checked(config), Script::default());
+        let node = self.add_stopped(None, name, self.checked(config), Script::default());
         let deferred = self.deferred.get_or_insert_default();
         lock(deferred).now = self.fabric.now;
-        let handle = HostHandle { host, life: 0, deferred: Arc::downgrade(deferred) };
+        let handle = HostHandle { node, life: 0, deferred: Arc::downgrade(deferred) };
         let program = DelegateProgram { make: Box::new(make), handle, pool: config.id, running: None };
-        self.hosts[host.index()].program = Some(Box::new(program));
-        self.start(host);
-        host
+        self.nodes[node.index()].program = Some(Box::new(program));
+        self.start(node);
+        node
     }
 }
 
-/// Lets a delegate act on its simulated host. It stops working when the host crashes.
+/// Lets a delegate act on its simulated node. It stops working when the node crashes.
 #[derive(Debug, Clone)]
 pub struct HostHandle {
-    host: HostId,
+    node: HostId,
     life: u32,
     deferred: Weak<Mutex<Deferred>>,
 }
 
 impl HostHandle {
-    /// The host on which the delegate runs.
+    /// The node on which the delegate runs.
     pub fn host(&self) -> HostId {
-        self.host
+        self.node
     }
 
     /// The virtual time, or [`Time::FAR`] once the world has been dropped.
@@ -59,10 +59,10 @@ impl HostHandle {
 
     /// Runs `action` after the current callback, before any virtual time passes.
     pub fn run(&self, action: impl FnOnce(&mut World, HostId) + Send + 'static) {
-        let (Some(deferred), host, life) = (self.deferred.upgrade(), self.host, self.life) else { return };
+        let (Some(deferred), node, life) = (self.deferred.upgrade(), self.node, self.life) else { return };
         lock(&deferred).scheduled.push(Box::new(move |world| {
-            if world.is_up(host) && world.life(host) == life {
-                action(world, host);
+            if world.is_up(node) && world.life(node) == life {
+                action(world, node);
             }
         }));
     }
@@ -74,9 +74,9 @@ impl Asker for HostHandle {
     }
 
     fn reply(&self, id: AskId, reply: Result<Reply, String>) {
-        self.run(move |world, host| {
-            world.hosts[host.index()].asks.remove(&id);
-            world.command(host, |machine, now| match reply {
+        self.run(move |world, node| {
+            world.nodes[node.index()].asks.remove(&id);
+            world.command(node, |machine, now| match reply {
                 Ok(reply) => machine.handle_reply(now, id, reply),
                 Err(reason) => machine.handle_refusal(now, id, &reason),
             });

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::pool::machine::GeneratedKey;
-use crate::sim::host::Host;
 use crate::sim::network::ports::HostId;
+use crate::sim::node::SimNode;
 use crate::sim::world::World;
 use crate::wire::keyring::{Key, Keyring};
 
@@ -29,7 +29,7 @@ impl World {
 
     /// A worker is about to start. If it needs a key, it gets that of its user's workers, or generates one.
     pub(super) fn obtain_key(&mut self, worker: HostId) {
-        if !self.hosts[worker.index()].keeps_to_host(&self.fabric) {
+        if !self.nodes[worker.index()].keeps_to_host(&self.fabric) {
             return;
         }
         // While all workers that have the real key are frozen, the new ones share a provisional key.
@@ -38,12 +38,12 @@ impl World {
             Some(key) => key,
             None => self.new_key(worker),
         };
-        self.hosts[worker.index()].generated_key = Some(GeneratedKey { key, is_provisional });
+        self.nodes[worker.index()].generated_key = Some(GeneratedKey { key, is_provisional });
     }
 
     /// A worker has continued or ended, so those with a provisional key may get the real one.
     pub(super) fn offer_real_key(&mut self, worker: HostId) {
-        if self.hosts[worker.index()].generated_key.is_some() {
+        if self.nodes[worker.index()].generated_key.is_some() {
             self.after(ASKS_AGAIN_WITHIN, move |world| world.replace_provisional_keys(worker));
         }
     }
@@ -59,7 +59,7 @@ impl World {
                 None => provisional,
             };
             let real = GeneratedKey { key, is_provisional: false };
-            self.hosts[id.index()].generated_key = Some(real.clone());
+            self.nodes[id.index()].generated_key = Some(real.clone());
             if let Err(error) = self.command(id, |machine, _| machine.use_generated_key(real)) {
                 self.fail(&format!("{} refused the real key: {error}", self.name(id)));
             }
@@ -77,10 +77,10 @@ impl World {
     }
 
     /// The running workers with the address and the user of `worker` that have a key of this kind.
-    fn key_holders(&self, worker: HostId, is_provisional: bool) -> impl Iterator<Item = (&Host, &Key)> {
-        let own = &self.hosts[worker.index()];
+    fn key_holders(&self, worker: HostId, is_provisional: bool) -> impl Iterator<Item = (&SimNode, &Key)> {
+        let own = &self.nodes[worker.index()];
         let fellows =
-            self.hosts_at(own.disk_address()).filter(|other| other.is_up() && other.user == own.user);
+            self.nodes_at(own.disk_address()).filter(|other| other.is_up() && other.user == own.user);
         fellows.filter_map(move |other| {
             let generated = other.generated_key.as_ref()?;
             (generated.is_provisional == is_provisional).then_some((other, &generated.key))

@@ -1,4 +1,4 @@
-//! The world: the hosts, the network between them, and virtual time.
+//! The world: the nodes, the network between them, and virtual time.
 
 mod calls;
 pub(crate) mod delegate;
@@ -35,20 +35,20 @@ use crate::pool::machine::{Identity, Machine};
 use crate::sim::app::Script;
 use crate::sim::bounds;
 use crate::sim::checks::members::GroundTruth;
-use crate::sim::host::Host;
 use crate::sim::log;
 use crate::sim::network::balancer::{Balancing, SimBalancer};
 use crate::sim::network::event_queue::SimEvent;
 use crate::sim::network::fabric::{Fabric, Rule, RuleGuard};
 use crate::sim::network::link::Quality;
 use crate::sim::network::ports::HostId;
+use crate::sim::node::SimNode;
 use crate::sim::random::{self, SeedPurpose};
 use crate::sim::report::{Failure, Report};
 use crate::swim::node::State;
 
 /// A simulated cluster. A run depends only on the seed and the scenario.
 pub struct World {
-    pub(crate) hosts: Vec<Host>,
+    pub(crate) nodes: Vec<SimNode>,
     pub(crate) fabric: Fabric,
     /// Detections, alarms, and the uptime of processes that have ended.
     pub(crate) report: Report,
@@ -64,7 +64,7 @@ pub struct World {
     user: Option<u32>,
     /// The rules that silence the computers without power.
     powered_off: BTreeMap<HostId, RuleGuard>,
-    /// Exists once a host has a delegate.
+    /// Exists once a node has a delegate.
     pub(crate) deferred: Option<Arc<Mutex<Deferred>>>,
     /// The command that runs this scenario.
     pub(crate) test: Option<String>,
@@ -85,7 +85,7 @@ impl World {
     /// An empty world at time zero.
     pub fn new(seed: u64) -> Self {
         Self {
-            hosts: Vec::new(),
+            nodes: Vec::new(),
             fabric: Fabric::new(seed),
             report: Report::default(),
             quiet: false,
@@ -105,52 +105,52 @@ impl World {
 
     // Setup
 
-    /// Starts `count` hosts, named `n000` and so on, at 10.0.x.y:7946.
+    /// Starts `count` nodes, named `n000` and so on, at 10.0.x.y:7946.
     pub fn spawn(&mut self, count: usize, config: &PoolConfig) -> Vec<HostId> {
         self.spawn_with(count, config, &Script::default())
     }
 
-    /// Starts `count` hosts whose applications follow `script`.
+    /// Starts `count` nodes whose applications follow `script`.
     pub fn spawn_with(&mut self, count: usize, config: &PoolConfig, script: &Script) -> Vec<HostId> {
         let pool = self.checked(config);
         (0..count).map(|_| self.add(None, None, pool.clone(), script.clone())).collect()
     }
 
-    /// Starts another pool in the process of `host`, on the same port. It gets its own `HostId`, but faults affect all
+    /// Starts another pool in the process of `node`, on the same port. It gets its own `HostId`, but faults affect all
     /// pools of a process.
-    pub fn spawn_beside(&mut self, host: HostId, config: &PoolConfig) -> HostId {
+    pub fn spawn_beside(&mut self, node: HostId, config: &PoolConfig) -> HostId {
         let pool = self.checked(config);
-        self.add(Some(host), None, pool, Script::default())
+        self.add(Some(node), None, pool, Script::default())
     }
 
-    /// Starts thousands of hosts cheaply. Only one in a hundred is checked after every event. The others record no
+    /// Starts thousands of nodes cheaply. Only one in a hundred is checked after every event. The others record no
     /// membership events, and share their member records.
     pub fn spawn_crowd(&mut self, count: usize, config: &PoolConfig) -> Vec<HostId> {
-        let hosts = self.spawn(count, config);
-        for host in hosts.iter().filter(|host| host.index() % 100 != 0) {
-            self.hosts[host.index()].observer = None;
+        let nodes = self.spawn(count, config);
+        for node in nodes.iter().filter(|node| node.index() % 100 != 0) {
+            self.nodes[node.index()].observer = None;
         }
-        hosts
+        nodes
     }
 
-    /// Starts a host with the same name as `namesake`, at another address.
+    /// Starts a node with the same name as `namesake`, at another address.
     pub fn spawn_as(&mut self, namesake: HostId, config: &PoolConfig) -> HostId {
         let pool = self.checked(config);
         self.add(None, Some(self.name(namesake)), pool, Script::default())
     }
 
-    /// Makes `name` resolve to the current addresses of `hosts`. With no hosts, it doesn't resolve.
-    pub fn set_dns(&mut self, name: &str, hosts: &[HostId]) {
-        let addrs = hosts.iter().map(|&host| self.addr(host)).collect();
+    /// Makes `name` resolve to the current addresses of `nodes`. With no nodes, it doesn't resolve.
+    pub fn set_dns(&mut self, name: &str, nodes: &[HostId]) {
+        let addrs = nodes.iter().map(|&node| self.addr(node)).collect();
         self.fabric.dns.insert(name.to_owned(), addrs);
     }
 
-    /// Makes `addr` a load balancer for the current addresses of `hosts`, whether they run or not. With no hosts, it is
+    /// Makes `addr` a load balancer for the current addresses of `nodes`, whether they run or not. With no nodes, it is
     /// silent.
-    pub fn set_balancer(&mut self, addr: SocketAddr, balancing: Balancing, hosts: &[HostId]) {
-        let backends = hosts.iter().map(|&host| self.addr(host)).collect();
+    pub fn set_balancer(&mut self, addr: SocketAddr, balancing: Balancing, nodes: &[HostId]) {
+        let backends = nodes.iter().map(|&node| self.addr(node)).collect();
         let mut rng = Rng::from_seed(self.rng.child_seed());
-        let turn = rng.below(hosts.len());
+        let turn = rng.below(nodes.len());
         self.fabric.balancers.insert(addr, SimBalancer { balancing, backends, turn, rng });
     }
 
@@ -159,15 +159,15 @@ impl World {
         self.fabric.quality = quality;
     }
 
-    /// Makes each host end its turns after a random number of inputs, as a busy process does. The calls of one turn then
+    /// Makes each node end its turns after a random number of inputs, as a busy process does. The calls of one turn then
     /// share frames, and a command may take effect up to 0.1 ms later. By default, each input has a turn of its own.
     pub fn set_long_turns(&mut self, are_long: bool) {
         self.fabric.has_long_turns = are_long;
     }
 
-    /// Overrides the quality of one direction between two hosts.
+    /// Overrides the quality of one direction between two nodes.
     pub fn set_quality_between(&mut self, from: HostId, to: HostId, quality: Quality) {
-        let [from, to] = [from, to].map(|host| self.fabric.ports.computer(host));
+        let [from, to] = [from, to].map(|node| self.fabric.ports.computer(node));
         self.fabric.exceptions.insert((from, to), quality);
     }
 
@@ -190,48 +190,48 @@ impl World {
 
     // Commands
 
-    /// Begins a join of `host`, with `through` as its seed.
-    pub fn join(&mut self, host: HostId, through: HostId) -> TaskId {
+    /// Begins a join of `node`, with `through` as its seed.
+    pub fn join(&mut self, node: HostId, through: HostId) -> TaskId {
         let seeds = vec![self.target(through)];
-        self.task(host, |machine, now| machine.join(now, seeds, None))
+        self.task(node, |machine, now| machine.join(now, seeds, None))
     }
 
-    /// Begins a join of every host except the first, which is their seed.
-    pub fn join_all(&mut self, hosts: &[HostId]) {
-        let Some((&first, others)) = hosts.split_first() else { return };
-        for &host in others {
-            self.join(host, first);
+    /// Begins a join of every node except the first, which is their seed.
+    pub fn join_all(&mut self, nodes: &[HostId]) {
+        let Some((&first, others)) = nodes.split_first() else { return };
+        for &node in others {
+            self.join(node, first);
         }
     }
 
-    /// Fills the member lists of newly spawned hosts with each other, without any traffic. Use it for scenarios that
+    /// Fills the member lists of newly spawned nodes with each other, without any traffic. Use it for scenarios that
     /// begin with a pool of thousands.
-    pub fn acquaint(&mut self, hosts: &[HostId]) {
-        let machines = hosts.iter().filter_map(|host| self.hosts[host.index()].machine());
+    pub fn acquaint(&mut self, nodes: &[HostId]) {
+        let machines = nodes.iter().filter_map(|node| self.nodes[node.index()].machine());
         let all: Vec<_> = machines.filter_map(Machine::introduction).collect();
-        for &host in hosts {
-            let notifies = self.hosts[host.index()].observer.is_some();
-            self.command(host, |machine, now| machine.preload_members(now, &all, notifies));
+        for &node in nodes {
+            let notifies = self.nodes[node.index()].observer.is_some();
+            self.command(node, |machine, now| machine.preload_members(now, &all, notifies));
         }
     }
 
-    /// Changes the labels of a host's pool. The error is the reason for a refusal.
-    pub fn set_labels(&mut self, host: HostId, labels: Labels) -> Result<(), String> {
-        let result = self.hosts[host.index()].relabel(&mut self.fabric, labels);
-        self.inspect(host);
+    /// Changes the labels of a node's pool. The error is the reason for a refusal.
+    pub fn set_labels(&mut self, node: HostId, labels: Labels) -> Result<(), String> {
+        let result = self.nodes[node.index()].relabel(&mut self.fabric, labels);
+        self.inspect(node);
         result
     }
 
-    /// Performs one step of a label change on one host, like `accept_label` and the related functions of a real pool.
-    pub fn relabel(&mut self, host: HostId, step: Step, label: Bytes) -> Result<(), String> {
-        let Some(machine) = self.hosts[host.index()].machine() else { return Err("it is down".to_owned()) };
-        self.set_labels(host, machine.labels().clone().after(step, label))
+    /// Performs one step of a label change on one node, like `accept_label` and the related functions of a real pool.
+    pub fn relabel(&mut self, node: HostId, step: Step, label: Bytes) -> Result<(), String> {
+        let Some(machine) = self.nodes[node.index()].machine() else { return Err("it is down".to_owned()) };
+        self.set_labels(node, machine.labels().clone().after(step, label))
     }
 
     /// Announces new metadata.
-    pub fn update(&mut self, host: HostId, meta: impl Into<Bytes>) -> TaskId {
+    pub fn update(&mut self, node: HostId, meta: impl Into<Bytes>) -> TaskId {
         let meta = meta.into();
-        self.task(host, |machine, now| machine.update(now, meta, None))
+        self.task(node, |machine, now| machine.update(now, meta, None))
     }
 
     /// Sends a message on a stream.
@@ -260,28 +260,28 @@ impl World {
             .map(drop)
     }
 
-    /// Pings a host as the application would.
+    /// Pings a node as the application would.
     pub fn ping(&mut self, from: HostId, to: HostId) -> TaskId {
         let to = self.target(to);
         self.task(from, |machine, now| machine.ping(now, to, None))
     }
 
     /// Runs any command that is complete when it returns.
-    pub fn command<T>(&mut self, host: HostId, run: impl FnOnce(&mut Machine, Time) -> T) -> T {
-        let result = self.hosts[host.index()].command(&mut self.fabric, run);
-        self.inspect(host);
+    pub fn command<T>(&mut self, node: HostId, run: impl FnOnce(&mut Machine, Time) -> T) -> T {
+        let result = self.nodes[node.index()].command(&mut self.fabric, run);
+        self.inspect(node);
         result
     }
 
     /// Runs any command that completes later. A refused one fails the scenario.
     pub fn task(
         &mut self,
-        host: HostId,
+        node: HostId,
         run: impl FnOnce(&mut Machine, Time) -> Result<TaskId, CommandError>,
     ) -> TaskId {
-        match self.begin(host, run) {
+        match self.begin(node, run) {
             Ok(task) => task,
-            Err(error) => self.fail(&format!("{} refused a command: {error}", self.name(host))),
+            Err(error) => self.fail(&format!("{} refused a command: {error}", self.name(node))),
         }
     }
 
@@ -313,7 +313,7 @@ impl World {
 
     /// Runs until all member lists agree. The scenario fails if that takes longer than the configuration allows.
     pub fn run_until_agreed(&mut self) -> Duration {
-        let limit = self.hosts.first().map(|host| bounds::agreement(host.pool.tuning(), self.hosts.len()));
+        let limit = self.nodes.first().map(|node| bounds::agreement(node.pool.tuning(), self.nodes.len()));
         self.run_until(limit.unwrap_or_default(), Self::agreed)
     }
 
@@ -338,19 +338,19 @@ impl World {
         }
     }
 
-    /// Checks the invariants of a host after an event.
+    /// Checks the invariants of a node after an event.
     pub(crate) fn inspect(&mut self, id: HostId) {
         let now = self.fabric.now;
-        let host = &mut self.hosts[id.index()];
-        let truth = self.ledgers.entry(host.pool_id()).or_default();
-        if let Err(what) = host.check(now, self.fabric.stalled_until(id), truth) {
-            let what = format!("{}: {what}", host.identity.name);
+        let node = &mut self.nodes[id.index()];
+        let truth = self.ledgers.entry(node.pool_id()).or_default();
+        if let Err(what) = node.check(now, self.fabric.stalled_until(id), truth) {
+            let what = format!("{}: {what}", node.identity.name);
             self.fail(&what);
         }
-        let changes = host.observer.as_mut().map(|observer| std::mem::take(&mut observer.changes));
+        let changes = node.observer.as_mut().map(|observer| std::mem::take(&mut observer.changes));
         for (name, state) in changes.into_iter().flatten() {
             let Some(&subject) = self.names.get(&name) else { continue };
-            let subject = &self.hosts[subject.index()];
+            let subject = &self.nodes[subject.index()];
             let is_up = subject.is_up();
             match state {
                 State::Alive | State::Left => {}
@@ -371,7 +371,7 @@ impl World {
         config.clone().check().unwrap_or_else(|error| self.fail(&error.to_string()))
     }
 
-    /// Starts a host on a new computer, or in the process of `beside`. By default it gets a unique name.
+    /// Starts a node on a new computer, or in the process of `beside`. By default it gets a unique name.
     pub(crate) fn add(
         &mut self,
         beside: Option<HostId>,
@@ -391,20 +391,20 @@ impl World {
         pool: CheckedPool,
         script: Script,
     ) -> HostId {
-        let index = self.hosts.len();
+        let index = self.nodes.len();
         let id = HostId::new(index);
         let name = name.unwrap_or_else(|| format!("n{index:03}").as_str().into());
         let [high, low] = u16::try_from(index + 1).unwrap_or_default().to_be_bytes();
         let own = SocketAddr::from(([10, 0, high, low], 7946));
-        let addr = beside.map_or(own, |host| self.addr(host));
+        let addr = beside.map_or(own, |node| self.addr(node));
         let identity = Identity { name: name.clone(), addr: NodeAddr::from(addr) };
         self.names.entry(name).or_insert(id);
-        let mut host = Host::new(id, identity, pool, script, self.seed);
-        host.user = self.user;
+        let mut node = SimNode::new(id, identity, pool, script, self.seed);
+        node.user = self.user;
         // The pools of one process restart together, so they share the start count.
-        host.life = beside.map_or(0, |host| self.life(host) - 1);
-        self.hosts.push(host);
-        self.fabric.add_host(beside);
+        node.life = beside.map_or(0, |node| self.life(node) - 1);
+        self.nodes.push(node);
+        self.fabric.add_node(beside);
         id
     }
 
@@ -424,7 +424,7 @@ impl World {
         match event {
             SimEvent::Input(id, input) => {
                 if let Some((id, input)) = self.fabric.arrive(id, input) {
-                    self.hosts[id.index()].handle(&mut self.fabric, input);
+                    self.nodes[id.index()].handle(&mut self.fabric, input);
                     self.inspect(id);
                 }
             }
@@ -441,9 +441,9 @@ impl World {
     /// Checks that no task or exchange is overdue.
     pub(crate) fn check_endings(&mut self) {
         let now = self.fabric.now;
-        let overdue = self.hosts.iter_mut().find_map(|host| Some((host.id, host.overdue(now)?)));
-        if let Some((host, what)) = overdue {
-            self.fail(&format!("{}: {what}", self.name(host)));
+        let overdue = self.nodes.iter_mut().find_map(|node| Some((node.id, node.overdue(now)?)));
+        if let Some((node, what)) = overdue {
+            self.fail(&format!("{}: {what}", self.name(node)));
         }
     }
 }

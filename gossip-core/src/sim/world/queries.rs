@@ -13,9 +13,9 @@ use crate::pool::machine::Machine;
 use crate::sim::app::App;
 use crate::sim::checks::members;
 use crate::sim::checks::summary::Summary;
-use crate::sim::host::Host;
 use crate::sim::network::fabric::HostTraffic;
 use crate::sim::network::ports::HostId;
+use crate::sim::node::SimNode;
 use crate::sim::report::Report;
 use crate::sim::world::World;
 use crate::swim::node::{Member, State};
@@ -27,58 +27,58 @@ impl World {
         self.fabric.now
     }
 
-    /// The node name of a host.
-    pub fn name(&self, host: HostId) -> NodeName {
-        self.hosts[host.index()].identity.name.clone()
+    /// The node name of a node.
+    pub fn name(&self, node: HostId) -> NodeName {
+        self.nodes[node.index()].identity.name.clone()
     }
 
-    /// The current address of a host.
-    pub fn addr(&self, host: HostId) -> SocketAddr {
-        self.hosts[host.index()].addr()
+    /// The current address of a node.
+    pub fn addr(&self, node: HostId) -> SocketAddr {
+        self.nodes[node.index()].addr()
     }
 
-    /// A host as a target, by name and address.
-    pub fn target(&self, host: HostId) -> Target {
-        Target { name: Some(self.name(host)), addr: self.addr(host) }
+    /// A node as a target, by name and address.
+    pub fn target(&self, node: HostId) -> Target {
+        Target { name: Some(self.name(node)), addr: self.addr(node) }
     }
 
-    /// Whether the process of a host is running. It may be paused.
-    pub fn is_up(&self, host: HostId) -> bool {
-        self.hosts[host.index()].is_up()
+    /// Whether the process of a node is running. It may be paused.
+    pub fn is_up(&self, node: HostId) -> bool {
+        self.nodes[node.index()].is_up()
     }
 
-    /// Whether a host is paused.
-    pub fn is_paused(&self, host: HostId) -> bool {
-        self.hosts[host.index()].is_paused()
+    /// Whether a node is paused.
+    pub fn is_paused(&self, node: HostId) -> bool {
+        self.nodes[node.index()].is_paused()
     }
 
-    /// How often a host has been started.
-    pub fn life(&self, host: HostId) -> u32 {
-        self.hosts[host.index()].life
+    /// How often a node has been started.
+    pub fn life(&self, node: HostId) -> u32 {
+        self.nodes[node.index()].life
     }
 
-    /// The machine of a running host.
-    pub fn machine(&self, host: HostId) -> &Machine {
-        match self.hosts[host.index()].machine() {
+    /// The machine of a running node.
+    pub fn machine(&self, node: HostId) -> &Machine {
+        match self.nodes[node.index()].machine() {
             Some(machine) => machine,
-            None => self.fail(&format!("{} is down", self.name(host))),
+            None => self.fail(&format!("{} is down", self.name(node))),
         }
     }
 
-    /// The events that the application of a host has received.
-    pub fn app(&self, host: HostId) -> &App {
-        &self.hosts[host.index()].app
+    /// The events that the application of a node has received.
+    pub fn app(&self, node: HostId) -> &App {
+        &self.nodes[node.index()].app
     }
 
     /// How a command ended, if it has.
-    pub fn outcome(&self, host: HostId, task: TaskId) -> Option<&Outcome> {
-        self.app(host).outcomes.get(&task)
+    pub fn outcome(&self, node: HostId, task: TaskId) -> Option<&Outcome> {
+        self.app(node).outcomes.get(&task)
     }
 
     /// The record of `subject` in the member list of `observer`.
     pub fn belief(&self, observer: HostId, subject: HostId) -> Option<Member> {
-        let machine = self.hosts[observer.index()].machine()?;
-        machine.member(self.hosts[subject.index()].identity.name.as_bytes())
+        let machine = self.nodes[observer.index()].machine()?;
+        machine.member(self.nodes[subject.index()].identity.name.as_bytes())
     }
 
     /// The state of `subject` in the member list of `observer`.
@@ -86,22 +86,22 @@ impl World {
         self.belief(observer, subject).map(|member| member.state)
     }
 
-    /// Whether all other running hosts of its pool list `subject` with this state.
+    /// Whether all other running nodes of its pool list `subject` with this state.
     pub fn all_see(&self, subject: HostId, state: State) -> bool {
-        self.others(subject).all(|host| self.state(host.id, subject) == Some(state))
+        self.others(subject).all(|node| self.state(node.id, subject) == Some(state))
     }
 
-    /// Whether all other running hosts of its pool have forgotten `subject`.
+    /// Whether all other running nodes of its pool have forgotten `subject`.
     pub fn all_forgot(&self, subject: HostId) -> bool {
-        self.others(subject).all(|host| self.state(host.id, subject).is_none())
+        self.others(subject).all(|node| self.state(node.id, subject).is_none())
     }
 
-    /// Whether a running host is ready, or has been reported alone.
-    pub fn is_ready(&self, host: HostId) -> bool {
-        self.machine(host).may_serve()
+    /// Whether a running node is ready, or has been reported alone.
+    pub fn is_ready(&self, node: HostId) -> bool {
+        self.machine(node).may_serve()
     }
 
-    /// Whether each host lists as live exactly the hosts of its pool that are running and have not left.
+    /// Whether each node lists as live exactly the nodes of its pool that are running and have not left.
     pub fn converged(&self) -> bool {
         self.compare(Summary::names_as)
     }
@@ -111,27 +111,27 @@ impl World {
         self.compare(Summary::eq)
     }
 
-    /// Compares each host's member list with the actual state of its pool.
+    /// Compares each node's member list with the actual state of its pool.
     fn compare(&self, is_equal: impl Fn(&Summary, &Summary) -> bool) -> bool {
         let mut truth = BTreeMap::<_, Summary>::new();
-        for (host, machine) in self.running_members() {
+        for (node, machine) in self.running_members() {
             if let Some(local) = &machine.local() {
-                truth.entry(host.pool_id()).or_default().add(local);
+                truth.entry(node.pool_id()).or_default().add(local);
             }
         }
-        self.running_members().all(|(host, machine)| {
-            truth.get(&host.pool_id()).is_some_and(|truth| is_equal(&host.summary(machine), truth))
+        self.running_members().all(|(node, machine)| {
+            truth.get(&node.pool_id()).is_some_and(|truth| is_equal(&node.summary(machine), truth))
         })
     }
 
-    /// The effective protocol settings of a host.
-    pub fn tuning(&self, host: HostId) -> &Tuning {
-        self.hosts[host.index()].pool.tuning()
+    /// The effective protocol settings of a node.
+    pub fn tuning(&self, node: HostId) -> &Tuning {
+        self.nodes[node.index()].pool.tuning()
     }
 
-    /// The traffic that a host has sent.
-    pub fn traffic(&self, host: HostId) -> HostTraffic {
-        self.fabric.traffic[host.index()]
+    /// The traffic that a node has sent.
+    pub fn traffic(&self, node: HostId) -> HostTraffic {
+        self.fabric.traffic[node.index()]
     }
 
     /// How often a running node was declared dead, counted once for each observer.
@@ -142,12 +142,12 @@ impl World {
     /// The statistics of the run so far.
     pub fn report(&self) -> Report {
         let now = self.fabric.now;
-        let running = self.hosts.iter().filter(|host| host.is_up());
+        let running = self.nodes.iter().filter(|node| node.is_up());
         Report {
             seed: self.seed,
-            hosts: self.hosts.len(),
+            hosts: self.nodes.len(),
             elapsed: now.since(Time::ZERO),
-            uptime: self.report.uptime + running.map(|host| now.since(host.started)).sum::<Duration>(),
+            uptime: self.report.uptime + running.map(|node| now.since(node.started)).sum::<Duration>(),
             events: self.fabric.events,
             fingerprint: self.fabric.fingerprint.value(),
             traffic: self.fabric.traffic.iter().fold(HostTraffic::default(), HostTraffic::plus),
@@ -158,9 +158,9 @@ impl World {
     /// Describes the first few differences between the member lists and the actual state.
     pub fn describe(&self) -> String {
         let mut lines = Vec::new();
-        for (host, machine) in self.running_members() {
-            let name = &host.identity.name;
-            let pool = self.running_members().filter(|(other, _)| other.pool_id() == host.pool_id());
+        for (node, machine) in self.running_members() {
+            let name = &node.identity.name;
+            let pool = self.running_members().filter(|(other, _)| other.pool_id() == node.pool_id());
             let truth: Vec<_> = pool.filter_map(|(_, other)| other.local()).collect();
             for truth in &truth {
                 let held = machine.member(truth.name().as_bytes());
@@ -183,16 +183,16 @@ impl World {
         }
     }
 
-    /// The other running hosts in the pool of `subject`.
-    fn others(&self, subject: HostId) -> impl Iterator<Item = &Host> {
-        let pool = self.hosts[subject.index()].pool_id();
-        let running = self.hosts.iter().filter(|host| host.is_up());
-        running.filter(move |host| host.id != subject && host.pool_id() == pool)
+    /// The other running nodes in the pool of `subject`.
+    fn others(&self, subject: HostId) -> impl Iterator<Item = &SimNode> {
+        let pool = self.nodes[subject.index()].pool_id();
+        let running = self.nodes.iter().filter(|node| node.is_up());
+        running.filter(move |node| node.id != subject && node.pool_id() == pool)
     }
 
-    /// The hosts that are running and have not left.
-    fn running_members(&self) -> impl Iterator<Item = (&Host, &Machine)> {
-        let running = self.hosts.iter().filter_map(|host| Some((host, host.machine()?)));
+    /// The nodes that are running and have not left.
+    fn running_members(&self) -> impl Iterator<Item = (&SimNode, &Machine)> {
+        let running = self.nodes.iter().filter_map(|node| Some((node, node.machine()?)));
         running.filter(|(_, machine)| !machine.has_left())
     }
 }

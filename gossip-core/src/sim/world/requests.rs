@@ -1,4 +1,4 @@
-//! Requests between simulated hosts.
+//! Requests between simulated nodes.
 
 use std::time::Duration;
 
@@ -75,9 +75,9 @@ impl World {
         self.begin_call(from, timeout, |machine, now| machine.request_all(now, request, timeout))
     }
 
-    /// The results of a request to several members, once all have ended. The host then forgets them.
+    /// The results of a request to several members, once all have ended. The node then forgets them.
     pub fn take_request_ends(&mut self, from: HostId, task: TaskId) -> Option<Vec<RequestEnd>> {
-        self.hosts[from.index()].calls.gathered.remove(&task)
+        self.nodes[from.index()].calls.gathered.remove(&task)
     }
 
     /// Makes any request.
@@ -92,26 +92,26 @@ impl World {
         timeout: Duration,
         run: impl FnOnce(&mut Machine, Time) -> TaskId,
     ) -> TaskId {
-        let begun = self.hosts[from.index()].begin(&mut self.fabric, Some(timeout), |machine, now| {
+        let begun = self.nodes[from.index()].begin(&mut self.fabric, Some(timeout), |machine, now| {
             if machine.has_links() { Ok(run(machine, now)) } else { Err(()) }
         });
         self.inspect(from);
         begun.unwrap_or_else(|()| self.fail(&format!("{} has no links", self.name(from))))
     }
 
-    /// The result of a request that the host has made since its start, once it has ended.
+    /// The result of a request that the node has made since its start, once it has ended.
     pub fn request_result(&self, from: HostId, task: TaskId) -> Option<&Result<Bytes, RequestError>> {
-        self.hosts[from.index()].calls.replies.get(&task).map(|end| &end.result)
+        self.nodes[from.index()].calls.replies.get(&task).map(|end| &end.result)
     }
 
-    /// Like [`request_result`](Self::request_result), but the host then forgets the result.
+    /// Like [`request_result`](Self::request_result), but the node then forgets the result.
     pub fn take_request_result(&mut self, from: HostId, task: TaskId) -> Option<Result<Bytes, RequestError>> {
         self.take_request_end(from, task).map(|end| end.result)
     }
 
     /// Like [`take_request_result`](Self::take_request_result), with the member that a request to a list has gone to.
     pub fn take_request_end(&mut self, from: HostId, task: TaskId) -> Option<RequestEnd> {
-        self.hosts[from.index()].calls.replies.remove(&task)
+        self.nodes[from.index()].calls.replies.remove(&task)
     }
 
     /// Cancels a request or a reliable message, unless it has ended.
@@ -119,48 +119,48 @@ impl World {
         self.command(from, |machine, _| machine.abandon(task));
     }
 
-    /// Serves `topic` until the host goes down, with at most `limit` unfinished requests. A guest gets them as events;
+    /// Serves `topic` until the node goes down, with at most `limit` unfinished requests. A guest gets them as events;
     /// otherwise use [`take_requests`](Self::take_requests). Each request counts as begun when it arrives.
-    pub fn serve(&mut self, host: HostId, topic: &str, limit: usize) -> Result<(), CommandError> {
+    pub fn serve(&mut self, node: HostId, topic: &str, limit: usize) -> Result<(), CommandError> {
         check_service(topic, limit)?;
-        if !self.hosts[host.index()].calls.topics.insert(topic.to_owned()) {
+        if !self.nodes[node.index()].calls.topics.insert(topic.to_owned()) {
             return Err(CommandError::TopicServed(topic.to_owned()));
         }
-        let former = self.hosts[host.index()].calls.queues.remove(topic);
+        let former = self.nodes[node.index()].calls.queues.remove(topic);
         for id in former.unwrap_or_default().into_keys() {
-            self.respond(host, id, Err(Rejection::NotTaken(Refusal::UnknownTopic)));
+            self.respond(node, id, Err(Rejection::NotTaken(Refusal::UnknownTopic)));
         }
-        self.command(host, |machine, _| machine.serve(topic, limit));
+        self.command(node, |machine, _| machine.serve(topic, limit));
         Ok(())
     }
 
     /// Like [`serve`](Self::serve), but requests wait in a queue until [`next_request`](Self::next_request) begins them.
     /// As on a real node, a request leaves the queue if it is cancelled or can't be answered in time.
     /// A guest gets an event for each request that enters the queue.
-    pub fn serve_queued(&mut self, host: HostId, topic: &str, limit: usize) -> Result<(), CommandError> {
-        self.serve(host, topic, limit)?;
-        self.hosts[host.index()].calls.queues.entry(topic.to_owned()).or_default();
+    pub fn serve_queued(&mut self, node: HostId, topic: &str, limit: usize) -> Result<(), CommandError> {
+        self.serve(node, topic, limit)?;
+        self.nodes[node.index()].calls.queues.entry(topic.to_owned()).or_default();
         Ok(())
     }
 
     /// Begins the oldest request in the queue of `topic`.
-    pub fn next_request(&mut self, host: HostId, topic: &str) -> Option<IncomingRequest> {
-        self.hosts[host.index()].calls.queues.get_mut(topic)?.pop_first().map(|(_, request)| request)
+    pub fn next_request(&mut self, node: HostId, topic: &str) -> Option<IncomingRequest> {
+        self.nodes[node.index()].calls.queues.get_mut(topic)?.pop_first().map(|(_, request)| request)
     }
 
-    /// Stops serving `topic`. The host can still respond to the requests that it has taken.
-    pub fn stop_serving(&mut self, host: HostId, topic: &str) {
-        self.hosts[host.index()].calls.topics.remove(topic);
-        self.command(host, |machine, _| machine.serve(topic, 0));
+    /// Stops serving `topic`. The node can still respond to the requests that it has taken.
+    pub fn stop_serving(&mut self, node: HostId, topic: &str) {
+        self.nodes[node.index()].calls.topics.remove(topic);
+        self.command(node, |machine, _| machine.serve(topic, 0));
     }
 
-    /// The requests that have arrived at the host since the last call of this function, oldest first.
-    pub fn take_requests(&mut self, host: HostId) -> Vec<IncomingRequest> {
-        std::mem::take(&mut self.hosts[host.index()].calls.requests)
+    /// The requests that have arrived at the node since the last call of this function, oldest first.
+    pub fn take_requests(&mut self, node: HostId) -> Vec<IncomingRequest> {
+        std::mem::take(&mut self.nodes[node.index()].calls.requests)
     }
 
-    /// Responds to a request that the host has got since its start.
-    pub fn respond(&mut self, host: HostId, id: RequestId, response: Result<Bytes, Rejection>) {
-        self.command(host, |machine, now| machine.respond(now, id, response));
+    /// Responds to a request that the node has got since its start.
+    pub fn respond(&mut self, node: HostId, id: RequestId, response: Result<Bytes, Rejection>) {
+        self.command(node, |machine, now| machine.respond(now, id, response));
     }
 }

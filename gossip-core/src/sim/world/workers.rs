@@ -1,7 +1,7 @@
 //! Workers: identical processes that share an IP address, a seed port and a map file.
 //!
-//! Each is a host of its own, so faults affect one at a time. The file is only imitated: a new worker restores the latest
-//! save at its address, and saves aren't merged. All hosts share one network, so each has a loopback address of its own.
+//! Each is a node of its own, so faults affect one at a time. The file is only imitated: a new worker restores the latest
+//! save at its address, and saves aren't merged. All hosts share one network, so each host has a loopback address of its own.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
@@ -10,8 +10,8 @@ use std::time::Duration;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::Worker;
 use crate::sim::app::Script;
-use crate::sim::host::Host;
 use crate::sim::network::ports::HostId;
+use crate::sim::node::SimNode;
 use crate::sim::world::World;
 
 const SEED_PORT: u16 = 7946;
@@ -35,8 +35,8 @@ impl World {
     /// Gives the stopped workers' host at `ip` an empty disk.
     pub fn replace_disk(&mut self, ip: IpAddr) {
         self.fabric.last_host_marks.remove(&ip);
-        for host in self.hosts.iter_mut().filter(|host| host.worker_host == Some(ip)) {
-            (host.disk.file, host.disk.behind) = (None, None);
+        for node in self.nodes.iter_mut().filter(|node| node.worker_host == Some(ip)) {
+            (node.disk.file, node.disk.behind) = (None, None);
         }
     }
 
@@ -55,12 +55,12 @@ impl World {
 
     /// An early worker notices the address of its host, and moves there. It still responds on loopback.
     pub fn give_address(&mut self, worker: HostId) {
-        let Some(ip) = self.hosts[worker.index()].worker_host else {
+        let Some(ip) = self.nodes[worker.index()].worker_host else {
             self.fail("only workers get a late address")
         };
         let addr = SocketAddr::new(ip, self.addr(worker).port()).into();
         self.settle(worker, false);
-        self.hosts[worker.index()].identity.addr = addr;
+        self.nodes[worker.index()].identity.addr = addr;
         self.settle(worker, true);
         self.command(worker, |machine, now| machine.move_to(now, addr));
     }
@@ -74,7 +74,7 @@ impl World {
         is_command: bool,
     ) -> Vec<HostId> {
         let pool = self.checked(config);
-        let mut bound: Vec<_> = self.hosts_at(ip).filter(|host| host.is_up()).map(Host::addr).collect();
+        let mut bound: Vec<_> = self.nodes_at(ip).filter(|node| node.is_up()).map(SimNode::addr).collect();
         bound.retain(|addr| WORKER_PORTS.contains(&addr.port()));
         for addr in &mut bound {
             addr.set_ip(advertised);
@@ -86,27 +86,27 @@ impl World {
         }
         bound.extend(&free);
         let saver =
-            self.hosts_at(ip).filter(|host| host.worker.is_some()).max_by_key(|host| host.disk.saved_at);
-        let file = saver.and_then(|host| host.disk.file.clone());
+            self.nodes_at(ip).filter(|node| node.worker.is_some()).max_by_key(|node| node.disk.saved_at);
+        let file = saver.and_then(|node| node.disk.file.clone());
         let behind =
-            self.hosts_at(ip).filter(|host| host.worker.is_some()).filter_map(|host| host.disk.behind).max();
+            self.nodes_at(ip).filter(|node| node.worker.is_some()).filter_map(|node| node.disk.behind).max();
 
         let mut workers = Vec::new();
         for addr in free {
             let id = self.add_stopped(None, None, pool.clone(), Script::default());
-            let host = &mut self.hosts[id.index()];
+            let node = &mut self.nodes[id.index()];
             let neighbours = bound.iter().copied().filter(|other| *other != addr).collect();
-            host.worker = Some(Worker {
+            node.worker = Some(Worker {
                 ports: WORKER_PORTS,
                 seed_port: SEED_PORT,
                 neighbours,
                 is_further_pool: false,
                 is_command,
             });
-            host.worker_host = Some(ip);
-            host.identity.addr = addr.into();
-            host.disk.file.clone_from(&file);
-            host.disk.behind = behind;
+            node.worker_host = Some(ip);
+            node.identity.addr = addr.into();
+            node.disk.file.clone_from(&file);
+            node.disk.behind = behind;
             self.also_reach_at(id, SocketAddr::new(ip, addr.port()));
             self.also_reach_at(id, addr);
             workers.push(id);
@@ -119,13 +119,13 @@ impl World {
         workers
     }
 
-    pub(super) fn hosts_at(&self, ip: IpAddr) -> impl Iterator<Item = &Host> {
-        self.hosts.iter().filter(move |host| host.worker_host.unwrap_or_else(|| host.addr().ip()) == ip)
+    pub(super) fn nodes_at(&self, ip: IpAddr) -> impl Iterator<Item = &SimNode> {
+        self.nodes.iter().filter(move |node| node.worker_host.unwrap_or_else(|| node.addr().ip()) == ip)
     }
 
     /// A process has ended or resumed, so a worker may find the seed port free.
-    pub(super) fn offer_seed_port(&mut self, host: HostId) {
-        if let Some(ip) = self.hosts[host.index()].worker_host {
+    pub(super) fn offer_seed_port(&mut self, node: HostId) {
+        if let Some(ip) = self.nodes[node.index()].worker_host {
             self.after(VACANCY, move |world| world.fill_seed_port(ip));
         }
     }
@@ -136,8 +136,8 @@ impl World {
             return;
         }
         let running =
-            self.hosts_at(ip).find(|host| host.worker.is_some() && host.is_up() && !host.is_paused());
-        if let Some(id) = running.map(|host| host.id) {
+            self.nodes_at(ip).find(|node| node.worker.is_some() && node.is_up() && !node.is_paused());
+        if let Some(id) = running.map(|node| node.id) {
             self.also_reach_at(id, addr);
         }
     }

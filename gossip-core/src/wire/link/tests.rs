@@ -334,7 +334,7 @@ fn records_arrive_whole_when_the_host_receives_into_the_reader() {
 /// The start of the buffer that a read has gone to, and its number of bytes.
 type Read = (*const u8, usize);
 
-/// Receives as a host does, with reads of at most `read_len` bytes.
+/// Receives as a driver does, with reads of at most `read_len` bytes.
 fn receive(
     reader: &mut LinkReader,
     mut sent: &[u8],

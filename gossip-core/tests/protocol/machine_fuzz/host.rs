@@ -19,7 +19,7 @@ use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::internal::pool::exchange::{Exchange, ExchangeError, Opening, Refusal};
 use gossip_core::internal::pool::machine::crashes::{WatchTable, Watcher};
 use gossip_core::internal::pool::machine::map_file::{MapFileAnswer, RestoredMap, SaveEnd};
-use gossip_core::internal::pool::machine::{CALL_MEMORY, HostTables, Identity, Machine, Setup, StoredMap};
+use gossip_core::internal::pool::machine::{CALL_MEMORY, DriverTables, Identity, Machine, Setup, StoredMap};
 use gossip_core::internal::wire::budget::Budget;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::internal::wire::nonce::Nonces;
@@ -48,7 +48,7 @@ pub(super) struct Tables {
     pub(super) has_read: bool,
 }
 
-impl HostTables for Tables {
+impl DriverTables for Tables {
     fn with_watches(&mut self, work: &mut dyn FnMut(&mut WatchTable, Watcher)) {
         work(&mut self.watches, Watcher(0));
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::{PoolConfig, State};
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use gossip_core::internal::pool::api::action::Outcome;
 use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::{Habit, Script};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 
 use crate::{cluster, for_each_seed};

@@ -18,7 +18,7 @@ mod scripts;
 
 use std::time::Duration;
 
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::{MapEntry, MapView, Outcome, PoolConfig, Put, TaskId};
 

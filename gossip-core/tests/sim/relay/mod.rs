@@ -13,8 +13,8 @@ use gossip_core::internal::pool::api::action::Outcome;
 use gossip_core::internal::pool::api::config::{BroadcastMode, PoolConfig};
 use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::internal::swim::node::State;
+use gossip_core::sim::HostId;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, RuleGuard};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::world::World;
 

@@ -9,7 +9,7 @@ use super::{SECOND, TOPIC, service_with};
 use crate::for_each_seed;
 
 fn set_busy(world: &mut World, host: HostId, is_busy: bool) {
-    world.command(host, |machine, _| machine.set_host_busy(is_busy));
+    world.command(host, |machine, _| machine.set_driver_busy(is_busy));
 }
 
 /// The first of three members has a request whose caller has given up.

@@ -9,7 +9,7 @@ use gossip_core::internal::pool::api::action::Outcome;
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::pool::api::migration::{Migration, MigrationOptions};
 use gossip_core::internal::wire::keyring::{Key, Keyring};
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::world::World;
 
 use super::{MINUTE, NOTICED, SECOND, block_all, pool_without_udp, spread_metadata, stats, sum};

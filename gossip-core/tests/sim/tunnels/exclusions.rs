@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::internal::pool::api::config::PoolConfig;
+use gossip_core::sim::HostId;
 use gossip_core::sim::app::{Habit, Script};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 
 use super::{MINUTE, SECOND, block_all, pool_without_udp, spread_metadata, stats, sum};

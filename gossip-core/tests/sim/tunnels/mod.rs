@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::pool::api::stats::Stats;
+use gossip_core::sim::HostId;
 use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, RuleGuard};
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 
 use crate::cluster;

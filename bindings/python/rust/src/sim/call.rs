@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip_core::internal::base::ids::BroadcastId;
 use gossip_core::internal::pool::machine::Task;
 use gossip_core::internal::runtime::OutcomeReader;
-use gossip_core::sim::host::HostId;
+use gossip_core::sim::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::{CommandError, Error, Operation, Output, Readiness, Recipient, RequestEnd, TaskId};
 use pyo3::prelude::*;

@@ -94,7 +94,7 @@ impl SimulatedPool {
     /// Whether such a handler is running.
     fn set_busy(&self, is_busy: bool) -> PyResult<()> {
         self.world.on_running_host(self.host, |sim, id| {
-            sim.world.command(id, |machine, _| machine.set_host_busy(is_busy));
+            sim.world.command(id, |machine, _| machine.set_driver_busy(is_busy));
         })
     }
 

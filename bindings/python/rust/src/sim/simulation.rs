@@ -6,8 +6,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use gossip_core::sim::HostId;
 use gossip_core::sim::bounds;
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::{AskId, EventKind, EventKinds, NodeName, Reply, Time};
 use pyo3::prelude::*;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gossip_core::internal::pool::machine::Machine;
+use gossip_core::sim::HostId;
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::guest::Failure;
-use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::{CommandError, Error, Notice, Time};
 use parking_lot::Mutex;

@@ -68,7 +68,7 @@ impl Exchange {
         let Some(welcome) = Welcome::decode(payload).filter(|welcome| welcome.echo == greeting.random) else {
             return self.end(Err(Refused::RecordForm.into()));
         };
-        // A busy host makes either of the two longer than the path.
+        // A busy driver makes either of the two longer than the path.
         let rtt = now.since(greeting.sent).min(greeting.connecting);
         let Welcome { echo, random, link, highest, name } = welcome;
         let key = self.reader.key().cloned();
@@ -115,7 +115,7 @@ impl Exchange {
         }
     }
 
-    /// Whether the host must call `handle_bytes` again without new bytes, because one call decompresses only so much.
+    /// Whether the driver must call `handle_bytes` again without new bytes, because one call decompresses only so much.
     pub fn has_unread_frames(&self) -> bool {
         matches!(&self.stage, ExchangeStage::Linked(channel) if channel.has_unread_frames())
     }
@@ -164,7 +164,7 @@ impl Exchange {
         self.traffic.sent += out.len() as u64;
     }
 
-    /// For a link, the room into which the host can receive directly.
+    /// For a link, the room into which the driver can receive directly.
     pub(crate) fn link_buffer(&mut self) -> Option<bytes::buf::Limit<&mut Vec<u8>>> {
         let ExchangeStage::Linked(channel) = &mut self.stage else { return None };
         Some(channel.spare())
@@ -176,7 +176,7 @@ impl Exchange {
         self.handle_link_bytes(now, &[]);
     }
 
-    /// Notes the time at which a frame of a link was written, before the host polls the next one.
+    /// Notes the time at which a frame of a link was written, before the driver polls the next one.
     pub(crate) fn note_time(&mut self, now: Time) {
         if let ExchangeStage::Linked(channel) = &mut self.stage {
             channel.note_time(now);

@@ -1,6 +1,6 @@
 //! What the pools of one node share: one watch for each address, and the limits for watches and checks.
 //!
-//! The host owns the table, and lends it to one machine at a time. It passes the table's signals to their pools.
+//! The driver owns the table, and lends it to one machine at a time. It passes the table's signals to their pools.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ pub(crate) const WATCHES_MAX: usize = 32;
 /// The limit for checks that a node runs at a time. Each has a connection.
 const CHECKS_MAX: usize = 32;
 
-/// Identifies a pool in the table. The host chooses the number.
+/// Identifies a pool in the table. The driver chooses the number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Watcher(pub u64);
 

@@ -24,7 +24,7 @@ pub(super) struct Leaving {
     last_messages: Vec<TaskId>,
     /// The handlers should have finished by then.
     pub(super) serves_until: Time,
-    /// When the node next looks for requests that it can't serve. That also wakes the host, which looks at its handlers.
+    /// When the node next looks for requests that it can't serve. That also wakes the driver, which looks at its handlers.
     next_check: Time,
     announced: Time,
     are_members_notified: bool,

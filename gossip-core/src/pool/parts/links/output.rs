@@ -1,4 +1,4 @@
-//! What links have for the machine and its host.
+//! What links have for the machine and its driver.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

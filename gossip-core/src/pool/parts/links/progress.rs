@@ -4,7 +4,7 @@
 //!
 //! 1. A handler that began it now might not finish in time, judging by the topic's latest responses. It would then fail
 //!    the leave, or its caller would have no time to try another member.
-//! 2. No handler works for a caller that still waits. Only the host knows that. So when a topic has been silent for
+//! 2. No handler works for a caller that still waits. Only the driver knows that. So when a topic has been silent for
 //!    [`STALL`], the machine withdraws its oldest request. If that was still queued, the others are refused too.
 
 use std::time::Duration;

@@ -33,12 +33,12 @@ pub(crate) struct Participant {
     /// The migration in progress, and when its latest step was.
     lease: Option<(Migration, Time)>,
     pending: Option<PendingStep>,
-    pub(crate) host_saves_keys: bool,
-    /// The change of the pending step, until the host has taken it.
+    pub(crate) driver_saves_keys: bool,
+    /// The change of the pending step, until the driver has taken it.
     pub(crate) to_save: Option<KeyChange>,
 }
 
-/// A step that waits for the host to change the labels, or to save the keys.
+/// A step that waits for the driver to change the labels, or to save the keys.
 #[derive(Debug)]
 struct PendingStep {
     to: Migration,
@@ -93,7 +93,7 @@ impl Participant {
                 hint: "check remote_migration, and the report of the node that runs the migration", %refusal
             );
         } else if result == Err(StepRefusal::KeyFile) {
-            // The host has logged the cause.
+            // The driver has logged the cause.
             context.stats.steps_refused += 1;
         }
         let token = *self.token.get_or_insert_with(|| context.nonces.next());
@@ -118,7 +118,7 @@ impl Participant {
         self.lease = (step < Step::Require).then(|| (to.clone(), now));
     }
 
-    /// Takes a step, unless it is already taken. Returns false if the step waits for the host.
+    /// Takes a step, unless it is already taken. Returns false if the step waits for the driver.
     pub(super) fn take_step(
         &mut self,
         context: &mut Context,
@@ -142,22 +142,22 @@ impl Participant {
         match (to, key_change(to, step)) {
             (Migration::Label(label), _) => {
                 let held = Labels { own: context.layers.own().label.clone(), ..Labels::default() };
-                // The host must know of the change before others do.
+                // The driver must know of the change before others do.
                 context.act(Action::Relabel { labels: held.after(step, label.clone()) });
             }
-            (_, Some(change)) if self.host_saves_keys => self.to_save = Some(change),
+            (_, Some(change)) if self.driver_saves_keys => self.to_save = Some(change),
             _ => return self.complete(context, to, migrated).map(|()| true),
         }
         self.pending = Some(PendingStep { to: to.clone(), migrated, asked });
         Ok(false)
     }
 
-    /// The host has changed the labels, or could not; true if this node itself asked for it.
+    /// The driver has changed the labels, or could not; true if this node itself asked for it.
     pub(crate) fn on_relabelled(&mut self, context: &mut Context, changed: bool) -> bool {
         self.resume(context, changed.then_some(()).ok_or(StepRefusal::Impossible)).is_some()
     }
 
-    /// The host has saved the keys, or could not. Returns the step's result if this node itself asked for it.
+    /// The driver has saved the keys, or could not. Returns the step's result if this node itself asked for it.
     pub(crate) fn on_keys_saved(&mut self, context: &mut Context, is_saved: bool) -> Option<StepResult> {
         self.resume(context, is_saved.then_some(()).ok_or(StepRefusal::KeyFile))
     }

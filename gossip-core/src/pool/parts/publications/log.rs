@@ -12,7 +12,7 @@ use crate::wire::publications::{Batch, Group, Interest, Omission, Records, size_
 /// How long a publication is kept.
 pub(super) const KEPT_FOR: Duration = Duration::from_secs(10);
 
-/// Publications that the host has passed on together. They are sent and dropped together too.
+/// Publications that the driver has passed on together. They are sent and dropped together too.
 #[derive(Debug)]
 pub(super) struct Entry {
     /// The number of the first one.

@@ -1,4 +1,4 @@
-//! Rule 6: the subscriptions of a node, and how full their queues are. The host keeps the queues.
+//! Rule 6: the subscriptions of a node, and how full their queues are. The driver keeps the queues.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -19,7 +19,7 @@ use crate::pool::parts::publications::cursors::NOT_AWAITED_FOR;
 use crate::pool::parts::publications::held_batch::Share;
 use crate::pool::parts::publications::subject_index::{AudienceId, SubjectIndex};
 
-/// Asks the host how far a subscription has been read.
+/// Asks the driver how far a subscription has been read.
 pub(crate) type Read<'a> = &'a dyn Fn(SubscriptionId) -> Progress;
 
 #[derive(Debug)]

@@ -51,7 +51,7 @@ pub(crate) struct Tunnels {
     blocks: Blocks,
     outbound: Outbound,
     inbound: Inbound,
-    /// Instructions for connections, which the host hasn't taken yet.
+    /// Instructions for connections, which the driver hasn't taken yet.
     inputs: VecDeque<(ExchangeId, LinkInput)>,
     /// Something has changed since the last flush.
     is_dirty: bool,
@@ -77,7 +77,7 @@ impl Tunnels {
 
     // Datagrams
 
-    /// Takes a datagram for a tunnel, or returns false if the host must send it over UDP.
+    /// Takes a datagram for a tunnel, or returns false if the driver must send it over UDP.
     #[inline]
     pub(crate) fn take(&mut self, context: &mut Context, packet: &OutgoingPacket, datagram: &[u8]) -> bool {
         !self.blocks.is_empty() && !packet.needs_udp && self.take_if_blocked(context, packet, datagram)
@@ -246,7 +246,7 @@ impl Tunnels {
         self.is_dirty
     }
 
-    /// Does what has become due or possible. The datagrams of one turn of the host share a frame.
+    /// Does what has become due or possible. The datagrams of one turn of the driver share a frame.
     pub(crate) fn flush(&mut self, context: &mut Context) {
         self.is_dirty = false;
         if self.blocks.take_survey() {
@@ -259,7 +259,7 @@ impl Tunnels {
         }
         self.is_dirty |= self.blocks.is_survey_due();
         let due = self.blocks.review(context).min(self.outbound.flush(context, &mut self.inputs));
-        // The timer is only moved forward, because setting the host's timer costs a system call.
+        // The timer is only moved forward, because setting the driver's timer costs a system call.
         if due < context.timers.get(Timer::Tunnels).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Tunnels);
         }

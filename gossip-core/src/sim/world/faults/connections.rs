@@ -17,14 +17,14 @@ const SEND_BUFFER_MIN: usize = 4096;
 const REPLAY_FOR: Duration = Duration::from_secs(5);
 
 impl World {
-    /// Resets the connections between two hosts, as a proxy does when it restarts. Bytes in transit are lost.
+    /// Resets the connections between two nodes, as a proxy does when it restarts. Bytes in transit are lost.
     pub fn reset_connections(&mut self, a: HostId, b: HostId) {
         for id in self.fabric.streams_between([a, b]) {
             self.fabric.reset(id);
         }
     }
 
-    /// Silently drops all further segments of the existing connections between two hosts, like a NAT that has forgotten
+    /// Silently drops all further segments of the existing connections between two nodes, like a NAT that has forgotten
     /// them. New connections and datagrams still work.
     pub fn forget_connections(&mut self, a: HostId, b: HostId) {
         for id in self.fabric.streams_between([a, b]) {
@@ -32,9 +32,9 @@ impl World {
         }
     }
 
-    /// Refuses new connections to a host until it restarts, like `Gossip::stop_accepting`.
-    pub fn stop_accepting(&mut self, host: HostId) {
-        self.fabric.not_listening.insert(self.fabric.ports.computer(host));
+    /// Refuses new connections to a node until it restarts, like `Gossip::stop_accepting`.
+    pub fn stop_accepting(&mut self, node: HostId) {
+        self.fabric.not_listening.insert(self.fabric.ports.computer(node));
     }
 
     /// Sets how many bytes a link can write before its peer reads them: at least 4 KiB, and 4 MiB by default. A
@@ -43,31 +43,31 @@ impl World {
         self.fabric.send_buffer = bytes.max(SEND_BUFFER_MIN);
     }
 
-    /// Sets whether a host has links, from its next start on. Without them it neither makes nor serves requests, and
+    /// Sets whether a node has links, from its next start on. Without them it neither makes nor serves requests, and
     /// its reliable messages use memberlist's format.
-    pub fn set_links(&mut self, host: HostId, has_links: bool) {
-        self.hosts[host.index()].has_links = has_links;
+    pub fn set_links(&mut self, node: HostId, has_links: bool) {
+        self.nodes[node.index()].has_links = has_links;
     }
 
-    /// Sets whether a host has tunnels, from its next start on. Without them it treats every member that UDP doesn't
+    /// Sets whether a node has tunnels, from its next start on. Without them it treats every member that UDP doesn't
     /// reach like a Go member.
-    pub fn set_tunnels(&mut self, host: HostId, has_tunnels: bool) {
-        self.hosts[host.index()].has_tunnels = has_tunnels;
+    pub fn set_tunnels(&mut self, node: HostId, has_tunnels: bool) {
+        self.nodes[node.index()].has_tunnels = has_tunnels;
     }
 
-    /// Sets the limit on a host's file descriptors, from its next start on. The default is 1,024. Links use up to half
+    /// Sets the limit on a node's file descriptors, from its next start on. The default is 1,024. Links use up to half
     /// of them for outbound connections, and a quarter for inbound ones. Tunnels use a sixteenth in each direction.
-    pub fn set_descriptors(&mut self, host: HostId, limit: usize) {
-        self.hosts[host.index()].descriptors = limit;
+    pub fn set_descriptors(&mut self, node: HostId, limit: usize) {
+        self.nodes[node.index()].descriptors = limit;
     }
 
-    /// Sets the limit on the memory of a host's calls, from its next start on. Real nodes have 64 MiB. With less, a
+    /// Sets the limit on the memory of a node's calls, from its next start on. Real nodes have 64 MiB. With less, a
     /// test reaches the limit with smaller calls.
-    pub fn set_call_memory(&mut self, host: HostId, bytes: usize) {
-        self.hosts[host.index()].call_memory = bytes;
+    pub fn set_call_memory(&mut self, node: HostId, bytes: usize) {
+        self.nodes[node.index()].call_memory = bytes;
     }
 
-    /// Passes each message and frame that a host writes to a connection to `interceptor`, and sends its result instead.
+    /// Passes each message and frame that a node writes to a connection to `interceptor`, and sends its result instead.
     /// So it can record, drop, repeat, reorder or replace them. It replaces any earlier interceptor.
     pub fn intercept(&mut self, interceptor: impl FnMut(StreamWrite) -> Bytes + Send + 'static) {
         self.fabric.interceptor = Some(Box::new(interceptor));
@@ -86,12 +86,12 @@ impl World {
         self.fabric.streams.get(&id).map(|stream| stream.dialer)
     }
 
-    /// The connections of a host, including those that it is opening.
-    pub fn connections(&self, host: HostId) -> impl Iterator<Item = OpenConnection> + '_ {
-        self.hosts[host.index()].connections.values().filter_map(|connection| {
+    /// The connections of a node, including those that it is opening.
+    pub fn connections(&self, node: HostId) -> impl Iterator<Item = OpenConnection> + '_ {
+        self.nodes[node.index()].connections.values().filter_map(|connection| {
             let stream = self.fabric.streams.get(&connection.stream)?;
             Some(OpenConnection {
-                peer: stream.ends[connection.side.other() as usize].host,
+                peer: stream.ends[connection.side.other() as usize].node,
                 is_outbound: connection.side == Side::Dialer,
                 is_link: connection.exchange.is_link(),
                 is_watch: connection.exchange.is_watch(),
@@ -99,8 +99,8 @@ impl World {
         })
     }
 
-    /// How many of a host's commands and requests have not ended.
-    pub fn tasks_in_progress(&self, host: HostId) -> usize {
-        self.hosts[host.index()].tasks.len()
+    /// How many of a node's commands and requests have not ended.
+    pub fn tasks_in_progress(&self, node: HostId) -> usize {
+        self.nodes[node.index()].tasks.len()
     }
 }

@@ -39,7 +39,8 @@ impl Dispatch {
         // The times of an idle topic may be very old.
         let is_late = service
             .is_some_and(|service| service.bytes > 0 && service.progress.next_finish(now, now) >= until);
-        let Some(accepted) = self.need_for(now, &topic, env.context.is_host_busy).filter(|_| !is_late) else {
+        let Some(accepted) = self.need_for(now, &topic, env.context.is_driver_busy).filter(|_| !is_late)
+        else {
             counting::refused(env.context, &topic, Refusal::Leaving);
             return env.output.results.push_back((source, LinkResult::not_taken(Refusal::Leaving)));
         };
@@ -54,8 +55,8 @@ impl Dispatch {
     }
 
     /// `None` if no handler is likely to need a call of `topic`.
-    fn need_for(&self, now: Time, topic: &[u8], is_host_busy: bool) -> Option<Accepted> {
-        if is_host_busy || self.has_earlier(now) {
+    fn need_for(&self, now: Time, topic: &[u8], is_driver_busy: bool) -> Option<Accepted> {
+        if is_driver_busy || self.has_earlier(now) {
             return Some(Accepted::ForEarlier);
         }
         let may_call =

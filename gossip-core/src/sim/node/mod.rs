@@ -1,6 +1,6 @@
-//! A simulated host: one pool, its connections and its application.
+//! A simulated node: one pool, its connections and its application.
 //!
-//! It follows the same contract as the runtime; `turn.rs` decides when a turn ends. A host can crash, which drops its
+//! It follows the same contract as the runtime; `turn.rs` decides when a turn ends. A node can crash, which drops its
 //! machine and connections. It can also be paused. Its inputs are then queued, and handled when it resumes: first replies
 //! and connections, then packets, and timers last, as in the runtime.
 
@@ -38,23 +38,23 @@ use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
 use crate::sim::checks::members::Observer;
 use crate::sim::checks::summary::Summary;
-pub use crate::sim::host::disk::Disk;
-use crate::sim::host::disk::HostDisk;
-use crate::sim::host::publications::SimQueues;
-use crate::sim::host::turn::Turn;
 use crate::sim::log;
-use crate::sim::network::event_queue::{HostInput, HostReply, SeedAttempt};
+use crate::sim::network::event_queue::{NodeInput, NodeReply, SeedAttempt};
 use crate::sim::network::fabric::Fabric;
-pub use crate::sim::network::ports::HostId;
+use crate::sim::network::ports::HostId;
 use crate::sim::network::stream::{Piece, Side, StreamId};
+pub use crate::sim::node::disk::Disk;
+use crate::sim::node::disk::NodeDisk;
+use crate::sim::node::publications::SimQueues;
+use crate::sim::node::turn::Turn;
 use crate::sim::random::{self, SeedPurpose};
 use crate::wire::budget::Budget;
 use crate::wire::keyring::Key;
 use crate::wire::nonce::Nonces;
 
-/// A simulated host.
+/// A simulated node.
 #[derive(Debug)]
-pub(crate) struct Host {
+pub(crate) struct SimNode {
     pub(crate) id: HostId,
     pub(crate) identity: Identity,
     pub(crate) pool: CheckedPool,
@@ -81,19 +81,19 @@ pub(crate) struct Host {
     /// `None` while it is down.
     machine: Option<Box<Machine>>,
     turn: Turn,
-    pub(crate) calls: HostCalls,
+    pub(crate) calls: NodeCalls,
     pub(crate) last_subscription: SubscriptionId,
     pub(crate) life: u32,
     /// When it was last started.
     pub(crate) started: Time,
     pub(crate) app: App,
-    /// `None` for most hosts of [`World::spawn_crowd`](crate::sim::world::World::spawn_crowd).
+    /// `None` for most nodes of [`World::spawn_crowd`](crate::sim::world::World::spawn_crowd).
     pub(crate) observer: Option<Observer>,
     pub(crate) map_observer: MapObserver,
     /// The error of its wall clock, in microseconds.
     pub(crate) clock_error: i64,
     pub(crate) has_set_clock: bool,
-    pub(crate) disk: HostDisk,
+    pub(crate) disk: NodeDisk,
     /// The machine's version at the last check.
     pub(crate) checked_version: Option<u64>,
     /// A cached summary of the member list, with the machine's version.
@@ -118,13 +118,13 @@ pub(crate) struct Host {
     /// The random numbers of the application.
     rng: Rng,
     /// The inputs that have arrived during a pause; `None` unless it is paused.
-    held: Option<Vec<HostInput>>,
+    held: Option<Vec<NodeInput>>,
     paused_at: Time,
 }
 
 /// The state of the calls since the last start that are not commands of the machine.
 #[derive(Debug, Default)]
-pub(crate) struct HostCalls {
+pub(crate) struct NodeCalls {
     /// The results of broadcasts that have waited for room.
     pub(crate) broadcasts: BTreeMap<BroadcastId, Result<(), CommandError>>,
     pub(crate) seeds_tried: Vec<Joined>,
@@ -155,8 +155,8 @@ pub(crate) struct SimConnection {
     pub(crate) timer: Option<Time>,
 }
 
-impl Host {
-    /// Creates a host that has not been started.
+impl SimNode {
+    /// Creates a node that has not been started.
     pub(crate) fn new(id: HostId, identity: Identity, pool: CheckedPool, script: Script, seed: u64) -> Self {
         Self {
             id,
@@ -178,7 +178,7 @@ impl Host {
             call_memory: CALL_MEMORY,
             machine: None,
             turn: Turn::new(0),
-            calls: HostCalls::default(),
+            calls: NodeCalls::default(),
             last_subscription: SubscriptionId(0),
             life: 0,
             started: Time::ZERO,
@@ -186,7 +186,7 @@ impl Host {
             map_observer: MapObserver::default(),
             clock_error: 0,
             has_set_clock: false,
-            disk: HostDisk::default(),
+            disk: NodeDisk::default(),
             checked_version: None,
             summary: Cell::default(),
             violation: None,
@@ -222,7 +222,7 @@ impl Host {
         self.summary.take();
         self.lateness = Rng::from_seed(self.child(SeedPurpose::Lateness, 0));
         self.turn = Turn::new(self.child(SeedPurpose::Turns, 0));
-        self.calls = HostCalls::default();
+        self.calls = NodeCalls::default();
         self.used_keys.clear();
         let asks =
             self.program.as_mut().map_or_else(|| self.script.asks(), |program| program.start(self.life));
@@ -298,7 +298,7 @@ impl Host {
         for begun in self.tasks.values_mut() {
             *begun += pause;
         }
-        held.sort_by_key(HostInput::is_packet);
+        held.sort_by_key(NodeInput::is_packet);
         for input in held {
             self.dispatch(fabric, input);
         }
@@ -336,10 +336,10 @@ impl Host {
         begun
     }
 
-    /// Handles an input, or queues it if the host is paused.
-    pub(crate) fn handle(&mut self, fabric: &mut Fabric, input: HostInput) {
+    /// Handles an input, or queues it if the node is paused.
+    pub(crate) fn handle(&mut self, fabric: &mut Fabric, input: NodeInput) {
         let _log = log::print(&self.identity.name, fabric.now);
-        if let HostInput::Piece { stream, piece: Piece::Open, .. } = input {
+        if let NodeInput::Piece { stream, piece: Piece::Open, .. } = input {
             // The kernel accepts connections even while the process is paused.
             return if self.is_up() { fabric.accept(stream, self.life) } else { fabric.refuse(stream) };
         }
@@ -347,17 +347,17 @@ impl Host {
         let Some(held) = &mut self.held else { return self.dispatch(fabric, input) };
         let waits = match input {
             // As in a socket's receive buffer, packets that don't fit are dropped.
-            HostInput::Packet { .. } => held.iter().filter(|held| held.is_packet()).count() < depth,
-            // When the host resumes, it ends its turn and sets its timers again.
-            HostInput::Timer | HostInput::ExchangeTimer(_) | HostInput::EndOfTurn => false,
-            HostInput::Piece { .. } | HostInput::Answer { .. } => true,
+            NodeInput::Packet { .. } => held.iter().filter(|held| held.is_packet()).count() < depth,
+            // When the node resumes, it ends its turn and sets its timers again.
+            NodeInput::Timer | NodeInput::ExchangeTimer(_) | NodeInput::EndOfTurn => false,
+            NodeInput::Piece { .. } | NodeInput::Answer { .. } => true,
         };
         if waits {
             held.push(input);
         }
     }
 
-    /// Summarises the live members of `machine`, which must be this host's.
+    /// Summarises the live members of `machine`, which must be this node's.
     pub(crate) fn summary(&self, machine: &Machine) -> Summary {
         if let Some((version, summary)) = self.summary.get()
             && version == machine.version()
@@ -393,15 +393,15 @@ impl Host {
         self.identity.addr.socket_addr()
     }
 
-    fn dispatch(&mut self, fabric: &mut Fabric, input: HostInput) {
+    fn dispatch(&mut self, fabric: &mut Fabric, input: NodeInput) {
         match input {
-            HostInput::Packet { from, to, mut bytes } => {
+            NodeInput::Packet { from, to, mut bytes } => {
                 self.reply_route = self.worker.is_some().then_some((from, to.ip()));
                 if let Some(machine) = self.machine_mut() {
                     machine.handle_packet(fabric.now, Received { from, at: fabric.now, bytes: &mut bytes });
                 }
             }
-            HostInput::Piece { stream, at, piece } => {
+            NodeInput::Piece { stream, at, piece } => {
                 let is_frame = matches!(piece, Piece::Bytes(_)) && self.is_link(fabric, stream, at);
                 self.handle_piece(fabric, stream, at, piece);
                 // As in the runtime, frames share the drain at the end of the turn.
@@ -410,10 +410,10 @@ impl Host {
                     return;
                 }
             }
-            HostInput::Timer => self.handle_timer(fabric),
-            HostInput::EndOfTurn => return self.end_open_turn(fabric),
-            HostInput::ExchangeTimer(id) => self.handle_exchange_timer(fabric, id),
-            HostInput::Answer { life, answer } => {
+            NodeInput::Timer => self.handle_timer(fabric),
+            NodeInput::EndOfTurn => return self.end_open_turn(fabric),
+            NodeInput::ExchangeTimer(id) => self.handle_exchange_timer(fabric, id),
+            NodeInput::Answer { life, answer } => {
                 if life == self.life {
                     self.handle_answer(fabric.now, answer);
                 }
@@ -423,21 +423,21 @@ impl Host {
         self.reply_route = None;
     }
 
-    fn handle_answer(&mut self, now: Time, answer: HostReply) {
+    fn handle_answer(&mut self, now: Time, answer: NodeReply) {
         let Some(machine) = &mut self.machine else { return };
         match answer {
-            HostReply::Seeds { targets, unresolved } => machine.set_seeds(now, targets, unresolved),
-            HostReply::AddedSeeds(attempt, targets) => self.begin_attempt(now, *attempt, targets),
-            HostReply::MapSaved => self.end_save(now),
-            HostReply::KeysSaved => machine.handle_keys_saved(now, true),
-            HostReply::KeysRead(stored) => self.take_newer_keys(now, &stored),
-            HostReply::Watch(signal) => machine.handle_watch_signal(now, signal),
-            HostReply::Verdict(id, verdict) => machine.handle_verdict(now, id, verdict),
-            HostReply::Reply(id, reply) => {
+            NodeReply::Seeds { targets, unresolved } => machine.set_seeds(now, targets, unresolved),
+            NodeReply::AddedSeeds(attempt, targets) => self.begin_attempt(now, *attempt, targets),
+            NodeReply::MapSaved => self.end_save(now),
+            NodeReply::KeysSaved => machine.handle_keys_saved(now, true),
+            NodeReply::KeysRead(stored) => self.take_newer_keys(now, &stored),
+            NodeReply::Watch(signal) => machine.handle_watch_signal(now, signal),
+            NodeReply::Verdict(id, verdict) => machine.handle_verdict(now, id, verdict),
+            NodeReply::Reply(id, reply) => {
                 self.asks.remove(&id);
                 machine.handle_reply(now, id, reply);
             }
-            HostReply::Refusal(id, reason) => {
+            NodeReply::Refusal(id, reason) => {
                 self.asks.remove(&id);
                 machine.handle_refusal(now, id, &reason);
             }
@@ -482,9 +482,9 @@ impl Host {
         result
     }
 
-    /// Passes an answer to the machine after `wait`, unless the host has restarted by then.
-    fn answer(&self, fabric: &mut Fabric, wait: Duration, answer: HostReply) {
-        fabric.schedule_at(fabric.now + wait, self.id, HostInput::Answer { life: self.life, answer });
+    /// Passes an answer to the machine after `wait`, unless the node has restarted by then.
+    fn answer(&self, fabric: &mut Fabric, wait: Duration, answer: NodeReply) {
+        fabric.schedule_at(fabric.now + wait, self.id, NodeInput::Answer { life: self.life, answer });
     }
 
     pub(crate) fn fail_invariant(&mut self, what: String) {

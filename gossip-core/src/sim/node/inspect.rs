@@ -1,14 +1,14 @@
-//! The checks of a host: its member list and gauges after every event, and overdue work at intervals.
+//! The checks of a node: its member list and gauges after every event, and overdue work at intervals.
 
 use crate::base::time::Time;
 use crate::pool::machine::Machine;
 use crate::pool::machine::relay_limits::{MISSING_MAX, OUTBOX_MAX, STORE_MAX, origins_max};
 use crate::sim::checks::members::GroundTruth;
-use crate::sim::host::{Host, LATENESS};
+use crate::sim::node::{LATENESS, SimNode};
 use crate::swim::node::State;
 
-impl Host {
-    /// Checks the invariants after an event, and reports any violation that the host has recorded.
+impl SimNode {
+    /// Checks the invariants after an event, and reports any violation that the node has recorded.
     pub(crate) fn check(
         &mut self,
         now: Time,

@@ -1,16 +1,16 @@
-//! Resolves a host's seeds, and joins those that its application adds.
+//! Resolves a node's seeds, and joins those that its application adds.
 
 use crate::base::addr::Target;
 use crate::base::time::Time;
 use crate::pool::api::action::{JoinReport, Outcome};
 use crate::pool::api::joined::Joined;
 use crate::pool::machine::{Machine, Task};
-use crate::sim::host::Host;
 use crate::sim::network::dns::{self, LOOKUP};
-use crate::sim::network::event_queue::{HostReply, SeedAttempt};
+use crate::sim::network::event_queue::{NodeReply, SeedAttempt};
 use crate::sim::network::fabric::Fabric;
+use crate::sim::node::SimNode;
 
-impl Host {
+impl SimNode {
     /// The port of seeds that name none.
     fn seed_port(&self) -> u16 {
         self.worker.as_ref().map_or(self.identity.addr.port, |worker| worker.seed_port)
@@ -20,13 +20,13 @@ impl Host {
     pub(super) fn look_up_seeds(&mut self, fabric: &mut Fabric) {
         let Some(machine) = self.machine() else { return };
         let (targets, unresolved) = dns::resolve(fabric, &machine.config().seeds, self.seed_port());
-        self.answer(fabric, LOOKUP, HostReply::Seeds { targets, unresolved: unresolved.len() });
+        self.answer(fabric, LOOKUP, NodeReply::Seeds { targets, unresolved: unresolved.len() });
     }
 
     pub(crate) fn look_up_added_seeds(&mut self, fabric: &mut Fabric, seeds: Vec<String>, leaves: usize) {
         let (targets, unresolved) = dns::resolve(fabric, &seeds, self.seed_port());
         let attempt = Box::new(SeedAttempt { seeds, leaves, unresolved });
-        self.answer(fabric, LOOKUP, HostReply::AddedSeeds(attempt, targets));
+        self.answer(fabric, LOOKUP, NodeReply::AddedSeeds(attempt, targets));
     }
 
     /// Joins added seeds, now that they are resolved.

@@ -1,4 +1,4 @@
-//! The disk of a simulated host, which holds its `map_file` across restarts.
+//! The disk of a simulated node, which holds its `map_file` across restarts.
 
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
@@ -7,10 +7,10 @@ use crate::base::time::Time;
 use crate::pool::api::action::{MapFileAction, MarkChange};
 use crate::pool::machine::StoredMap;
 use crate::pool::machine::map_file::{MapFileAnswer, MapSnapshot, RestoredMap, SaveEnd};
-use crate::sim::host::Host;
 use crate::sim::log;
-use crate::sim::network::event_queue::HostReply;
+use crate::sim::network::event_queue::NodeReply;
 use crate::sim::network::fabric::Fabric;
+use crate::sim::node::SimNode;
 
 /// From 1970 to the beginning of every world: 1 January 2026.
 const BEGINNING: Duration = Duration::from_secs(1_767_225_600);
@@ -18,7 +18,7 @@ const BEGINNING: Duration = Duration::from_secs(1_767_225_600);
 /// A crash within this time after a save has begun leaves the previous file.
 const SAVE_TIME: Duration = Duration::from_millis(10);
 
-/// What a host's disk does with the saves of its map.
+/// What a node's disk does with the saves of its map.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Disk {
@@ -32,7 +32,7 @@ pub enum Disk {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct HostDisk {
+pub(crate) struct NodeDisk {
     state: Disk,
     pub(crate) file: Option<Vec<u8>>,
     pub(crate) saved_at: Option<Time>,
@@ -44,7 +44,7 @@ pub(crate) struct HostDisk {
     is_stuck: bool,
 }
 
-impl HostDisk {
+impl NodeDisk {
     pub(super) fn on_crash(&mut self) {
         (self.writing, self.is_stuck) = (None, false);
     }
@@ -60,7 +60,7 @@ impl HostDisk {
     }
 }
 
-impl Host {
+impl SimNode {
     /// Its time of day.
     pub(crate) fn clock(&self, now: Time) -> SystemTime {
         let exact = (BEGINNING + now.since(Time::ZERO)).as_micros() as u64;
@@ -88,7 +88,7 @@ impl Host {
         Some(StoredMap { restored, is_behind, mark_age, is_shared: false })
     }
 
-    /// The address of the computer that has this host's disk.
+    /// The address of the computer that has this node's disk.
     pub(crate) fn disk_address(&self) -> IpAddr {
         self.worker_host.unwrap_or_else(|| self.addr().ip())
     }
@@ -124,7 +124,7 @@ impl Host {
         if self.disk.writing.replace(snapshot).is_some() {
             self.fail_invariant("two saves of the map run at once".to_owned());
         }
-        self.answer(fabric, SAVE_TIME, HostReply::MapSaved);
+        self.answer(fabric, SAVE_TIME, NodeReply::MapSaved);
     }
 
     pub(super) fn end_save(&mut self, now: Time) {
@@ -148,7 +148,7 @@ impl Host {
     pub(crate) fn set_disk(&mut self, fabric: &mut Fabric, state: Disk) {
         self.disk.state = state;
         if std::mem::take(&mut self.disk.is_stuck) {
-            self.answer(fabric, SAVE_TIME, HostReply::MapSaved);
+            self.answer(fabric, SAVE_TIME, NodeReply::MapSaved);
         }
     }
 }

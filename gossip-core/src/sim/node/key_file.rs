@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use crate::base::time::Time;
 use crate::pool::api::check::CheckedPool;
-use crate::sim::host::Host;
-use crate::sim::network::event_queue::HostReply;
+use crate::sim::network::event_queue::NodeReply;
 use crate::sim::network::fabric::Fabric;
+use crate::sim::node::SimNode;
 use crate::wire::keyring::{KeyChange, Keyring};
 
 /// How long it takes to read or write the file.
 const ACCESS_TIME: Duration = Duration::from_millis(10);
 
-impl Host {
+impl SimNode {
     pub(super) fn key_file<'a>(&self, fabric: &'a Fabric) -> Option<&'a Keyring> {
         fabric.key_files.get(&self.disk_address())
     }
@@ -36,12 +36,12 @@ impl Host {
         if fabric.key_files.insert(self.disk_address(), after).is_none() {
             self.fail_invariant("keys are to be saved without a key file".to_owned());
         }
-        self.answer(fabric, ACCESS_TIME, HostReply::KeysSaved);
+        self.answer(fabric, ACCESS_TIME, NodeReply::KeysSaved);
     }
 
     pub(super) fn read_keys(&self, fabric: &mut Fabric) {
         if let Some(stored) = self.key_file(fabric).cloned() {
-            self.answer(fabric, ACCESS_TIME, HostReply::KeysRead(Box::new(stored)));
+            self.answer(fabric, ACCESS_TIME, NodeReply::KeysRead(Box::new(stored)));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Ends the turns of a host: after each input, or in a world with long turns after a random number of them.
+//! Ends the turns of a node: after each input, or in a world with long turns after a random number of them.
 
 use std::time::Duration;
 
@@ -7,12 +7,13 @@ use crate::base::time::Time;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::selection::Progress;
 use crate::pool::machine::crashes::{WatchTable, Watcher};
-use crate::pool::machine::{HostTables, Machine};
-use crate::sim::host::publications::SimQueues;
-use crate::sim::host::watches::lend_watches;
-use crate::sim::host::{Host, HostId, LATENESS};
-use crate::sim::network::event_queue::HostInput;
+use crate::pool::machine::{DriverTables, Machine};
+use crate::sim::network::event_queue::NodeInput;
 use crate::sim::network::fabric::Fabric;
+use crate::sim::network::ports::HostId;
+use crate::sim::node::publications::SimQueues;
+use crate::sim::node::watches::lend_watches;
+use crate::sim::node::{LATENESS, SimNode};
 
 /// The limits of a turn's inputs, of which each turn draws one. The last is that of the runtime.
 const TURN_LENGTHS: [usize; 4] = [1, 2, 8, 64];
@@ -37,14 +38,14 @@ impl Turn {
 
 struct Tables<'a> {
     fabric: &'a mut Fabric,
-    host: HostId,
+    node: HostId,
     life: u32,
     subscriptions: &'a SimQueues,
 }
 
-impl HostTables for Tables<'_> {
+impl DriverTables for Tables<'_> {
     fn with_watches(&mut self, work: &mut dyn FnMut(&mut WatchTable, Watcher)) {
-        lend_watches(self.fabric, self.host, self.life, work);
+        lend_watches(self.fabric, self.node, self.life, work);
     }
 
     fn progress(&self, id: SubscriptionId) -> Progress {
@@ -52,7 +53,7 @@ impl HostTables for Tables<'_> {
     }
 }
 
-impl Host {
+impl SimNode {
     /// Drains the machine after an input, and ends the turn unless that may have another one.
     pub(super) fn end_input(&mut self, fabric: &mut Fabric) {
         if self.prolong_turn(fabric) { self.drain(fabric) } else { self.end_turn(fabric) }
@@ -60,7 +61,7 @@ impl Host {
 
     /// Counts an input, and returns whether the turn may have another one.
     pub(super) fn prolong_turn(&mut self, fabric: &mut Fabric) -> bool {
-        // A command for a paused host takes effect at once.
+        // A command for a paused node takes effect at once.
         if !fabric.has_long_turns || self.is_paused() {
             return false;
         }
@@ -69,7 +70,7 @@ impl Host {
             let further_inputs = TURN_LENGTHS[rng.below(TURN_LENGTHS.len())] - 1;
             let end = fabric.now + rng.up_to(TURN_TIME_MAX);
             if further_inputs > 0 {
-                fabric.schedule_at(end, self.id, HostInput::EndOfTurn);
+                fabric.schedule_at(end, self.id, NodeInput::EndOfTurn);
             }
             (end, further_inputs)
         });
@@ -95,7 +96,7 @@ impl Host {
             let Some(machine) = &mut self.machine else { return };
             let now = fabric.now;
             let subscriptions = &self.calls.subscriptions;
-            if !machine.end_turn(now, &mut Tables { fabric, host: self.id, life: self.life, subscriptions }) {
+            if !machine.end_turn(now, &mut Tables { fabric, node: self.id, life: self.life, subscriptions }) {
                 break;
             }
         }
@@ -103,7 +104,7 @@ impl Host {
         if due != self.timer.map(|(due, _)| due) && !self.is_paused() {
             self.timer = due.map(|due| (due, fabric.now.max(due + self.lateness.up_to(LATENESS))));
             if let Some((_, fires)) = self.timer {
-                fabric.schedule_at(fires, self.id, HostInput::Timer);
+                fabric.schedule_at(fires, self.id, NodeInput::Timer);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The queues of a host's subscriptions.
+//! The queues of a node's subscriptions.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,8 @@ use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::publication_queue::{Owner, PublicationQueue};
 use crate::pool::api::selection::{Progress, QueueAction};
 use crate::sim::app::GuestEvent;
-use crate::sim::host::Host;
 use crate::sim::network::fabric::Fabric;
+use crate::sim::node::SimNode;
 use crate::wire::publications::Publication;
 
 /// An event of a subscription.
@@ -115,7 +115,7 @@ impl SimQueues {
     }
 }
 
-impl Host {
+impl SimNode {
     pub(super) fn fill_queues(&mut self, fabric: &mut Fabric) {
         let Some(machine) = &mut self.machine else { return };
         let SimQueues { feeds, queues, .. } = &mut self.calls.subscriptions;
@@ -128,8 +128,12 @@ impl Host {
                     feed.counts.accepted += count;
                     feed.counts.pending += count;
                     if self.script.guest.is_some() {
-                        let (host, life, subscription) = (self.id, self.life, feed.queue);
-                        fabric.guest_events.push_back(GuestEvent::Readable { host, life, subscription });
+                        let (node, life, subscription) = (self.id, self.life, feed.queue);
+                        fabric.guest_events.push_back(GuestEvent::Readable {
+                            host: node,
+                            life,
+                            subscription,
+                        });
                     }
                 }
                 QueueAction::Clear => {

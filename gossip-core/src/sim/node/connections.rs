@@ -1,13 +1,13 @@
-//! Runs the exchanges of a host on virtual TCP connections.
+//! Runs the exchanges of a node on virtual TCP connections.
 
 use crate::base::addr::Target;
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::pool::exchange::{Exchange, ExchangeError, ExchangeInput, ExchangeNews, Opening};
-use crate::sim::host::{Host, SimConnection};
-use crate::sim::network::event_queue::HostInput;
+use crate::sim::network::event_queue::NodeInput;
 use crate::sim::network::fabric::Fabric;
 use crate::sim::network::stream::{Piece, Side, StreamId};
+use crate::sim::node::{SimConnection, SimNode};
 
 impl SimConnection {
     /// Writes until the exchange has no more output or the send buffer is full. Returns whether anything was written.
@@ -33,7 +33,7 @@ impl SimConnection {
     }
 }
 
-impl Host {
+impl SimNode {
     /// Opens a connection that the machine has requested.
     pub(crate) fn dial(
         &mut self,
@@ -158,7 +158,7 @@ impl Host {
         if due != connection.timer {
             connection.timer = due;
             if let Some(due) = due {
-                fabric.schedule_at(due, self.id, HostInput::ExchangeTimer(id));
+                fabric.schedule_at(due, self.id, NodeInput::ExchangeTimer(id));
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Sends the datagrams of a host's machine, and performs its actions.
+//! Sends the datagrams of a node's machine, and performs its actions.
 
 use std::sync::Arc;
 
@@ -7,9 +7,9 @@ use crate::base::time::Time;
 use crate::pool::api::action::{Action, Notice, Question};
 use crate::pool::api::request::IncomingRequest;
 use crate::sim::app::GuestEvent;
-use crate::sim::host::Host;
-use crate::sim::network::event_queue::HostReply;
+use crate::sim::network::event_queue::NodeReply;
 use crate::sim::network::fabric::Fabric;
+use crate::sim::node::SimNode;
 
 /// The most bytes that the label, encryption and message types add to a datagram of the application.
 const LAYERS_MAX: usize = 320;
@@ -17,7 +17,7 @@ const LAYERS_MAX: usize = 320;
 /// The length of a pool's prefix.
 const PREFIX_MAX: usize = 2;
 
-impl Host {
+impl SimNode {
     pub(super) fn transmit(&mut self, fabric: &mut Fabric) {
         let Some(machine) = &mut self.machine else { return };
         let limit = self.pool.config().udp_buffer_size + PREFIX_MAX;
@@ -82,7 +82,7 @@ impl Host {
                 if verdict.is_ok() {
                     self.record(fabric, Notice::Message(message));
                 }
-                self.answer(fabric, self.script.takes_for, HostReply::Verdict(id, verdict));
+                self.answer(fabric, self.script.takes_for, NodeReply::Verdict(id, verdict));
             }
             Action::Relabel { labels } => {
                 let changed = self.set_labels(fabric, labels).is_ok();
@@ -142,8 +142,8 @@ impl Host {
     fn queue_request(&mut self, fabric: &mut Fabric, request: IncomingRequest) {
         let has_guest = self.script.guest.is_some();
         if has_guest {
-            let (host, life, request) = (self.id, self.life, request.clone());
-            fabric.guest_events.push_back(GuestEvent::Requested { host, life, request });
+            let (node, life, request) = (self.id, self.life, request.clone());
+            fabric.guest_events.push_back(GuestEvent::Requested { host: node, life, request });
         }
         if let Some(queue) = self.calls.queues.get_mut(&*request.topic) {
             queue.insert(request.id, request);
@@ -170,7 +170,7 @@ impl Host {
         self.app.on_notice(fabric.now, notice);
     }
 
-    /// Makes the machine share a member's record with the other hosts of a crowd. Returns whether the notice is about a
+    /// Makes the machine share a member's record with the other nodes of a crowd. Returns whether the notice is about a
     /// member.
     fn share(&mut self, fabric: &mut Fabric, notice: &Notice) -> bool {
         if let (Notice::Joined(member) | Notice::Updated(member), Some(machine)) =
@@ -211,7 +211,7 @@ impl Host {
                 question,
             });
         } else if let Some((wait, reply)) = self.script.consider(&mut self.rng, &question) {
-            self.answer(fabric, wait, HostReply::Reply(id, reply));
+            self.answer(fabric, wait, NodeReply::Reply(id, reply));
         }
     }
 }
