@@ -13,7 +13,7 @@ impl Rng {
         Self(fastrand::Rng::with_seed(seed))
     }
 
-    /// A seed for a generator that depends on this one, such as a simulated host's.
+    /// A seed for a generator that depends on this one, such as a simulated node's.
     pub fn child_seed(&mut self) -> u64 {
         self.0.u64(..)
     }

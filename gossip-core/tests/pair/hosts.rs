@@ -1,4 +1,4 @@
-//! The smallest host: a perfect network without delay, and streams that are finished at once.
+//! The smallest driver: a perfect network without delay, and streams that are finished at once.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! A few machines on a perfect network in virtual time: their contract with the host, and the messages between two of
+//! A few machines on a perfect network in virtual time: their contract with the driver, and the messages between two of
 //! them.
 
 mod bounds;

@@ -84,6 +84,7 @@ promises! {
     WorkersKeepTheirNames: Safety, "rule 8", "workers that start before their network have no name conflict", "once all hosts run";
     KeylessPoolIsClosed: Safety, "security.md", "without a key, a pool admits no other host, and workers no other user", "after such an attempt";
     LockedOutWorkerReturns: Eventually, "key-rotation.md", "a worker that has missed a rotation takes the key from its file, and rejoins", "45 s after its pause";
+    RetiredKeyStaysRetired: Safety, "key-rotation.md", "a worker never returns to a key that it has retired", "after an old key file was restored";
     LastHostReloads: Eventually, "rule 24", "the last running host can replace all its workers", "after its reload";
     MajorityServesInTime: Timeliness, "lifecycle.md", "beside a healthy majority, a worker is ready within ready_timeout and 2 s", "after a reload beside troubled hosts";
     ReadyHostIsCurrent: Safety, "rule 23", "no ready worker lacks a confirmed write, unless crashes have left an outdated majority", "when it becomes ready";

@@ -277,7 +277,7 @@ fn request() -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-/// Any combination of layers. A prefix is the host's business.
+/// Any combination of layers. A prefix is the driver's business.
 fn layers() -> impl Strategy<Value = Wire> {
     let key = prop_oneof![Just(16), Just(24), Just(32)].prop_map(|size| Key::new(&vec![7; size]).unwrap());
     let label = prop_oneof![Just(vec![]), vec(any::<u8>(), 1..256)].prop_map(Bytes::from);

@@ -1,6 +1,7 @@
 //! Where the keys of a node come from, other than its settings: a key file, or the other workers of its user.
 //!
-//! The rules for generated keys are those of `runtime/worker/user_key.rs`, without the socket that passes them on.
+//! The rules for generated keys are those of `runtime/worker/user_key.rs`, without the socket that passes them on. Real workers
+//! have a key for each label and pool id. Here, the workers of one user at one address must belong to one application.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Stores an announcement that has passed the checks of `classify`, and reports what it has changed.
+//! Stores an announcement that has passed the checks of `classify`, or this node's own, and reports what it has changed.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ struct RecordUpdate {
     has_moved: bool,
     has_new_meta: bool,
     has_new_topics: bool,
-    /// The record now lacks its boot id or its topics.
+    /// The record has lost its boot id, or lacks its topics.
     is_stripped: bool,
 }
 
@@ -125,7 +125,7 @@ impl Swim {
         let has_moved = addr != record.node.addr;
         let has_new_meta = announced.meta != record.node.meta;
         let loses_boot_id = record.boot_id != 0 && alive.boot_id == 0;
-        // A refutation changes only the incarnation, and then allocates nothing.
+        // A refutation changes only the incarnation, so the record keeps its `Node`.
         let node = if announced == *record.node { Arc::clone(&record.node) } else { announced.into() };
 
         record.incarnation = alive.incarnation;

@@ -80,4 +80,23 @@ pub(super) fn play(stage: &mut Stage<'_>) {
     stage.check(Promise::LockedOutWorkerReturns, have_only_new_key(&stage.world, &workers), |_| {
         "a worker still has the old key".to_owned()
     });
+    if stage.world.rng().chance(0.5) {
+        restore_old_file(stage, &config, workers);
+    }
+}
+
+/// A worker that starts with the old file refuses the others. None of them may go back to that key, not even the last one.
+fn restore_old_file(stage: &mut Stage<'_>, config: &PoolConfig, mut workers: Vec<HostId>) {
+    if stage.world.rng().chance(0.5) {
+        stage.step("all workers except one are killed");
+        workers.drain(1..).for_each(|node| stage.world.kill(node));
+    }
+    stage.step("the old key file is restored, and a worker starts with it");
+    let host = stage.world.addr(workers[0]).ip();
+    stage.world.set_key_file(host, only(OLD_KEY));
+    stage.world.spawn_workers(host, 1, config);
+    stage.pass(secs(15));
+    stage.check(Promise::RetiredKeyStaysRetired, have_only_new_key(&stage.world, &workers), |_| {
+        "a worker has gone back to the old key".to_owned()
+    });
 }

@@ -1,4 +1,4 @@
-//! A host whose machine, peers and application are controlled by the fuzzer's input.
+//! A driver whose machine, peers and application are controlled by the fuzzer's input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};

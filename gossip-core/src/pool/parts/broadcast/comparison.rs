@@ -107,7 +107,7 @@ impl Broadcast {
         if request.will_forget && response.is_lacking && !response.will_forget {
             self.fetch_from_leaver(context, &request);
         }
-        // Not `Action::Reply`: hosts without a map or migrations needn't handle that.
+        // Not `Action::Reply`: drivers without a map or migrations needn't handle that.
         let state = OwnState { relay: response.encode(), ..OwnState::default() };
         self.served.push((id, state.relay.len()));
         context.act(Action::Answer { id, state });
