@@ -6,7 +6,7 @@ use std::os::fd::{AsFd, AsRawFd};
 use std::path::Path;
 
 use gossip_os::{Own, StreamGuard, is_standard_stream};
-use rustix::fs::{AtFlags, Mode, OFlags, fcntl_getfl, fcntl_setfl, openat, unlinkat};
+use rustix::fs::{AtFlags, Mode, OFlags, openat, unlinkat};
 
 /// Opens a file without waiting for the other end of a pipe (fifo(7)). A new file is private.
 pub(super) fn open(folder: impl AsFd, name: &Path, flags: OFlags) -> io::Result<Own<File>> {
@@ -15,8 +15,9 @@ pub(super) fn open(folder: impl AsFd, name: &Path, flags: OFlags) -> io::Result<
 
 /// The same for a caller that begins a `Pause` after the guard.
 ///
-/// The file still gets the number of a stream if the program has just closed that. A new file is then created again. An
-/// existing one is in append mode until it has another number, so that no text can replace its content.
+/// The file still gets the number of a stream if the program has just closed that. A new file is then created again.
+///
+/// The flags must be final. The server of a FUSE or 9p mount opens its own file with them, and no `fcntl` reaches that.
 pub(super) fn open_during(
     _: &StreamGuard,
     folder: impl AsFd,
@@ -24,9 +25,7 @@ pub(super) fn open_during(
     flags: OFlags,
 ) -> io::Result<Own<File>> {
     let is_new = flags.contains(OFlags::EXCL);
-    let appends = !is_new && flags.intersects(OFlags::WRONLY | OFlags::RDWR);
-    let mut flags = flags | OFlags::CLOEXEC | OFlags::NONBLOCK;
-    flags.set(OFlags::APPEND, appends);
+    let flags = flags | OFlags::CLOEXEC | OFlags::NONBLOCK;
     // They keep their numbers, so there are at most three.
     let mut discarded = Vec::new();
     let file = loop {
@@ -38,9 +37,5 @@ pub(super) fn open_during(
         discarded.push(file);
     };
     // It is opened first, because forks wait for this call, and the disk may hang.
-    let file = Own::open(|| Ok(File::from(file)))?;
-    if appends {
-        fcntl_setfl(&file, fcntl_getfl(&file)? - OFlags::APPEND)?;
-    }
-    Ok(file)
+    Own::open(|| Ok(File::from(file)))
 }
