@@ -25,6 +25,12 @@ impl Clock {
         Self { epoch: uptime_nanos(), wall: SystemTime::now() }
     }
 
+    /// A clock that is ahead of a new one, as if the host had been suspended for as long as it has been running.
+    #[cfg(test)]
+    pub(crate) fn started_at_boot() -> Self {
+        Self { epoch: 0, ..Self::start() }
+    }
+
     /// The system time.
     #[allow(clippy::disallowed_methods)]
     pub(crate) fn wall() -> SystemTime {

@@ -10,7 +10,7 @@ use tokio::io::unix::AsyncFd;
 
 use crate::base::time::Time;
 
-/// A one-shot timer.
+/// A one-shot timer. Like the node's clock, it counts the time for which the host is suspended.
 #[derive(Debug)]
 pub(crate) struct TimerFd {
     descriptor: AsyncFd<Own<OwnedFd>>,
@@ -29,7 +29,7 @@ impl TimerFd {
             return None;
         }
         let flags = TimerfdFlags::CLOEXEC | TimerfdFlags::NONBLOCK;
-        let descriptor = Own::open(|| Ok(timerfd_create(TimerfdClockId::Monotonic, flags)?)).ok()?;
+        let descriptor = Own::open(|| Ok(timerfd_create(TimerfdClockId::Boottime, flags)?)).ok()?;
         Some(Self { descriptor: crate::net::wait::readable::readable(descriptor).ok()?, set: Time::FAR })
     }
 

@@ -13,7 +13,7 @@ use crate::base::time::Time;
 use crate::runtime::clock::Clock;
 
 pub(super) struct Deadline {
-    clock: Clock,
+    pub(super) clock: Clock,
     /// The timer, and when it fires.
     timer: Option<(Time, Pin<Box<Sleep>>)>,
 }

@@ -7,12 +7,17 @@
 
 use std::mem;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use crate::base::time::Time;
 use crate::net::wait::timer_fd::TimerFd;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::deadline::Deadline;
 use crate::runtime::driver::wake_flag::WakeFlag;
+
+/// tokio's timer stands still while the host is suspended, but entries expire meanwhile. So the fallback reads the node's
+/// clock at least this often.
+const FALLBACK_MAX: Duration = Duration::from_secs(1);
 
 /// A one-shot timer that can be reset.
 pub(crate) struct Sleep {
@@ -47,7 +52,7 @@ impl Sleep {
                 Err(_) => self.timer = None,
             }
         }
-        self.fallback.poll_wait(cx, Some(due))
+        self.fallback.poll_wait(cx, Some(due.min(self.clock.now() + FALLBACK_MAX)))
     }
 
     #[cfg(test)]
@@ -58,7 +63,7 @@ impl Sleep {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use std::task::Waker;
 
     use super::*;
 
@@ -91,6 +96,17 @@ mod tests {
         for mut sleep in [Sleep::new(clock), Sleep::portable(clock)] {
             sleep.until(Time::ZERO).await;
         }
+    }
+
+    #[tokio::test]
+    async fn the_portable_timer_notices_a_suspension() {
+        let (before, after) = (Clock::start(), Clock::started_at_boot());
+        let (mut sleep, due) = (Sleep::portable(before), after.now());
+        assert!(sleep.poll_until(&mut Context::from_waker(Waker::noop()), due).is_pending());
+
+        (sleep.clock, sleep.fallback.clock) = (after, after);
+
+        assert!(tokio::time::timeout(Duration::from_secs(30), sleep.until(due)).await.is_ok());
     }
 
     #[tokio::test]
