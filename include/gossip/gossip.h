@@ -2782,8 +2782,8 @@ gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
 ///
 /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
-/// after a failure; they stay in the map. After WRITES_LOST, up to 256 further entries are in the map,
-/// but not on the disk.
+/// after a failure; they stay in the map, so you can resume there. After WRITES_LOST or IO, it counts
+/// only the entries that the journal has. The map may have further ones, which a restart can undo.
 ///
 /// Memory: copies keys and values. Threads: any. Blocks: as gossip_pool_put.
 /// Status: as gossip_pool_put.
@@ -2804,8 +2804,8 @@ gossip_status_t gossip_pool_put_many(const gossip_pool_t *pool,
 ///
 /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first key that
 /// fails. `written` may be NULL. Otherwise it receives the number of keys that are done, even after
-/// a failure, and including those without an entry. After WRITES_LOST, up to 256 further keys are
-/// deleted in the map, but not on the disk.
+/// a failure, and including those without an entry. After WRITES_LOST or IO, it counts only the
+/// deletions that the journal has. The map may have further ones, which a restart can undo.
 ///
 /// Memory: copies the keys. Threads: any. Blocks: as gossip_pool_put.
 /// Status: as gossip_pool_put, but never MAP_FULL.

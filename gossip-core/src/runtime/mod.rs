@@ -38,5 +38,5 @@ pub mod view;
 pub mod worker;
 
 pub use events::{delegate, responder::set_own_handler};
-pub use handles::{dial, gossip, pool, publications::NewSubscription};
+pub use handles::{dial, gossip, map::BatchProgress, pool, publications::NewSubscription};
 pub use node::outcome::OutcomeReader;

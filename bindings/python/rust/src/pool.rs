@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossip_core::internal::runtime::BatchProgress;
 use gossip_core::internal::runtime::worker::connect::why_writes_may_be_lost;
 use gossip_core::{
     Error, EventKinds, Events as CoreEvents, Key, Member, Pool as CorePool, SubscribeOptions, Target, Time,
@@ -165,7 +166,7 @@ impl Pool {
         own: bool,
     ) -> PyResult<(usize, Option<PyErr>)> {
         let pool = self.pool.get()?;
-        let (mut entries, mut written) = (entries.iter(), 0);
+        let (mut entries, mut progress) = (entries.iter(), BatchProgress::default());
         loop {
             let (mut read, mut size, mut refusal) = (Vec::new(), 0, None);
             while size < BATCH_BYTES
@@ -179,12 +180,12 @@ impl Pool {
                 }
             }
             let part: Vec<_> = read.iter().map(|(key, value, put)| (&***key, &value[..], *put)).collect();
-            if let Err(batch) = wait::detached(py, || Ok::<_, Error>(pool.put_many(&part)))? {
-                return Ok((written + batch.written, Some(errors::to_python(batch.error))));
-            }
-            written += part.len();
+            progress = match wait::detached(py, || Ok::<_, Error>(pool.put_more(progress, &part)))? {
+                Ok(progress) => progress,
+                Err(batch) => return Ok((batch.written, Some(errors::to_python(batch.error)))),
+            };
             if refusal.is_some() || entries.len() == 0 {
-                return Ok((written, refusal));
+                return Ok((progress.applied, refusal));
             }
         }
     }

@@ -78,7 +78,8 @@ class BaseMap(MutableMapping[str, bytes]):
         """Writes entries in order, as `put` does, but with less work for each.
 
         It isn't a transaction. Readers may see a part of the batch. If the map refuses an entry, the earlier ones stay,
-        and the exception's attribute `written` is their number.
+        and the exception's attribute `written` is their number, so you can resume there. If the disk has failed, `written`
+        counts only the entries that the journal has. The map may have further ones, which a restart can undo.
         """
         pairs = cast("Iterable[tuple[str, Buffer]]", entries.items() if isinstance(entries, Mapping) else entries)
         lifetime = None if ttl is None else seconds(ttl, "ttl")
@@ -88,7 +89,8 @@ class BaseMap(MutableMapping[str, bytes]):
         """Deletes entries in order, as `pop(key, None)` does, but with less work for each.
 
         It isn't a transaction. Readers may see a part of the batch. If the map refuses a key, the earlier ones stay
-        deleted, and the exception's attribute `written` is their number, including those that had no entry.
+        deleted, and the exception's attribute `written` is their number, including those that had no entry. If the disk
+        has failed, it counts only the deletions that the journal has, as in `put_many`.
         """
         if isinstance(keys, str | bytes):
             raise TypeError("keys must be a list, such as ['theme'], not a single key")

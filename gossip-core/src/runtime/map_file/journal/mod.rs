@@ -19,7 +19,7 @@ use rustix::fs::{AtFlags, FileType, OFlags, statat};
 pub(super) use self::appender::Appender;
 pub(super) use self::merging::{MergedJournals, advance_bases, discard, forget_bases, orphans};
 pub(super) use self::overfull::{add_empty, exists, vouch_for};
-pub(crate) use self::write_queue::{DiskFailure, WriteQueue};
+pub(crate) use self::write_queue::{AppendOutcome, DiskFailure, WriteQueue};
 use super::disk;
 use crate::pool::machine::map_file::{JournalHeader, SEAL_AT};
 
