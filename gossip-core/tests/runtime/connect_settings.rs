@@ -104,6 +104,7 @@ fn an_invalid_variable_is_named_without_a_key() {
         ("GOSSIP_WORKER_PORTS", "7999-7947"),
         ("GOSSIP_WORKER_PORTS", "0-10"),
         ("GOSSIP_MIN_HOSTS", "two"),
+        ("GOSSIP_LOG_LEVEL", "loud"),
         ("GOSSIP_BIND", "127.0.0.1:1,127.0.0.2:2"),
         ("GOSSIP_KEY", &format!(",{KEY}")),
         ("GOSSIP_KEY", &KEY[..20]),
@@ -126,6 +127,7 @@ fn a_misspelt_variable_gets_a_warning_without_its_value() {
         ("\u{feff}GOSSIP_KEY", "GOSSIP_KEY"),
         ("GOSSIP_ENCRYPTION_KEY", "GOSSIP_KEY"),
         ("GOSSIP_MAPFILE", "GOSSIP_MAP_FILE"),
+        ("GOSSIP_LOGLEVEL", "GOSSIP_LOG_LEVEL"),
         ("GOSSIP_BIND_PORT", "GOSSIP_BIND"),
         ("GOSSIP_PORT", "GOSSIP_BIND"),
         ("GOSSIP_MAP_SIZE", "map_size"),
@@ -224,4 +226,11 @@ fn the_log_level_is_a_setting_of_the_node() {
     assert_gives(&[("log_level", "")], &[], &[("log_level", "")]);
 
     assert!(read(&[("log_level", "loud")], &[]).unwrap_err().contains("must be off, error"));
+}
+
+#[test]
+fn the_log_level_can_come_from_a_variable() {
+    assert_gives(&[], &[("GOSSIP_LOG_LEVEL", "DEBUG\r")], &[("log_level", "debug")]);
+    assert_gives(&[], &[("GOSSIP_LOG_LEVEL", " ")], &[("log_level", "")]);
+    assert_gives(&[("log_level", "error")], &[("GOSSIP_LOG_LEVEL", "debug")], &[("log_level", "error")]);
 }

@@ -32,8 +32,8 @@ class ConfigChanges(TypedDict, total=False):
     leave_timeout: Seconds
 
 
-class PresetChanges(TypedDict, total=False):
-    """Fields of `PoolConfig`, except the id."""
+class _PoolSettings(TypedDict, total=False):
+    """Fields of `PoolConfig`, except the id and the keys."""
 
     name: str
     framing: str
@@ -41,7 +41,6 @@ class PresetChanges(TypedDict, total=False):
     next_label: str
     former_label: str
     skip_inbound_label_check: bool
-    keys: Sequence[bytes]
     gossip_verify_incoming: bool
     gossip_verify_outgoing: bool
     remote_migration: str
@@ -94,13 +93,20 @@ class PresetChanges(TypedDict, total=False):
     allow_unencrypted: bool
 
 
+class PresetChanges(_PoolSettings, total=False):
+    """Fields of `PoolConfig`, except the id."""
+
+    keys: Sequence[bytes]
+
+
 class PoolChanges(PresetChanges, total=False):
     """Fields of `PoolConfig`."""
 
     id: int
 
 
-class ConnectSettings(ConfigChanges, PresetChanges, total=False):
+class ConnectSettings(ConfigChanges, _PoolSettings, total=False):
     """The keywords of `connect`."""
 
+    keys: str | Sequence[bytes]
     preset: str

@@ -3,7 +3,7 @@
 import logging
 import os
 from base64 import b64encode
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -63,7 +63,7 @@ def as_texts(settings: Mapping[str, Any]) -> list[tuple[str, str]]:
         if name in ("meta", "leave_timeout"):
             continue
         if name == "keys":
-            texts.append((name, b",".join(map(b64encode, PoolConfig.lan(1, keys=value).keys)).decode()))
+            texts.append((name, value if isinstance(value, str) else _in_base64(value)))
             continue
         if (key := _KEYS.get(name)) is None:
             raise TypeError(f"unknown setting {name!r}; {_advice(name)}")
@@ -97,6 +97,10 @@ def resolve_with(
         Config(**_values(node), leave_timeout=settings.get("leave_timeout", LEAVE_TIMEOUT)),
         PoolConfig.lan(1, **_values(pool), keys=keys, meta=settings.get("meta", b"")),
     )
+
+
+def _in_base64(keys: Sequence[bytes]) -> str:
+    return b",".join(map(b64encode, PoolConfig.lan(1, keys=keys).keys)).decode()
 
 
 def _values(texts: list[tuple[str, str]]) -> dict[str, Any]:

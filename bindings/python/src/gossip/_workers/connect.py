@@ -38,6 +38,7 @@ def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool"
 
     The settings are the fields of `Config` and `PoolConfig`, and `preset`, which is `lan`, `wan` or `local`. They override
     variables such as `GOSSIP_SEEDS`, `GOSSIP_KEY_FILE` and `GOSSIP_MAP_FILE`, which are read when the node opens.
+    `keys` is a list of raw keys, or text as in `GOSSIP_KEY`: keys in base64, separated by commas.
 
         >>> import gossip
         >>> pool = gossip.connect("shop", map_file="shop.map")

@@ -10,7 +10,7 @@ use crate::base::config_error::ConfigError;
 use crate::base::settings::{Warnings, trim};
 
 /// Each variable and its setting.
-const VARIABLES: [(&str, &str); 10] = [
+const VARIABLES: [(&str, &str); 11] = [
     ("GOSSIP_SEEDS", "seeds"),
     ("GOSSIP_KEY", "keys"),
     ("GOSSIP_KEY_FILE", "key_file"),
@@ -21,6 +21,7 @@ const VARIABLES: [(&str, &str); 10] = [
     ("GOSSIP_WORKER_PORTS", "worker_ports"),
     ("GOSSIP_MAP_FILE", "map_file"),
     ("GOSSIP_MIN_HOSTS", "min_hosts"),
+    ("GOSSIP_LOG_LEVEL", "log_level"),
 ];
 
 /// The variable, the setting and the value.
