@@ -21,12 +21,16 @@ On free-threaded Python, three things differ:
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-# Before the compiled part, which takes long to load, and must not be loaded in a subinterpreter.
-from ._base import command_start as _command_start  # noqa: F401
-from ._base import interpreter as _interpreter  # noqa: F401
+from ._base import command_start as _command_start
+from ._base import interpreter as _interpreter
 
-# isort: split
+# Before the compiled part, which takes long to load, and must not be loaded in a subinterpreter.
+_command_start.hold_signals_for_command()
+_interpreter.refuse_subinterpreter()
+
+# ruff: noqa: E402
 from . import _core
+from ._base.lazy import finish_imports as _finish_imports
 from ._node import Gossip
 from ._pools.base_pool import BasePool
 from ._pools.delegate import Delegate
@@ -279,8 +283,13 @@ def __getattr__(name: str) -> Any:
     if name not in _LAZY:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     found = globals()[name] = getattr(import_module(f".{_LAZY[name]}", __name__), name)
+    _finish_imports(__name__)
     return found
 
 
 def __dir__() -> list[str]:
     return sorted({*globals(), *__all__, *_LAZY_MODULES})
+
+
+# The compiled part can raise the classes of `errors` only after that module has registered them.
+_finish_imports(__name__)

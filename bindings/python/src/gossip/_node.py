@@ -10,7 +10,7 @@ from weakref import WeakMethod
 
 from . import _core
 from ._base.greenlets import refuse_green_threads
-from ._base.lazy import LazyModule
+from ._base.lazy import LazyModule, finish_imports
 from ._base.wait import monotonic
 from ._base.weakset import SafeWeakSet
 from ._pools.delegate import Delegate
@@ -74,6 +74,10 @@ class Gossip(BaseNode, EventSource):
         if config is not None and not isinstance(config, Config):
             raise TypeError(f"config must be a Config, such as Config(name='ada'), not {_described(config)}")
         refuse_green_threads()
+        # Imported first, so that `atexit` closes the nodes before it shuts down `logging`.
+        from ._process.node_logs import follow
+
+        finish_imports(__name__.rpartition(".")[0])
         self._config = Config() if config is None else config
         self._is_inherited = sockets is not None
         if sockets is None:
@@ -90,9 +94,6 @@ class Gossip(BaseNode, EventSource):
         self._ending: SafeWeakSet[AnyDispatcher] = SafeWeakSet()
         self._closed = False
         self._ended = False
-        # Imported first, so that `atexit` closes the nodes before it shuts down `logging`.
-        from ._process.node_logs import follow
-
         lifecycle.opened(self)
         try:
             if not self._config.log_level.strip():

@@ -2,8 +2,13 @@
 
 import sys
 
-# While Python looks for the module of -m, `argv[0]` is "-m". The command's `main` releases the signals.
-if getattr(sys, "argv", [])[:1] == ["-m"] and sys.orig_argv[-len(sys.argv) :][:1] in (["gossip"], ["-mgossip"]):
-    import signal
+__all__ = ["hold_signals_for_command"]
 
-    signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGHUP, signal.SIGINT, signal.SIGTERM))
+
+def hold_signals_for_command() -> None:
+    """Does nothing in any other program. The command's `main` releases the signals."""
+    # While Python looks for the module of -m, `argv[0]` is "-m".
+    if getattr(sys, "argv", [])[:1] == ["-m"] and sys.orig_argv[-len(sys.argv) :][:1] in (["gossip"], ["-mgossip"]):
+        import signal
+
+        signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGHUP, signal.SIGINT, signal.SIGTERM))

@@ -7,7 +7,7 @@ interpreter would not be caught, and the process would abort at its end.
 import sys
 from importlib import import_module
 
-__all__: list[str] = []
+__all__ = ["refuse_subinterpreter"]
 
 
 def _is_main() -> bool:
@@ -21,8 +21,10 @@ def _is_main() -> bool:
     return int(interpreters.get_current()) == int(interpreters.get_main())
 
 
-if not _is_main():
-    raise ImportError(
-        "gossip cannot be imported in a subinterpreter; with mod_wsgi set WSGIApplicationGroup %{GLOBAL}, "
-        "which runs the application in the main one"
-    )
+def refuse_subinterpreter() -> None:
+    """Raises `ImportError` unless this is the main interpreter."""
+    if not _is_main():
+        raise ImportError(
+            "gossip cannot be imported in a subinterpreter; with mod_wsgi set WSGIApplicationGroup %{GLOBAL}, "
+            "which runs the application in the main one"
+        )

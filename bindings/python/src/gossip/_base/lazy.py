@@ -1,9 +1,11 @@
 """Lazy imports."""
 
+import sys
+import types
 from importlib import import_module
 from typing import Any, final
 
-__all__ = ["LazyModule"]
+__all__ = ["LazyModule", "finish_imports"]
 
 
 @final
@@ -16,3 +18,23 @@ class LazyModule:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(import_module(self._module, self._package), name)
+
+
+def finish_imports(package: str) -> None:
+    """Runs the imports that `-X lazy_imports=all` has put off in the loaded modules of `package` (PEP 810).
+
+    Otherwise a name would be imported at its first use. That may be in a signal handler, at the exit, or without a free
+    file descriptor, where an import can fail or wait for ever.
+    """
+    if sys.version_info >= (3, 15) and sys.get_lazy_imports() == "all":
+        finished: set[str] = set()
+        while names := [name for name in _loaded_modules(package) if name not in finished]:
+            finished.update(names)
+            for module in map(sys.modules.get, names):
+                for name, value in getattr(module, "__dict__", {}).copy().items():
+                    if type(value) is types.LazyImportType:
+                        getattr(module, name)
+
+
+def _loaded_modules(package: str) -> list[str]:
+    return [name for name in sys.modules.copy() if name == package or name.startswith(f"{package}.")]

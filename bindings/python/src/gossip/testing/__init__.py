@@ -11,6 +11,7 @@ run. `cluster` starts real nodes on loopback, and `isolated` gives `connect` an 
         sim.run_until(lambda: sim.all_see(nodes[3], gossip.MemberState.DEAD), limit=60)
 """
 
+from .._base.lazy import finish_imports as _finish_imports
 from ._cluster import FAST, cluster
 from ._errors import SimulationError, UnreachedError, ViolationError, seeds
 from ._isolated import isolated
@@ -43,3 +44,6 @@ __all__ = [
     "isolated",
     "seeds",
 ]
+
+# The compiled part can raise `ViolationError` only after `_errors` has registered it.
+_finish_imports(__name__)

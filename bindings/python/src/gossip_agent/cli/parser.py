@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 
 from gossip import Step, __version__
 
+from ..binding import finish_imports
 from ..config.settings import ACCESS, ENVIRONMENT, MESSAGE_TEXT
 from ..config.values import LOG_LEVELS, log_level, seconds
 from ..output.terminal import complain
@@ -165,7 +166,9 @@ def _lazily(module: str) -> Any:
     def run(arguments: argparse.Namespace) -> int:
         from importlib import import_module
 
-        status: int = import_module(module, __package__).run(arguments)
+        command = import_module(module, __package__)
+        finish_imports("gossip_agent")
+        status: int = command.run(arguments)
         return status
 
     return run

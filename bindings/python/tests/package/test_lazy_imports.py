@@ -1,0 +1,78 @@
+"""The package and the command under `-X lazy_imports=all` (PEP 810). Earlier versions of Python ignore that option."""
+
+import textwrap
+
+import pytest
+from process.test_signals_and_forks import run
+
+from .test_imports import USE
+
+PENDING = """
+import sys
+def pending(package):
+    '''The names in the package's loaded modules that are still to be imported.'''
+    modules = [module for name, module in sys.modules.copy().items() if name.partition(".")[0] == package]
+    assert modules
+    values = [(module.__name__, *item) for module in modules for item in vars(module).copy().items()]
+    return [f"{module}.{name}" for module, name, value in values if type(value).__name__ == "lazy_import"]
+"""
+
+
+def run_lazily(script: str) -> None:
+    ended = run(PENDING + textwrap.dedent(script), "-X", "lazy_imports=all")
+    assert ended.returncode == 0, ended.stderr
+
+
+def test_errors_have_their_classes() -> None:
+    run_lazily(f"""
+    import gossip
+    with gossip.Gossip(gossip.Config(bind_addr="127.0.0.1", bind_port=0)) as node:
+        try:
+            node.register_pool(gossip.PoolConfig.lan(1, key_file="/missing/key"))
+        except gossip.ConfigError:
+            pass
+        else:
+            raise AssertionError
+    {USE}
+    use(gossip)
+    """)
+
+
+def test_the_compiled_part_knows_the_errors_of_simulations() -> None:
+    run_lazily("""
+    from gossip import _core
+    from gossip.testing import Simulation
+    Simulation(seed=1)
+    assert _core.register_errors({"ViolationError": None})["ViolationError"]
+    """)
+
+
+@pytest.mark.parametrize(
+    ("start", "connect"), [("import gossip", "gossip.connect"), ("from gossip import aio", "aio.connect")]
+)
+def test_an_open_node_leaves_no_import_for_a_signal_handler_or_the_exit(start: str, connect: str) -> None:
+    run_lazily(f"""
+    {start}
+    from gossip.contrib import relay
+    relay.__name__
+    {connect}("shop", bind_port=0).start()
+    assert not pending("gossip"), pending("gossip")
+    """)
+
+
+def test_a_command_leaves_no_import_for_a_signal_handler_or_the_exit() -> None:
+    run_lazily("""
+    from gossip_agent.cli.main import main
+    assert main(["agent", "--check", "--bind", "127.0.0.1:0", "--control", "off"]) == 0
+    assert not pending("gossip_agent"), pending("gossip_agent")
+    """)
+
+
+def test_the_command_holds_back_signals_during_the_import() -> None:
+    run_lazily("""
+    import signal
+    sys.argv, sys.orig_argv = ["-m"], ["python", "-m", "gossip"]
+    import gossip
+    gossip.__version__
+    assert signal.SIGTERM in signal.pthread_sigmask(signal.SIG_BLOCK, [])
+    """)
