@@ -15,20 +15,7 @@ use crate::node;
 use crate::serve::serve;
 use workload::{ENTRIES_EACH, LIMIT, PAUSE, READER, key, poll_after, read_at, value, writer};
 
-/// The threads that fill a seed. If `put` waits for the pool, as it may with `BENCH_FORMER`, one thread takes a minute.
-const FILLERS: usize = 32;
-
 const OWN: Put = Put { own: true, ttl: None };
-
-/// Lets this program compile with a `BENCH_FORMER` that has no batches. The pool's own method takes precedence.
-#[allow(dead_code, reason = "only a former library needs it")]
-trait WithoutBatches {
-    fn put_many(&self, _: &[(&str, &[u8], Put)]) -> Result<(), &'static str> {
-        Err("this commit has no put_many")
-    }
-}
-
-impl WithoutBatches for Pool {}
 
 fn config() -> PoolConfig {
     PoolConfig { map_size: 512 << 20, ..PoolConfig::lan(1) }
@@ -145,16 +132,9 @@ pub(crate) fn read(entries: usize, reads: usize) {
 /// Writes `entries`, prints its address, and serves until standard input ends.
 pub(crate) fn seed(entries: usize) {
     let (node, pool) = node::start("seed", config());
-    thread::scope(|scope| {
-        for first in 0..FILLERS {
-            let pool = &pool;
-            scope.spawn(move || {
-                for number in (first..entries).step_by(FILLERS) {
-                    put(pool, number);
-                }
-            });
-        }
-    });
+    for number in 0..entries {
+        put(&pool, number);
+    }
     serve(node.local_addr(), |_| Vec::new());
 }
 

@@ -1,7 +1,6 @@
 """A channel layer subscribes only to what its own consumers need."""
 
 import asyncio
-import os
 import re
 from typing import Any
 
@@ -138,24 +137,3 @@ def test_a_loss_is_reported_once_for_all_groups(
     assert run(layer.receive(channel)) == LOST
     run(layer.close())
     assert caplog.text.count("messages from other processes may have been lost") == 1
-
-
-def test_a_process_with_the_former_subjects_is_named(
-    make_layer: MakeLayer, deployment: Deployment, caplog: pytest.LogCaptureFixture
-) -> None:
-    layer = make_layer()
-    channel = run(layer.new_channel())
-    run(layer.group_add("gossip.lost", channel))
-    former = deployment.observer()
-    subscription = deployment.stack.enter_context(former.subscribe("channels:asgi:", prefix=True))
-
-    for _ in range(3):
-        former.publish(f"channels:asgi:{os.urandom(8).hex()}:group:room", b"")
-    assert run(layer.receive(channel)) == LOST
-    run(layer.group_send("room", numbered(1)))
-
-    subjects = [event.subject for _ in range(4) if isinstance(event := subscription.get(DEADLINE), gossip.Publication)]
-    # Such a process warns of each subject that lacks its colons.
-    assert ":" not in subjects[3].removeprefix("channels:asgi:")
-    run(layer.close())
-    assert caplog.text.count("'observer', which runs an earlier version") == 1

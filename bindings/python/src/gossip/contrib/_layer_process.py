@@ -13,7 +13,7 @@ from .._process.signal_mask import with_signals_blocked
 from .._values.publications import Publication
 from ..errors import ClosedError, GossipError
 from ._group_subscriptions import GroupSubscriptions
-from ._losses import QUIET, Losses
+from ._losses import Losses
 from ._mailboxes import Mailboxes
 from ._named_channels import NamedChannels
 from ._worker_node import Publications, WorkerNode
@@ -29,8 +29,8 @@ ADD_TIMEOUT = 3.0
 OWNER_CHECK = 0.1
 """Seconds between the checks whether that process is still a member."""
 
-_HEX_DIGITS = "0123456789abcdef"
-"""In the former format, one of them follows the prefix."""
+QUIET = 60.0
+"""Seconds between warnings about dropped messages. A consumer that has crashed stays in its groups for a day."""
 
 
 class LayerProcess:
@@ -48,8 +48,6 @@ class LayerProcess:
     | `process/ADDRESS/late/CHANNEL`, if the sender no longer waits for that reply | |
     | `process/ADDRESS/discard/CHANNEL`, `processes/ORIGIN/discard/NAMED_CHANNEL` | group |
     | `processes/ORIGIN/flush/` | |
-
-    The former format is `PREFIX:ORIGIN:ACTION:NAME`. Its processes warn of each subject that lacks those colons.
     """
 
     def __init__(self, node: WorkerNode, boxes: Mailboxes, prefix: str, log: logging.Logger) -> None:
@@ -151,8 +149,7 @@ class LayerProcess:
         pool = self.node.pool()
         address = _code_of(pool.local_node.name) + self._origin[:8]
         self._groups = GroupSubscriptions(pool, subscription, self.boxes, f"{self._prefix}group/")
-        for start in (f"process/{address}/", *_HEX_DIGITS):
-            self._groups.subscribe(self._prefix + start)
+        self._groups.subscribe(f"{self._prefix}process/{address}/")
         reader = Thread(target=self._read, args=(subscription,), name="gossip-channels", daemon=True)
         with_signals_blocked(reader.start)
         self.address = address
@@ -193,8 +190,6 @@ class LayerProcess:
                 self.boxes.discard(data.decode(), channel)
             case ["processes", _, "flush", _]:
                 self.boxes.clear()
-            case [former] if former.count(":") == 2:
-                self._losses.on_former_format(publication.sender)
             case _:
                 raise ValueError("unknown subject")
 

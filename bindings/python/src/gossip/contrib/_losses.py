@@ -3,14 +3,10 @@
 import logging
 from threading import Lock, Timer
 
-from .._base.wait import monotonic
 from .._process.signal_mask import with_signals_blocked
 from ._mailboxes import Mailboxes
 
-__all__ = ["QUIET", "Losses"]
-
-QUIET = 60.0
-"""Seconds between warnings about dropped messages. A consumer that has crashed stays in its groups for a day."""
+__all__ = ["Losses"]
 
 GATHER = 0.1
 """Seconds for which reports of a gap count as one. The subscription of each group makes its own."""
@@ -18,11 +14,6 @@ GATHER = 0.1
 _GAP = (
     "messages from other processes may have been lost; "
     "look for one that was killed, frozen or cut off, or has another key"
-)
-
-_FORMER_FORMAT = (
-    "dropped messages from %r, which runs an earlier version of the channel layer and gets none from this process; "
-    "restart all processes of the site with the same version"
 )
 
 
@@ -34,7 +25,6 @@ class Losses:
         self._lock = Lock()
         self._timer: Timer | None = None
         self._is_closed = False
-        self._quiet_until = monotonic()
 
     def on_gap(self) -> None:
         """A subscription has missed publications."""
@@ -50,13 +40,6 @@ class Losses:
         text = "added the channel %r to a group late, so it may have missed messages; check why this process was slow"
         self._log.warning(text, channel)
         self._boxes.report_loss(channel)
-
-    def on_former_format(self, sender: str) -> None:
-        """A process of an earlier version has published."""
-        if monotonic() >= self._quiet_until:
-            self._quiet_until = monotonic() + QUIET
-            self._log.warning(_FORMER_FORMAT, sender)
-            self._boxes.report_loss()
 
     def close(self) -> None:
         """Waits for the last report."""

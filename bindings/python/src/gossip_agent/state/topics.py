@@ -28,7 +28,7 @@ REASONS = {
     "late": "it replies after callers time out",
     "overloaded": "it sheds or declines requests",
 }
-UNSUPPORTED = "a Go node, or an older version"
+UNSUPPORTED = "a Go node"
 SLOW_FACTOR, SLOW_MS, SLOW_REPLIES = 5, 50, 3
 """A topic is slow if it needs this many times as long as on the median member, this much longer, in as many replies."""
 CALLERS = 3
@@ -44,7 +44,7 @@ TIMEOUTS = 2.0, 10.0
 BATCHES_WITHIN = 20.0
 """Seconds after which no further batch begins, so that the client gets a response before its timeout."""
 UNSUPPORTED_FOR = 60.0
-"""Seconds until a member that can't answer is asked again. An older version counts each attempt as not taken."""
+"""Seconds until a member that can't answer is asked again."""
 
 
 class Survey:
