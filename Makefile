@@ -182,7 +182,7 @@ version:
 	$(MAKE) header
 
 # The tag or commit of the last release. tests/compat reads this line too.
-RELEASE ?= a914bf00
+RELEASE ?= d586d121
 
 # Rolling updates of real servers under load, including one from RELEASE to the current library.
 test-upgrade: built

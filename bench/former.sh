@@ -11,14 +11,7 @@ copy=$(python3 tests/compat/history.py bench "$commit")
 # tar keeps the times of the files, so cargo builds only what has changed.
 rm -rf "$copy/bench/rust" "$copy/bench/go" "$copy/bench/cases" "$copy/bench/results" "$copy/tests/rig"
 tar -c --exclude=bench/results --exclude=bench/core --exclude=__pycache__ \
-    bench tests/rig packaging/scripts/needs.sh docs/performance.md Makefile | tar -x -C "$copy"
-if [ ! -d "$copy/gossip-order" ]; then
-    rm "$copy/bench/rust/build.rs"
-    sed -i '/^gossip-order /d' "$copy/bench/rust/Cargo.toml"
-fi
-# 0.1.9 lacks these two names.
-grep -q 'pub mod internal' "$copy/gossip-core/src/lib.rs" || sed -i 's/gossip_core::internal::/gossip_core::/' "$copy"/bench/rust/src/*.rs
-grep -qr allow_unencrypted "$copy/gossip-core/src" || sed -i 's/allow_unencrypted: true, //' "$copy"/bench/rust/src/*.rs
+    bench tests/rig packaging/scripts docs/performance.md Makefile | tar -x -C "$copy"
 # Today's benchmarks may need other crates than those of that commit.
 "${CARGO:-cargo}" update --quiet --workspace --manifest-path "$copy/Cargo.toml"
 if [ $# -eq 0 ]; then

@@ -1,4 +1,4 @@
-// One half of a program. cpp_header.py compiles it with two versions of gossip.hpp, and names the halves with PART.
+// One half of a program. test_cpp_header.py compiles it with two versions of gossip.hpp, and names the halves with PART.
 #include <gossip/gossip.hpp>
 
 #include <future>

@@ -11,16 +11,11 @@ HERE = Path(__file__).parent
 LISTED = tomllib.loads((HERE / "steps.toml").read_text("utf-8")).get("step", [])
 
 
-def newest_version(tree: Path) -> str:
-    return (tree / "CHANGELOG.md").read_text("utf-8").split("\n## ")[1].split()[0]
-
-
-def test_each_step_is_followed_or_listed(released_files: Path) -> None:
+def test_each_step_is_followed_or_listed() -> None:
     for file in HERE.glob("test_upgrade_*.py"):
         import_module(file.stem)
     quotes = {*FOLLOWED, *(entry["words"] for entry in LISTED)}
-    # Just after a release, the newest section is still that of the release.
-    steps = bold_steps() if newest_version(ROOT) != newest_version(released_files) else []
+    steps = bold_steps()
 
     assert [step for step in steps if not any(words in step for words in quotes)] == []
     assert [words for words in quotes if sum(words in step for step in steps) != 1] == []

@@ -215,13 +215,13 @@ def test_allow_unencrypted_admits_other_users() -> None:
     assert not key_sockets()
 
 
-def test_a_worker_beside_a_keyless_one_of_the_last_release_says_what_to_do(released_package: str) -> None:
-    first_worker(PYTHONPATH=released_package)
+def test_a_worker_of_each_version_gets_the_generated_key_from_the_other(released_package: str) -> None:
+    released, today = first_worker(PYTHONPATH=released_package), worker()
+    assert flag_of(today) == b"on"
 
-    error = str(flag_of(worker()))
+    released.finish()
 
-    assert all(text in error for text in ("the user root", "GOSSIP_BIND=:8946", "stop it first")), error
-    assert flag_of(worker(GOSSIP_ALLOW_UNENCRYPTED="true")) == b"on"
+    assert flag_of(worker(PYTHONPATH=released_package)) == b"on"
 
 
 def test_a_wait_that_the_closing_of_a_refused_worker_interrupts_still_names_the_remedy() -> None:

@@ -151,14 +151,10 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     ballast = rng.choice([0, 0, LARGE_MAP])
     make_steps = _bursts if seed % 2 else _ordinary_steps
     plan = list(make_steps(rng, hosts, steps))
-    # The last release has no tunnels.
-    preparation, plan = ([], plan) if is_mixed else _with_firewalls(seed, hosts, plan)
+    preparation, plan = _with_firewalls(seed, hosts, plan)
     if steps > SHORT_PLAN:
-        plan = _with_partial_faults(seed, hosts, plan)
-    # The last release lets a host serve alone by default, and keeps no note that a file is behind.
-    is_explicit = is_mixed or Random(f"min_hosts {seed}").random() < 0.1
-    if steps > SHORT_PLAN and not is_mixed:
-        plan.append("outage 14")
+        plan = [*_with_partial_faults(seed, hosts, plan), "outage 14"]
+    is_explicit = Random(f"min_hosts {seed}").random() < 0.1
     return Deployment(
         name=str(seed),
         seed=seed,

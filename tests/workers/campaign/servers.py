@@ -36,8 +36,8 @@ class Worker(Process):
 
     def __init__(self, host: Host, is_script: bool = False) -> None:
         cluster = host.cluster
-        self.host, self.is_script, self.is_released = host, is_script, host.is_released
-        kind = ("script" if is_script else "worker") + ("-released" if self.is_released else "")
+        self.host, self.is_script = host, is_script
+        kind = ("script" if is_script else "worker") + ("-released" if host.is_released else "")
         self.id = f"{host.name}.{kind}{len(cluster.everyone)}"
         self.begun = now()
         self.ready: float | None = None

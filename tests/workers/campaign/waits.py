@@ -64,7 +64,7 @@ class Waits:
         """Call it for each new worker before any later line is read."""
         for host in self._cluster.hosts:
             for worker in host.processes:
-                if worker.ready is None and not worker.is_released:
+                if worker.ready is None:
                     # A worker that a rotation leaves behind waits for the operator.
                     self._follow(worker, self._is_promised(host) and not is_rotating and not worker.is_frozen)
 
