@@ -143,7 +143,7 @@ lint:
 
 # Builds the wheel for Python 3.11 and later, and the source distribution, in target/wheels, and tests the wheel in a new
 # environment. It needs a glibc at least as new as this machine's. The wheel of make dist also runs with older versions.
-# WHEEL_FLAGS are options of maturin build. The wrapper, which pyproject.toml turns off, is for gossip-order.
+# WHEEL_FLAGS are options of maturin build.
 MATURIN ?= $(firstword $(wildcard $(abspath $(BUILD))/venv/bin/maturin) maturin)
 WHEEL_BUILD     = $(MATURIN) build --out $(abspath $(BUILD))/wheels
 WHEEL_OPTIMISED = $(PYTHON) $(CURDIR)/packaging/optimise.py --wheel $(abspath $(BUILD))/wheels \
@@ -152,8 +152,7 @@ wheel:
 	@MATURIN=$(call quoted,$(MATURIN)) $(NEEDS) cargo cc python venv maturin
 	rm -rf $(BUILD)/wheels
 	cd bindings/python && $(MATURIN) sdist --out $(abspath $(BUILD))/wheels
-	cd bindings/python && RUSTC_WRAPPER=$${RUSTC_WRAPPER-$$(find $(CURDIR)/.cargo/rustc -perm -u+x)} \
-		$(if $(OPTIMISED),$(WHEEL_OPTIMISED),$(WHEEL_BUILD)) --release --locked $(WHEEL_FLAGS)
+	cd bindings/python && $(if $(OPTIMISED),$(WHEEL_OPTIMISED),$(WHEEL_BUILD)) --release --locked $(WHEEL_FLAGS)
 	$(PYTHON) -m venv --clear $(BUILD)/wheels/venv
 	$(BUILD)/wheels/venv/bin/pip install --quiet --no-index $(BUILD)/wheels/*.whl
 	$(BUILD)/wheels/venv/bin/python -W error bindings/python/tests/installed.py
@@ -222,7 +221,7 @@ header:
 # Rewrites gossip-order/functions.txt. It needs valgrind and llvm-profdata. A stale list costs memory, and fails the release job `extra`.
 function-order:
 	$(CARGO) build --release --locked -p gossip-ffi
-	RUSTFLAGS="-Csymbol-mangling-version=v0 -Cllvm-args=-inline-threshold=0" $(CARGO) build --release --locked -p gossip-ffi --target-dir $(BUILD)/order \
+	RUSTFLAGS=-Cllvm-args=-inline-threshold=0 $(CARGO) build --release --locked -p gossip-ffi --target-dir $(BUILD)/order \
 		--config 'profile.release.lto="off"' --config profile.release.codegen-units=256
 	$(MAKE) library OPTIMISE=1
 	$(PYTHON) packaging/function_order.py $(BUILD)/release/libgossip.so $(BUILD)/order/release/libgossip.so \

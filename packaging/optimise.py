@@ -116,8 +116,6 @@ class Build:
 
     def run(self, *flags: str) -> str:
         """Builds with more flags for rustc, and returns the messages."""
-        # gossip-order needs these names.
-        flags += ("-Csymbol-mangling-version=v0",)
         script = WRAPPER.format(flags=shlex.join(flags))
         wrapper = self.folder / "rustc"
         # Cargo doesn't see these flags, so it would reuse crates that were built with others.

@@ -3,7 +3,7 @@
 //! An idle node runs about a fifth of the library's code. But Linux maps 64 KiB around each page that a process touches,
 //! so scattered functions make nearly all of it resident.
 //!
-//! `make function-order` records the list. Its names need `-C symbol-mangling-version=v0`, which tells the instances of
+//! `make function-order` records the list. Its names have Rust's default mangling, v0, which tells the instances of
 //! a generic function apart. A name that matches nothing only leaves its function where it was.
 
 use std::path::{Path, PathBuf};

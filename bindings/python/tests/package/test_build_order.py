@@ -4,25 +4,26 @@ import os
 import re
 import subprocess
 from pathlib import Path
+from subprocess import STDOUT
 
 import pytest
 from support import ROOT
+
+WRAPPER = ROOT / ".cargo/rustc"
 
 
 @pytest.mark.slow
 def test_crates_that_were_built_without_the_wrapper_are_not_reused(tmp_path: Path) -> None:
     (tmp_path / "Cargo.toml").write_text("package.name = 'probe'\nlib.path = 'lib.rs'\n[workspace]")
-    (tmp_path / "lib.rs").write_text("#[inline(never)] pub fn work() {}")
+    (tmp_path / "lib.rs").touch()
 
-    def build(folder: str, wrapper: str | Path) -> bytes:
-        command = [os.environ.get("CARGO", "cargo"), "build", "--release", f"--target-dir={folder}"]
-        subprocess.run(command, cwd=tmp_path, env=os.environ | {"RUSTC_WRAPPER": str(wrapper)}, check=True)
-        return subprocess.check_output(["nm", "libprobe.rlib"], cwd=tmp_path / folder / "release")
+    def is_compiled(wrapper: str | Path) -> bool:
+        command = [os.environ.get("CARGO", "cargo"), "build", "--target-dir=target"]
+        variables = os.environ | {"RUSTC_WRAPPER": str(wrapper)}
+        return "Compiling" in subprocess.check_output(command, cwd=tmp_path, env=variables, stderr=STDOUT, text=True)
 
     # pip builds without the wrapper.
-    build("used", "")
-
-    assert build("used", ROOT / ".cargo/rustc") == build("fresh", ROOT / ".cargo/rustc")
+    assert [is_compiled(wrapper) for wrapper in ("", WRAPPER, WRAPPER)] == [True, True, False]
 
 
 @pytest.mark.slow
@@ -36,7 +37,7 @@ def test_clippy_reuses_the_dependencies_that_were_checked_before(tmp_path: Path)
 
     def checked_by(subcommand: str) -> list[str]:
         command = [os.environ.get("CARGO", "cargo"), subcommand, "--target-dir=target", "--color=never"]
-        variables = os.environ | {"RUSTC_WRAPPER": str(ROOT / ".cargo/rustc")}
+        variables = os.environ | {"RUSTC_WRAPPER": str(WRAPPER)}
         ended = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=True)
         return re.findall(r"Checking (\w+)", ended.stderr)
 
