@@ -32,21 +32,6 @@ TRAINING_SECONDS_MAX = 1200
 # they are optimised as usual. In a symbol, a name follows its length.
 WITHOUT_PROFILE = "_(3aes|7aes_gcm|3ctr|5ghash|7polyval|9crc32fast)"
 
-# The profile is flat, so LLVM treats much of the library as hot, and enlarges it. These options save 2 MB.
-# `rustc -Cllvm-args=--help-list-hidden` explains them.
-SIZE_OPTIONS = {
-    # Don't keep a second copy of hot code for the unlikely branches.
-    "disable-chr": "true",
-    # Inline less than at the default thresholds of 3000 and 45.
-    "hot-callsite-threshold": "450",
-    "inline-cold-callsite-threshold": "5",
-    "inline-enable-cost-benefit-analysis": "false",
-    # Optimise for size outside the hottest code, and treat the last 1 % of the counts as cold. LLVM rounds this cutoff up
-    # to one of the profile's summary, in which the next is 999000.
-    "pgso-lwss-only": "false",
-    "profile-summary-cutoff-cold": "990000",
-}
-
 # RUSTFLAGS would replace the flags in the user's configuration. Build scripts and macros have no opt-level.
 WRAPPER = """#!/bin/sh
 case " $* " in *" opt-level="*) set -- "$@" {flags} ;; esac
@@ -69,12 +54,6 @@ def runs_here(command: Sequence[str]) -> bool:
     host = rustc("--print", "host-tuple")
     # For zig, the version of glibc follows the target.
     return "-linux-" in host and all(name == host for name in re.findall(r" --target[ =]([\w-]+)", " ".join(command)))
-
-
-def size_flags() -> list[str]:
-    """The options of LLVM aren't stable, and one that it doesn't know would fail the build."""
-    known = re.findall(r"--([\w-]+)", rustc("-Cllvm-args=--help-list-hidden"))
-    return [f"-Cllvm-args=-{name}={value}" for name, value in SIZE_OPTIONS.items() if name in known]
 
 
 def llvm_version(text: str) -> str:
@@ -228,7 +207,7 @@ def optimise(command: Sequence[str], folder: Path, is_wheel: bool) -> Build:
     print("step 2 of 3: training on loopback", flush=True)
     profile = record_profile(instrumented, profdata)
     print("step 3 of 3: building with the profile", flush=True)
-    check_applied(final, final.run(f"-Cprofile-use={profile}", *size_flags()))
+    check_applied(final, final.run(f"-Cprofile-use={profile}"))
     return final
 
 
