@@ -4,7 +4,7 @@
  * measure.h describes the rest of the command line.
  */
 #include "measure.h"
-#include "ok.h"
+#include "../../tests/rig/ok.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

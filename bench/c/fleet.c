@@ -7,7 +7,7 @@
  *
  * It leaves at the end of its input. */
 #include "basics.h"
-#include "ok.h"
+#include "../../tests/rig/ok.h"
 
 #include <string.h>
 

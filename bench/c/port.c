@@ -2,7 +2,7 @@
  *
  * It serves on one thread, with blocking calls.
  */
-#include "ok.h"
+#include "../../tests/rig/ok.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>

@@ -1,7 +1,7 @@
 /* prices ADDRESS MAP_FILE observes|quiet: the worker of prices.h with this library. */
 #include "prices.h"
 
-#include "ok.h"
+#include "../../tests/rig/ok.h"
 
 static gossip_pool_t *pool;
 

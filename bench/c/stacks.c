@@ -2,7 +2,7 @@
  *
  * A worker. Each line of input names a step, which it runs on a new thread. It prints the bytes of stack that the step used. */
 #include "basics.h"
-#include "ok.h"
+#include "../../tests/rig/ok.h"
 
 #include <pthread.h>
 #include <string.h>

@@ -14,7 +14,7 @@
  * the longest wait for an ack in seconds.
  */
 #include "basics.h"
-#include "ok.h"
+#include "../../tests/rig/ok.h"
 
 #include <pthread.h>
 #include <signal.h>

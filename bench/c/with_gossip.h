@@ -1,6 +1,6 @@
 /* A member that uses this library. All its subscriptions share one queue. */
 #include "member.h"
-#include "ok.h"
+#include "../../tests/rig/ok.h"
 
 enum { BATCH = 256 };
 

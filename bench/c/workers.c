@@ -3,7 +3,7 @@
  * A worker. It prints a line when it has started. After a line of input it connects, and prints how long that took.
  * After a second line it fills the map. It leaves at the end of its input. */
 #include "basics.h"
-#include "ok.h"
+#include "../../tests/rig/ok.h"
 
 enum { TIMEOUT_MS = 30000, ENTRIES = 1000, VALUE_SIZE = 100 };
 

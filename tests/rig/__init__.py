@@ -10,4 +10,5 @@ namespaces   keeps processes, addresses and files from the rest of the machine
 sandbox      the surroundings of one trial, which tests/conftest.py makes a fixture
 skipping     `need` and `skip`, for a machine that lacks a tool
 paths        the checkout and its build
+ok.h         `OK`, which ends a program in C if a call of the library fails
 """

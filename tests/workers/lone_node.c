@@ -1,7 +1,7 @@
 /* lone_node connect|new|start
  *
  * Opens a node up to this step, prints a line, and waits for the end of its input. */
-#include "../../bench/c/ok.h"
+#include "../rig/ok.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
  * A worker that serves a topic, subscribes to a subject, and has an own entry. It prints a line of JSON when it is ready
  * or has failed, after each command on its input, and when it has left at the end of its input. */
 #define _GNU_SOURCE
-#include "../../bench/c/ok.h"
+#include "../rig/ok.h"
 
 #include <inttypes.h>
 #include <signal.h>

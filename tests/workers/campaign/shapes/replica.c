@@ -4,12 +4,10 @@
  * and leaves at the end of the input. Without arguments it is a worker, which also writes and calls once it is ready.
  * With them it is a plain node, as in a program of memberlist, and never waits for readiness. */
 #define _GNU_SOURCE
-#include <gossip/gossip.h>
+#include "../../../rig/ok.h"
 
 #include <pthread.h>
 #include <stdbool.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 enum { TIMEOUT_MS = 5000, SCRAPE_MS = 1000, PAUSE_SECONDS = 2 };
@@ -17,17 +15,6 @@ enum { TIMEOUT_MS = 5000, SCRAPE_MS = 1000, PAUSE_SECONDS = 2 };
 static gossip_pool_t *pool;
 /* Only for a plain node. */
 static gossip_t *node;
-
-/* Ends the process if a call of the library fails. The call may pass `&err`. */
-#define OK(call) \
-    do { \
-        gossip_error_t *err = NULL; \
-        gossip_status_t status = (call); \
-        if (status != GOSSIP_OK) { \
-            fprintf(stderr, "%s: %s %s\n", #call, gossip_status_name(status), err ? gossip_error_message(err) : ""); \
-            _exit(1); \
-        } \
-    } while (0)
 
 static void on_request(void *unused, const gossip_event_t *request)
 {
