@@ -43,6 +43,7 @@ class Gossip(ConanFile):
             if path.is_dir():
                 copy(self, "*", path, there, excludes=["target", "*/target", "fuzz", "*.pyc", ".*_cache"])
             else:
+                there.parent.mkdir(exist_ok=True)
                 there.write_bytes(path.read_bytes())
 
     def validate_build(self) -> None:
