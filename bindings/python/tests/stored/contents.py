@@ -29,7 +29,7 @@ DUMPS = {
     "b3f0abe9-route.json": (["empty", "e\u0301"], 0),
     **{
         f"{commit}-dump.json": (list(SAVED), 0)
-        for commit in ("81e7019", "b3f0abe9", "998e98fb", "9dabd25e", "dc78c123", "a914bf00")
+        for commit in ("81e7019", "b3f0abe9", "998e98fb", "9dabd25e", "dc78c123", "a914bf00", "d586d121")
     },
 }
 """The output of `gossip map --dump`, `--json` and `/map.jsonl` for pool 7: its shared keys, and how many own entries."""
@@ -40,6 +40,8 @@ MAP_FILES = {
     "5cd2e329-entries.map": SAVED,
     "a914bf00-earlier.map": DELETED | {"flags/dark": b"off"},
     "a914bf00-entries.map": SAVED,
+    "d586d121-earlier.map": DELETED | {"flags/dark": b"off"},
+    "d586d121-entries.map": SAVED,
 }
 """The `map_file` of pool 7 of the node "ada". The later files also have an entry `expired`, which lived for seconds."""
 
@@ -54,6 +56,8 @@ WORKERS = {
     "886b18a7-overfull": (SAVED | SURPLUS, None),
     # These workers were killed too.
     "a914bf00": (SAVED | PADDING, {"ada", "bob"}),
+    # So were these. They had three seed hosts, so the folder also has the note for the last host.
+    "d586d121": (SAVED | PADDING, {"ada", "bob"}),
 }
 """The folders of the application "shop": their entries, and the workers that wrote SAVED."""
 
@@ -61,5 +65,6 @@ KEY_FILES = {
     "998e98fb-created.key": [bytes(range(32))],
     "998e98fb-rotating.key": [b"\xfb\xff" * 12, bytes(range(32)), bytes(16)],
     "a914bf00-rotating.key": [b"\xfb\xff" * 12, bytes(range(32)), bytes(16)],
+    "d586d121-rotating.key": [b"\xfb\xff" * 12, bytes(range(32)), bytes(16)],
 }
 """The keys of each file, beginning with the primary one."""

@@ -106,10 +106,13 @@ def test_folders_of_workers(samples: Path, name: str) -> None:
 @pytest.mark.parametrize(
     ("later", "earlier", "entries"),
     [
-        *((f"map_files/{at}-entries.map", f"map_files/{at}-earlier.map", SAVED) for at in ("5cd2e329", "a914bf00")),
+        *(
+            (f"map_files/{at}-entries.map", f"map_files/{at}-earlier.map", SAVED)
+            for at in ("5cd2e329", "a914bf00", "d586d121")
+        ),
         *(
             (f"workers/{name}/shop.map", f"workers/{name}/earlier.map", WORKERS[name][0])
-            for name in ("81ca182f", "464c9418", "a914bf00")
+            for name in ("81ca182f", "464c9418", "a914bf00", "d586d121")
         ),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
