@@ -1,6 +1,7 @@
 """What tests and benchmarks with real processes share. Only `skipping` needs pytest, so scripts need no venv.
 
 process      `Process`, a program that runs beside the test, and `Drained` for one that prints much
+evaluator    `Evaluator`, a Python program that a test controls line by line
 pausing      `freeze`, and `assert_quiet` for the logs of a busy machine
 commands     `run`, for a program that ends by itself
 waiting      `eventually`

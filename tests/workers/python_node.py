@@ -3,27 +3,12 @@
 import os
 import sys
 from pathlib import Path
-from typing import Any
 
+from rig.evaluator import Evaluator
 from rig.paths import ROOT
-from rig.process import Process
 
 COMMAND = (sys.executable, "-m", "gossip")
 ADA, BOB = 41001, 41002
-
-_LOOP = """
-import logging, os, sys, gossip
-logging.basicConfig()
-for line in sys.stdin:
-    try:
-        try:
-            code = compile(line, "line", "eval")
-        except SyntaxError:
-            code = compile(line, "line", "exec")
-        print(repr(eval(code)), flush=True)
-    except Exception as error:
-        print(repr(f"{type(error).__name__}: {error}"), flush=True)
-"""
 
 
 def environment(**variables: str) -> dict[str, str]:
@@ -38,21 +23,9 @@ def as_user(user: int) -> tuple[str, ...]:
     return ("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", *rights)
 
 
-class Python(Process):
+class Python(Evaluator):
     """An interpreter that has imported `gossip`. `prefix` is a command that runs it."""
 
     def __init__(self, *prefix: str | Path, **variables: str) -> None:
-        super().__init__(*prefix, sys.executable, "-c", _LOOP, name="python", env=environment(**variables))
-
-    def ask(self, line: str) -> Any:
-        """The value of an expression, or the text of its exception."""
-        self.send(line)
-        return self.answer()
-
-    def answer(self) -> Any:
-        return eval(self.line())
-
-    def do(self, *statements: str) -> None:
-        for statement in statements:
-            error = self.ask(statement)
-            assert error is None, error
+        program = "import logging, os, gossip; logging.basicConfig(); evaluate()"
+        super().__init__(program, *prefix, env=environment(**variables))

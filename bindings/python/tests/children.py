@@ -1,33 +1,11 @@
-"""Programs that several folders of tests start."""
+"""Libraries that several folders of tests preload into their programs."""
 
-import json
 import shutil
 import sys
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 import pytest
 from rig.compiling import compile_c
-from rig.process import Process
-
-
-class Evaluator:
-    """A program that evaluates each line of its input, and prints the result as JSON."""
-
-    def __init__(self, *command: str | Path, env: Mapping[str, str]) -> None:
-        self.process = Process(*command, env=env)
-        self.log = self.process.log
-
-    def answer(self) -> Any:
-        return json.loads(self.process.line())
-
-    def __call__(self, expression: str) -> Any:
-        self.process.send(expression)
-        return self.answer()
-
-    def counter(self, name: str) -> Any:
-        return self(f"pool.stats().counters[{name!r}]")
 
 
 def preloading(source: Path, folder: Path, *variables: str) -> tuple[str, ...]:

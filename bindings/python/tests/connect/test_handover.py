@@ -1,6 +1,5 @@
 """The seed port reaches a worker that serves clients, on a busy host and in user namespaces."""
 
-import json
 import os
 import re
 import shutil
@@ -13,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from children import Evaluator
+from rig.evaluator import Evaluator
 from support import DEADLINE, PACKAGE, eventually
 
 from .hosts import new_address
@@ -23,7 +22,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reas
 PORT = 18946
 REFUSAL = "a process of another user asks for the seed port"
 WORKER = """
-import gossip, json, logging, os, resource, sys
+import gossip, logging, os, resource
 from contextlib import suppress
 
 def use_all_files():
@@ -33,13 +32,12 @@ def use_all_files():
             files.append(os.dup(2))
 
 logging.basicConfig()
-config, settings = gossip.connect_config("shop", bind_addr=sys.argv[3:], bind_port=18946, **json.loads(sys.argv[2]))
+config, settings = gossip.connect_config("shop", bind_addr=hosts, bind_port=18946, **given)
 node, files = gossip.Gossip(config), []
 pool = node.register_pool(settings)
-listener = sys.argv[1] == "server" and node.listen_tcp()
+listener = role == "server" and node.listen_tcp()
 node.start()
-for line in sys.stdin:
-    print(json.dumps(eval(line), default=repr), flush=True)
+evaluate()
 """
 
 
@@ -73,8 +71,7 @@ def start() -> Start:
     environment["GOSSIP_KEY"] = "A" * 22 + "=="
 
     def start(role: str, *hosts: str, under: tuple[str, ...] = (), **settings: object) -> Worker:
-        command = [*under, sys.executable, "-c", WORKER, role, json.dumps(settings), *hosts]
-        worker = Worker(*command, env=environment)
+        worker = Worker(f"role, hosts, given = {role, list(hosts), settings!r}{WORKER}", *under, env=environment)
         worker("None")
         return worker
 
@@ -185,7 +182,7 @@ def test_two_workers_of_nobody_hand_over_on_the_host(start: Start, pids: tuple[s
 @pytest.mark.usefixtures("namespaces")
 def test_two_workers_of_nobody_hand_over_in_one_user_namespace(start: Start) -> None:
     holder = start("idle", host := new_host(), under=NOBODY_INSIDE)
-    beside = "nsenter", f"--target={holder.process.pid}", "--user", "--preserve-credentials"
+    beside = "nsenter", f"--target={holder.pid}", "--user", "--preserve-credentials"
 
     eventually(start("server", host, under=beside).holds_port)
 

@@ -1,20 +1,36 @@
 """Worker processes that share a map file."""
 
-import json
 import os
 import shutil
-import sys
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any
 
 import gossip
 import pytest
-from children import Evaluator, preloading
+from children import preloading
+from rig.evaluator import Evaluator
 from support import PACKAGE, config, eventually
 
 HERE = Path(__file__).parent
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(PACKAGE / "src")}
+WORKER = """
+import gossip, os, signal, time
+
+def seconds_of(action):
+    begun = time.monotonic()
+    action()
+    return time.monotonic() - begun
+
+def error_of(action):
+    try:
+        action()
+    except (gossip.GossipError, OSError) as error:
+        return f"{type(error).__name__}: {error}"
+
+with gossip.connect("shop", leave_timeout=60, **settings) as pool:
+    evaluate()
+"""
 
 
 def own_address() -> str:
@@ -22,17 +38,15 @@ def own_address() -> str:
 
 
 class Worker(Evaluator):
-    """A running `worker.py`."""
-
     def put(self, key: str, value: str = "1") -> None:
         self(f"pool.map.put({key!r}, {value.encode()!r})")
 
     def die_after(self, expression: str = "None") -> None:
-        self.process.send(f"{expression}, die()")
-        self.process.finish(-9)
+        self.send(f"{expression}, os.kill(os.getpid(), signal.SIGKILL)")
+        self.finish(-9)
 
     def leave(self) -> None:
-        self.process.finish()
+        self.finish()
 
 
 class Host:
@@ -45,8 +59,9 @@ class Host:
 
     def start(self, under: tuple[str, ...] = (), **settings: Any) -> Worker:
         settings = {"bind_addr": self.address, "bind_port": 17946, "map_file": str(self.file), **settings}
-        worker = Worker(*under, sys.executable, HERE / "worker.py", json.dumps(settings), env=ENVIRONMENT)
-        worker.answer()
+        worker = Worker(f"settings = {settings!r}{WORKER}", *under, env=ENVIRONMENT)
+        # It answers when it is ready.
+        worker("None")
         return worker
 
     def resting_saver(self, under: tuple[str, ...] = (), **settings: Any) -> Worker:

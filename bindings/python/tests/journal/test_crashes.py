@@ -101,7 +101,7 @@ def test_a_large_map_is_rewritten_rarely_but_has_the_writes_of_other_hosts(host:
 
     assert saver.counter("map_saved_bytes") < len(before) + 1000 and neighbour.counter("map_saved_bytes") == 0
     assert host.file.read_bytes() == before and sorted(host.restored()) == ["a", "b", "c"]
-    saver.process.send_signal(signal.SIGSTOP)
+    saver.send_signal(signal.SIGSTOP)
     eventually(lambda: neighbour.counter("map_saved_bytes") > len(before), "the neighbour has replaced the saver")
     assert sorted(host.restored(journals=False)) == ["a", "b", "c"]
 

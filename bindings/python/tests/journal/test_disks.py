@@ -145,7 +145,7 @@ def test_on_a_full_disk_workers_start_and_commands_take_a_backup(host: Host) -> 
         pytest.skip("cannot make a mount namespace")
     volume = host.file.parent
     first = host.start(("unshare", "-m", "sh", "-euc", 'mount -t tmpfs -o size=1m - "$0"; exec "$@"', str(volume)))
-    beside = ("nsenter", "-m", "-t", str(first.process.pid))
+    beside = ("nsenter", "-m", "-t", str(first.pid))
     subprocess.run([*beside, "cp", "/dev/zero", volume / "log"], capture_output=True, check=False)
     assert first("error_of(lambda: pool.map.put('tea', b'1'))").startswith("WritesLostError")
     eventually(lambda: WARNING in first.log() and "the map cannot be saved" in first.log())

@@ -92,7 +92,7 @@ def test_the_journal_of_a_crashed_worker_is_read_when_file_descriptors_are_free_
     # There are two if the saver has sealed the first one during that write.
     journal = next(journal for journal in other.journals() if b"last" in journal.read_bytes())
 
-    with meanwhile(worker.process.pid, failing(host, OPEN, "EMFILE", journal.name)):
+    with meanwhile(worker.pid, failing(host, OPEN, "EMFILE", journal.name)):
         # A write that no member has.
         shutil.copy(journal, host.file.parent)
         writer.die_after()
@@ -152,7 +152,7 @@ def test_a_key_file_keeps_an_access_list_that_cannot_be_read(host: Host, tmp_pat
         pytest.skip("needs access control lists")
     worker = host.start(key_file=str(keys))
 
-    with meanwhile(worker.process.pid, failing(host, "getxattr", "EIO", keys)):
+    with meanwhile(worker.pid, failing(host, "getxattr", "EIO", keys)):
         worker("pool.keyring.add(b'1' * 16)")
 
     assert len(keys.read_text().split()) == 2 and os.listxattr(keys) == ["system.posix_acl_access"]

@@ -30,7 +30,7 @@ def test_the_sample_of_format_1_is_read(host: Host) -> None:
 
     worker = host.start()
 
-    assert worker("[pool.map.get(key) for key in ('flag', 'empty', 'tea', 'чай')]") == ["b'off'", None, "b'3'", "b''"]
+    assert worker("[pool.map.get(key) for key in ('flag', 'empty', 'tea', 'чай')]") == [b"off", None, b"3", b""]
 
 
 def test_deleting_the_file_starts_afresh(host: Host) -> None:

@@ -43,7 +43,7 @@ def test_a_worker_loads_the_map_although_its_journals_have_more_than_fits(host: 
 
     recycled = host.start(map_size=SIZE)
 
-    assert recycled("len(pool.map), pool.map.is_complete") == [801, True]
+    assert recycled("len(pool.map), pool.map.is_complete") == (801, True)
     assert recycled.counter("map_dropped") == 0
     assert all(OVERFULL in line for line in recycled.log().splitlines())
 

@@ -1,6 +1,5 @@
 """Real processes with map files: kills, cold starts, and disks that hang or are full."""
 
-import json
 import os
 import shutil
 import subprocess
@@ -11,8 +10,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from children import Evaluator, preloading
+from children import preloading
 from machine import code_path
+from rig.evaluator import Evaluator
 from support import PACKAGE, eventually
 
 __all__ = ["code_path"]
@@ -20,21 +20,26 @@ __all__ = ["code_path"]
 HERE = Path(__file__).parent
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(PACKAGE / "src")}
 MONTH = 30 * 86400
+MEMBER = """
+import gossip, logging
+logging.basicConfig(level=logging.WARNING)
+with gossip.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
+    pool = node.register_pool(gossip.PoolConfig.local(1, **settings))
+    evaluate()
+"""
 
 
 class Member(Evaluator):
-    """A running `map_member.py`."""
-
-    def __init__(self, *command: str | Path) -> None:
-        super().__init__(*command, env=ENVIRONMENT)
-        self.address = "{}:{}".format(*self.answer())
+    def __init__(self, name: str, *under: str, **settings: Any) -> None:
+        super().__init__(f"name, settings = {name!r}, {settings!r}{MEMBER}", *under, env=ENVIRONMENT)
+        self.address = "{}:{}".format(*self("node.address"))
 
     def entries(self) -> Any:
         return self("{key: value.decode() for key, value in pool.map.items()}")
 
     def stop(self) -> None:
         """Lets it leave and shut down."""
-        self.process.finish()
+        self.finish()
 
 
 class Members:
@@ -46,7 +51,7 @@ class Members:
 
     def start(self, name: str, *seeds: Member, under: tuple[str, ...] = (), **settings: Any) -> Member:
         settings = {"map_size": 8 << 20, "tcp_timeout": 10, "seeds": [seed.address for seed in seeds], **settings}
-        return Member(*under, sys.executable, HERE / "map_member.py", name, self.volume / name, json.dumps(settings))
+        return Member(name, *under, map_file=str(self.volume / name), **settings)
 
     def cluster(self) -> dict[str, Member]:
         """Three members with three flags."""
@@ -116,7 +121,7 @@ def test_three_copies_start_in_all_orders_after_a_month_and_one_is_outdated(memb
             running[name] = members.start(name, *running.values())
         all_have(running, newest)
         for member in running.values():
-            member.process.kill()
+            member.kill()
 
 
 @pytest.mark.slow
@@ -147,7 +152,7 @@ def test_a_hanging_disk_delays_only_the_save(members: Members, spy: tuple[str, .
     all_have({"b": other}, {"first": "1", "second": "1"})
     assert other("pool.call('echo', b'hi', timeout=60).data.decode()") == "hi"
     assert member.counter("map_unsaved_seconds") >= 10 and member.counter("map_saves") == 0
-    assert "Timeout" in member("pool.leave(0.2)") and "map" not in other.log()
+    assert "Timeout" in member.ask("pool.leave(0.2)") and "map" not in other.log()
     assert member("node.shutdown(5)") is None
     eventually(lambda: "ended without saving its map" in member.log())
     with pytest.raises(AssertionError, match="is in use"):
@@ -160,7 +165,7 @@ def test_a_shutdown_does_not_repeat_a_save_that_has_everything(members: Members,
     member("pool.map.put('flag', b'on')")
     calls = members.volume.with_suffix(".log").read_text
     eventually(lambda: calls().count("sync ./a.tmp") == 2)
-    assert "Timeout" in member("node.shutdown(0)")
+    assert "Timeout" in member.ask("node.shutdown(0)")
 
     hang.unlink()
 
@@ -175,7 +180,7 @@ def test_a_file_system_in_trouble_loses_no_saved_entry(members: Members, trouble
         pytest.skip("cannot make a mount namespace")
     mount = ("unshare", "-m", "sh", "-euc", 'mount -t tmpfs -o size=1m - "$0"; exec "$@"', str(members.volume))
     member = members.start("a", under=mount)
-    seen = Path(f"/proc/{member.process.pid}/root{members.volume}")
+    seen = Path(f"/proc/{member.pid}/root{members.volume}")
     member("pool.map.put('saved', b'1')")
     eventually(lambda: member.counter("map_saves") == 1)
     before = (seen / "a").read_bytes()
@@ -206,6 +211,6 @@ def test_a_forked_child_does_not_keep_the_lock(members: Members) -> None:
     with pytest.raises(AssertionError, match="is in use by another process"):
         members.start("a")
 
-    member.process.kill()
+    member.kill()
 
     assert members.start("a").entries() == {}
