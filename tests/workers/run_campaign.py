@@ -30,7 +30,7 @@ from campaign.shapes import plans as shapes
 from campaign.shapes import play as shape_play
 from campaign.shapes.plans import Shape
 from campaign.summary import Result, figures
-from release_build import released_library
+from release_build import built_release, released_library
 from rig import namespaces
 from rig.compiling import compile_c, link_flags
 from rig.network import own_names
@@ -93,11 +93,13 @@ def choose(options: argparse.Namespace) -> list[Deployment | Shape]:
 def build(options: argparse.Namespace, folder: Path, needs_release: bool) -> Programs:
     shutil.rmtree(folder, ignore_errors=True)
     library = link_flags(folder, options.library.resolve() / "libgossip.so")
+    source, released = Path(__file__).with_name("campaign") / "worker.c", folder / "released/worker"
     if needs_release:
-        link_flags(folder / "released", released_library())
-    worker = compile_c(Path(__file__).with_name("campaign") / "worker.c", folder / "worker", *library)
-    replica = compile_c(Path(__file__).with_name("campaign") / "shapes/replica.c", folder / "replica", *library)
-    return Programs(worker, folder / "released", options.log_level, replica, options.package.resolve())
+        # Today's program would ask for today's soname, and so never load a release that has another.
+        compile_c(source, released, f"-I{built_release()}/include", *link_flags(released.parent, released_library()))
+    worker = compile_c(source, folder / "worker", *library)
+    replica = compile_c(source.parent / "shapes/replica.c", folder / "replica", *library)
+    return Programs(worker, released, options.log_level, replica, options.package.resolve())
 
 
 def play_here(request: Path) -> None:

@@ -55,10 +55,10 @@ fn main() {
             two.pool().get("key").unwrap().is_some_and(|entry| entry.value() == value)
         });
     }
-    assert_eq!(old.pool().stats().unwrap().machine.messages_received, 3, "the map reaches no older program");
+    assert_eq!(old.pool().stats().unwrap().machine.messages_received, 3, "it gets no message of the map");
     assert_eq!(old.all_refused(), []);
 
-    // A rollback: the same name, address and incarnation, but no boot id.
+    // A rollback: another process has the same name, address and incarnation.
     one.wait_member("two");
     let addr = two.addr();
     two.crash();

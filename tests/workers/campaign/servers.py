@@ -23,8 +23,8 @@ from .timeline import EPOCH, LONG_AGO, Timeline, now
 @dataclass(frozen=True)
 class Programs:
     worker: Path
-    # The folder of the last release's library.
-    released: Path
+    # The same program, with the header and the library of the last release.
+    released_worker: Path
     log_level: int
     # For shapes: their program, and the folder of the Python package with the command.
     replica: Path
@@ -45,8 +45,9 @@ class Worker(Process):
         self.is_frozen = False
         self.thaws = LONG_AGO
         self.is_ending = False
+        program = cluster.programs.released_worker if host.is_released else cluster.programs.worker
         super().__init__(
-            *host.interface.namespace.inside(cluster.programs.worker, self.id, *["script"] * is_script),
+            *host.interface.namespace.inside(program, self.id, *["script"] * is_script),
             env=host.variables(),
             stdout=cluster.timeline.file,
             stderr=sys.stderr,
@@ -115,7 +116,6 @@ class Host:
             "GOSSIP_KEY_FILE": str(self.key_file),
             "GOSSIP_MAP_FILE": str(self.folder / "shop.map"),
             **({"GOSSIP_MIN_HOSTS": str(explicit)} if (explicit := cluster.deployment.min_hosts) else {}),
-            **({"LD_LIBRARY_PATH": str(cluster.programs.released)} if self.is_released else {}),
         }
 
     @property

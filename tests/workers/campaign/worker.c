@@ -3,7 +3,7 @@
  * A worker of the campaign. It executes the commands on its input, and leaves at their end. A script doesn't serve or
  * subscribe. Each line of the output is "SECONDS ID WHAT DETAILS", with the seconds since the variable EPOCH.
  *
- * It also runs with the library of the last release, so it must use only the functions of that one. */
+ * It is also compiled with the last release, so it must use only the functions of that one. */
 #define _GNU_SOURCE
 #include <gossip/gossip.h>
 
