@@ -67,13 +67,8 @@ pub(crate) fn other_application(addr: SocketAddr, is_keyless: bool) -> NetError 
             "the worker at {addr}{whose} has these ports, and workers without an encryption key admit only their own user; run this process as that user, give both the same GOSSIP_KEY_FILE, or {other_ports}"
         ));
     }
-    let older = if is_keyless {
-        "; if it has no key and an older version of this library, stop it first"
-    } else {
-        ""
-    };
     ports_in_use(format!(
-        "the worker at {addr}{whose} has other encryption keys, or belongs to another application, unless it has run out of file descriptors; give this process the same GOSSIP_ variables as that worker, or {other_ports}{older}"
+        "the worker at {addr}{whose} has other encryption keys, or belongs to another application, unless it has run out of file descriptors; give this process the same GOSSIP_ variables as that worker, or {other_ports}"
     ))
 }
 

@@ -1,6 +1,6 @@
 //! Warns if another program has a worker's seed port.
 //!
-//! A worker of the same application usually shows itself by its doors. But an agent or an older worker has none, and
+//! A worker of the same application usually shows itself by its doors. But an agent has none, and
 //! neither has any worker on a system other than Linux. So a holder without doors gets a few pings of the first pool.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
