@@ -36,7 +36,7 @@ def test_the_timers_count_the_time_of_a_suspension(host: Host) -> None:
     worker("pool.map.put('session', b'1', ttl=60)")
 
     clocks = set()
-    for descriptor in Path(f"/proc/{worker.process.pid}/fdinfo").iterdir():
+    for descriptor in Path(f"/proc/{worker.pid}/fdinfo").iterdir():
         # A save opens and closes files meanwhile.
         with suppress(FileNotFoundError):
             clocks.update(re.findall(r"clockid: (\d+)", descriptor.read_text()))
