@@ -25,7 +25,7 @@ pub(crate) fn secret_access(py: Python<'_>, path: PathBuf) -> PyResult<&'static 
     Ok(match exit::detach(py, || SecretAccess::of(&path))? {
         SecretAccess::Private => "private",
         SecretAccess::GroupWrites => "group_writes",
-        SecretAccess::ReadOnlyMount => "read_only_mount",
+        SecretAccess::OpenInContainer => "open_in_container",
         SecretAccess::Open => "open",
     })
 }

@@ -2,10 +2,9 @@
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::{env, fs, io};
+use std::{fs, io};
 
-use rustix::fs::{StatVfsMountFlags, statvfs};
-
+use super::container::is_in_container;
 use crate::net::failure::file_answer;
 
 const GROUP_WRITES: u32 = 0o020;
@@ -15,28 +14,33 @@ const OTHERS_SEARCH: u32 = 0o001;
 /// Who has access to a secret file, besides its owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecretAccess {
-    /// At most its group, and only for reading. A secret that is mounted into a container counts as private too.
+    /// At most its group, and only for reading. A file in a container's memory counts as private too.
     Private,
     /// Its group may also write. That may be intended: several users save keys in it, or Kubernetes applies `fsGroup`.
     GroupWrites,
-    /// Its mode is too wide, but it is on a read-only mount, where that can't be changed.
-    ReadOnlyMount,
+    /// All users of a container can read or change it. It is on a disk, so the host's users may have access too.
+    OpenInContainer,
     /// All users can read or change it.
     Open,
 }
 
 impl SecretAccess {
-    /// Judges the file by its mode, its folders and its mount. It waits for the disk.
+    /// Judges the file by its mode and its folders. It waits for the disk.
     pub fn of(path: &Path) -> io::Result<Self> {
         let mode = fs::metadata(path)?.mode();
-        let is_open = mode & OTHERS_READ_OR_WRITE != 0 && !is_in_private_folder(path)?;
-        if !is_open && mode & GROUP_WRITES == 0 {
-            return Ok(Self::Private);
+        if mode & OTHERS_READ_OR_WRITE != 0 && !is_in_private_folder(path)? {
+            return Ok(Self::of_open_file(is_in_container()?, is_in_memory(path)));
         }
-        if !is_on_read_only_mount(path)? || is_open && is_file_of_protected_system(path)? {
-            return Ok(if is_open { Self::Open } else { Self::GroupWrites });
+        Ok(if mode & GROUP_WRITES == 0 { Self::Private } else { Self::GroupWrites })
+    }
+
+    /// The usual secrets of containers have wide modes, which the container's user can't change.
+    fn of_open_file(is_in_container: bool, is_in_memory: bool) -> Self {
+        match (is_in_container, is_in_memory) {
+            (false, _) => Self::Open,
+            (true, false) => Self::OpenInContainer,
+            (true, true) => Self::Private,
         }
-        Ok(if is_secret_of_container(path) { Self::Private } else { Self::ReadOnlyMount })
     }
 }
 
@@ -51,31 +55,6 @@ fn is_in_private_folder(path: &Path) -> io::Result<bool> {
     Ok(false)
 }
 
-fn is_on_read_only_mount(path: &Path) -> io::Result<bool> {
-    Ok(file_answer(statvfs(path))?.is_some_and(|mount| mount.f_flag.contains(StatVfsMountFlags::RDONLY)))
-}
-
-/// `ProtectSystem` of systemd shows a service the host's own files read-only. The host's users can still read them.
-fn is_file_of_protected_system(path: &Path) -> io::Result<bool> {
-    Ok(is_on_read_only_mount(Path::new("/etc"))? && !is_in_container() && !is_placed_as_secret(path))
-}
-
-/// Any other file that is mounted into a container may be readable by all users of the host.
-fn is_secret_of_container(path: &Path) -> bool {
-    is_in_container() && is_placed_as_secret(path)
-}
-
-/// Docker mounts secrets in `/run/secrets`, and Kubernetes uses a file system in memory at any path.
-fn is_placed_as_secret(path: &Path) -> bool {
-    path.canonicalize().is_ok_and(|real| real.starts_with("/run/secrets")) || is_in_memory(path)
-}
-
-/// Whether podman, systemd, Kubernetes or Docker has marked this as a container.
-fn is_in_container() -> bool {
-    ["container", "KUBERNETES_SERVICE_HOST"].iter().any(|name| env::var_os(name).is_some())
-        || ["/.dockerenv", "/run/.containerenv"].iter().any(|mark| Path::new(mark).exists())
-}
-
 #[cfg(target_os = "linux")]
 fn is_in_memory(path: &Path) -> bool {
     // The types tmpfs and ramfs (statfs(2)).
@@ -86,4 +65,18 @@ fn is_in_memory(path: &Path) -> bool {
 #[cfg(not(target_os = "linux"))]
 fn is_in_memory(_: &Path) -> bool {
     false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_container_may_have_an_open_file() {
+        let on_disk_and_in_memory =
+            |is_in_container| [false, true].map(|it| SecretAccess::of_open_file(is_in_container, it));
+
+        assert_eq!(on_disk_and_in_memory(false), [SecretAccess::Open; 2]);
+        assert_eq!(on_disk_and_in_memory(true), [SecretAccess::OpenInContainer, SecretAccess::Private]);
+    }
 }

@@ -152,7 +152,7 @@ fn overwrite(path: &Path, data: &[u8], old: &Metadata) -> io::Result<()> {
     // Only the owner can change the mode.
     if old.mode() & OTHERS != 0
         && file.set_permissions(Permissions::from_mode(old.mode() & OWNER_AND_GROUP)).is_err()
-        && SecretAccess::of(path)? == SecretAccess::Open
+        && matches!(SecretAccess::of(path)?, SecretAccess::Open | SecretAccess::OpenInContainer)
     {
         return Err(io::Error::other("all users could read the new key, so run chmod o-rwx on it"));
     }

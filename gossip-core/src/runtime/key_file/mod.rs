@@ -8,6 +8,7 @@
 //! `open` and `save` wait for the disk, so the network threads must not call them.
 
 mod access;
+mod container;
 mod disk;
 mod format;
 mod shown_path;
@@ -72,7 +73,8 @@ impl KeyFile {
         let access = SecretAccess::of(&path).map_err(|error| unreadable(&path, &error))?;
         if access == SecretAccess::Open {
             let flaw = "all users can read or change; run chmod 600 on it, or chmod 640 to share it with a group, and \
-                        replace the key if this host has other users";
+                        replace the key if this host has other users; if its mode cannot be changed, move it into a private \
+                        folder or to another file system, or pass the key itself, as with GOSSIP_KEY";
             return Err(problem(&path, flaw));
         }
         let file = Arc::new(Self {
@@ -100,10 +102,10 @@ impl KeyFile {
                 hint = "run chmod g-w on it, unless the group must save keys in it, as with fsGroup in Kubernetes",
                 "the group of the key file can change it"
             ),
-            SecretAccess::ReadOnlyMount | SecretAccess::Open => warn!(
+            SecretAccess::OpenInContainer | SecretAccess::Open => warn!(
                 %path,
-                hint = "it is on a read-only mount; run chmod 600 on it where it is writable",
-                "other users have access to the key file"
+                hint = "if it is mounted from the host, keep it in a folder there that other users cannot enter; otherwise give it mode 600 or 640",
+                "the key file is open to all users of this container, and perhaps to those of its host"
             ),
         }
     }

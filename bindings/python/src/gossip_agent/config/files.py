@@ -65,7 +65,7 @@ def read_text(path: str, what: str) -> str:
 def read_secret(path: str, what: str) -> bytes:
     """The content of a file to which only its owner and group have access.
 
-    In a private folder or on a read-only mount, any mode is accepted; see `access_warnings`.
+    In a private folder or in a container, any mode is accepted; see `access_warnings`.
     """
     try:
         data, status = _read(path, LIMIT, lambda descriptor: _check_access(descriptor, path, what))
@@ -114,21 +114,25 @@ def _check_access(descriptor: int, path: str, what: str) -> None:
     mode = stat.S_IMODE(status.st_mode)
     if secret_access(path) == "open":
         raise Failure(
-            f"{what} {path} has mode {mode:04o}: other users could read or change it; run: chmod 600 {path}", USAGE
+            f"{what} {path} has mode {mode:04o}: other users could read or change it; run: chmod 600 {path}; "
+            "if its mode cannot be changed, move it into a private folder or to another file system, "
+            "or pass its content through a pipe or a variable such as GOSSIP_KEY",
+            USAGE,
         )
 
 
 def access_warnings(path: str, what: str) -> list[str]:
-    """A warning if `read_secret` has accepted a file only because the agent cannot change its mode."""
+    """A warning if `read_secret` has accepted a file only because it is in a container."""
     try:
         mode = stat.S_IMODE(os.stat(path).st_mode)
-        if secret_access(path) != "read_only_mount":
+        if secret_access(path) != "open_in_container":
             return []
     except OSError:
         return []
     return [
-        f"{what} {path} has mode {mode:04o}: other users could read it, or change it through another mount; "
-        "run chmod 600 on it where it is writable"
+        f"{what} {path} has mode {mode:04o}: it is open to all users of this container, and perhaps to those of "
+        "its host; if it is mounted from the host, keep it in a folder there that other users cannot enter; "
+        "otherwise give it mode 600 or 640"
     ]
 
 
