@@ -65,6 +65,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not save the map'
           description: The disk of map_file is full, read-only or hangs.
+      # It waits two minutes, because a worker that has missed a rotation usually takes the new key from its file by itself.
+      - alert: GossipKeyFileMismatch
+        expr: max without (worker) (gossip_pool_key_file_mismatch) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The key file of {{ $labels.instance }} does not match the keys in use'
+          description: Do not restart its workers yet. Their log names a rescue copy of the keys, and key-rotation.md in the manual has the steps.
 
   # A member whose handler is slow, fails or hangs still answers probes. If your handlers reject or decline requests in
   # normal operation, or your callers cancel them, leave out that outcome.

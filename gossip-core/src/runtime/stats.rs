@@ -39,6 +39,8 @@ pub struct PoolStats {
     pub questions_defaulted: u64,
     /// How often the process was paused for so long that a timer was 50 ms late.
     pub stalls: u64,
+    /// 1 while the key file doesn't match the keys in use, so that this node couldn't rejoin after a restart (gauge).
+    pub key_file_mismatch: u64,
 
     /// How long the pool's task worked without a break. Everything else in the pool waits meanwhile.
     pub turn_duration: Histogram<Seconds>,
@@ -94,7 +96,7 @@ impl PoolStats {
         rows.extend(rows!(self,
             inbox_dropped inbox_no_buffer inbox_abandoned send_dropped streams_dropped streams_refused
             messages_dropped notices_abandoned broadcasts_refused callback_panics questions_defaulted stalls
-            inbox inbox_peak stream_inbox streams_inbound streams_outbound broadcasts_limit broadcasters_waiting
+            key_file_mismatch inbox inbox_peak stream_inbox streams_inbound streams_outbound broadcasts_limit broadcasters_waiting
             delegate delegate_peak delegate_bytes questions;
             machine turn_duration gossip_duration events));
         rows.extend(duration_rows("turn_duration", &self.turn_duration));
@@ -133,6 +135,7 @@ pub(crate) struct DriverStats {
     /// Calls that wait for room for a broadcast.
     pub(crate) broadcasts_waiting: usize,
     pub(crate) broadcasts_refused: u64,
+    pub(crate) has_key_file_mismatch: bool,
     /// The queues of the delegate. A running driver reads them, because it needs their locks.
     pub(crate) callbacks: Option<(Depth, usize)>,
 }

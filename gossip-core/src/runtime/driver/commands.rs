@@ -140,6 +140,7 @@ impl Driver {
             streams_open,
             broadcasts_waiting: self.machine.broadcasters_waiting(),
             broadcasts_refused: self.machine.broadcasts_refused(),
+            has_key_file_mismatch: self.key_file_check.has_mismatch,
             callbacks: None,
         }
     }

@@ -79,6 +79,7 @@ impl Driver {
             self.busy = None;
         }
         self.review_journal(now);
+        self.review_key_file(now);
         if self.stopping {
             self.machine.stop();
         }

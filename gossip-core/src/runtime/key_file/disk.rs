@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use gossip_os::Own;
-use rustix::fs::{CWD, OFlags, getxattr};
+use rustix::fs::{Access, AtFlags, CWD, OFlags, accessat, getxattr};
 use zeroize::Zeroizing;
 
 use super::SecretAccess;
@@ -55,6 +55,12 @@ fn check_size(data: &[u8]) -> io::Result<()> {
 /// The path without symbolic links, if the file exists.
 pub(super) fn real_path(path: &Path) -> io::Result<PathBuf> {
     Ok(file_answer(path.canonicalize())?.unwrap_or_else(|| path.to_owned()))
+}
+
+/// Whether the file exists, and this process may change it. Like `write`, it respects the mode even as root.
+pub(super) fn is_writable(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|file| file.mode() & OWNER_WRITES != 0)
+        && accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS).is_ok()
 }
 
 /// Replaces or creates a file, and waits until it is on the disk.

@@ -5,9 +5,10 @@
 //!
 //! The agent reads its files itself, because they may be pipes. It then uses [`parse_keys`] and [`SecretAccess`].
 //!
-//! `open` and `save` wait for the disk, so the network threads must not call them.
+//! `open`, `save` and `check` wait for the disk, so the network threads must not call them.
 
 mod access;
+mod check;
 mod container;
 mod disk;
 mod format;
@@ -22,6 +23,8 @@ use sha2::{Digest, Sha256};
 use tracing::warn;
 
 pub use self::access::SecretAccess;
+pub(crate) use self::check::Mismatch;
+use self::check::{CheckHistory, root_folder};
 use self::format::KeyText;
 use self::shown_path::shown_path;
 use crate::base::config_error::ConfigError;
@@ -42,6 +45,8 @@ pub(crate) struct KeyFile {
     pool: PoolId,
     /// Absolute, because the program may change its working directory.
     path: PathBuf,
+    /// The root folder when it was opened. After a `chroot`, the path means another file.
+    root: Option<(u64, u64)>,
     /// Who had access to it when it was opened.
     access: SecretAccess,
     /// The pool's keys, which other pools must leave in the file.
@@ -52,6 +57,7 @@ pub(crate) struct KeyFile {
     used: Mutex<BTreeSet<[u8; 32]>>,
     /// See [`allow_unsaved`](Self::allow_unsaved).
     unsaved: Mutex<Vec<Key>>,
+    history: Mutex<CheckHistory>,
     of_node: Arc<KeyFiles>,
 }
 
@@ -80,11 +86,13 @@ impl KeyFile {
         let file = Arc::new(Self {
             pool,
             path,
+            root: root_folder(),
             access,
             in_use: Mutex::new(keyring),
             known: Mutex::default(),
             used: Mutex::default(),
             unsaved: Mutex::default(),
+            history: Mutex::default(),
             of_node: Arc::clone(of_node),
         });
         let mut files = lock(of_node);

@@ -28,6 +28,7 @@ impl PoolInner {
             callback_panics: counters.callback_panics.get(),
             questions_defaulted: counters.questions_defaulted.get(),
             stalls: counters.stalls.get(),
+            key_file_mismatch: driver_stats.has_key_file_mismatch.into(),
             turn_duration: turns.all,
             gossip_duration: turns.gossip,
             inbox: queue(driver_stats.packets_waiting, config.handoff_queue_depth),
