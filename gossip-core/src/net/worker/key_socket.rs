@@ -5,7 +5,11 @@
 //! name lasts while any of them lives, and a frozen one holds nobody up.
 //!
 //! Any user can bind such a name, or connect to it, so both sides check their peer's user.
+//!
+//! The name contains the user's id. A process in nested user namespaces can't know the id that it has on the host, so it uses
+//! another name. Therefore a worker also looks for its own user among the holders of the pool's other names.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::AsFd;
@@ -23,12 +27,15 @@ use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::time::{sleep, timeout};
 use zeroize::Zeroizing;
 
+use crate::net::failure::answer;
 use crate::net::wait::readable::readable;
 use crate::net::worker::peer_user::PeerUser;
-use crate::net::worker::users::describe;
+use crate::net::worker::users::{abstract_names, describe, host_wide_id};
 
 /// The bytes of a key.
 pub(crate) type Secret = Zeroizing<[u8; 32]>;
+
+const PREFIX: &str = "gossip-key-";
 
 /// The whole answer to a process that must not have the key.
 const REFUSAL: [u8; 1] = [0];
@@ -45,53 +52,89 @@ const FLAGS: (SendFlags, RecvFlags) = (SendFlags::NOSIGNAL, RecvFlags::CMSG_CLOE
 #[cfg(not(target_os = "linux"))]
 const FLAGS: (SendFlags, RecvFlags) = (SendFlags::empty(), RecvFlags::empty());
 
-/// The name of a socket, and the user whose workers meet there.
+/// Where the workers of one user meet, for one pool.
 #[derive(Debug, Clone)]
 pub(crate) struct KeyPlace {
-    pub(crate) name: String,
     pub(crate) user: u32,
+    /// The end of the name, which is the same for all users.
+    pool: String,
+    name: String,
 }
 
 impl KeyPlace {
-    fn socket(&self) -> io::Result<(Own<Socket>, SockAddr)> {
-        if !use_linux() {
-            return Err(io::Error::new(ErrorKind::Unsupported, "this needs Linux"));
-        }
-        let socket = Own::open(|| Socket::new(Domain::UNIX, Type::STREAM, None))?;
-        socket.set_nonblocking(true)?;
-        Ok((socket, SockAddr::unix(format!("\0{}", self.name))?))
+    pub(crate) fn new(user: u32, pool: String) -> Self {
+        Self { user, name: format!("{PREFIX}{}-{pool}", host_wide_id(user)), pool }
     }
 
-    /// Makes `secret` the key. `None` if the name is in use, or is meant for the workers of another user.
+    /// Where the workers meet that have only a provisional key.
+    pub(crate) fn provisional(&self) -> Self {
+        Self::new(self.user, format!("{}-provisional", self.pool))
+    }
+
+    /// Makes `secret` the key. `None` if there is a key already, or if the place is meant for the workers of another user.
     pub(crate) fn claim(&self, secret: &Secret) -> io::Result<Option<KeySocket>> {
         if self.user != geteuid().as_raw() {
             return Ok(None);
         }
-        let (listener, name) = self.socket()?;
+        let (listener, name) = socket_for(&self.name)?;
         match listener.bind(&name) {
             Err(error) if error.kind() == ErrorKind::AddrInUse => return Ok(None),
             bound => bound?,
         }
         listener.listen(BACKLOG)?;
+        // Each worker listens before it looks. So if two claim different names at once, at least one of them gives way.
+        if self.ask_at_other_names()?.is_some() {
+            return Ok(None);
+        }
         Ok(Some(KeySocket { listener, user: self.user, secret: secret.clone() }))
     }
 
     /// Asks for the key. `None` if nothing listens at the moment, or if the backlog is full.
     pub(crate) fn ask(&self) -> io::Result<Option<KeyRequest>> {
-        let (socket, name) = self.socket()?;
-        match socket.connect(&name) {
-            Err(error) if matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::WouldBlock) => {
-                return Ok(None);
-            }
-            connected => connected?,
-        }
-        let holder = PeerUser::of(&socket)?;
-        if holder.id != self.user {
-            let text = format!("{} has taken the Unix socket @{}", describe(holder.id), self.name);
+        let Some(request) = KeyRequest::send(&self.name)? else { return self.ask_at_other_names() };
+        if request.holder.id != self.user {
+            let text = format!("{} has taken the Unix socket @{}", describe(request.holder.id), self.name);
             return Err(io::Error::new(ErrorKind::PermissionDenied, text));
         }
-        Ok(Some(KeyRequest { socket, holder }))
+        Ok(Some(request))
     }
+
+    /// All users who have a key for this pool.
+    pub(crate) fn holders(&self) -> io::Result<Vec<u32>> {
+        let mut users = Vec::new();
+        for name in self.names_in_use()? {
+            users.extend(answer(KeyRequest::send(&name))?.flatten().map(|request| request.holder.id));
+        }
+        Ok(users)
+    }
+
+    /// Any user can bind such a name, so one that doesn't work is skipped.
+    fn ask_at_other_names(&self) -> io::Result<Option<KeyRequest>> {
+        for name in self.names_in_use()?.iter().filter(|name| **name != self.name) {
+            if let Some(request) = answer(KeyRequest::send(name))?.flatten()
+                && request.holder.id == self.user
+                && request.holder.is_verified
+            {
+                return Ok(Some(request));
+            }
+        }
+        Ok(None)
+    }
+
+    fn names_in_use(&self) -> io::Result<BTreeSet<String>> {
+        let mut names = abstract_names(PREFIX)?;
+        names.retain(|name| name[PREFIX.len()..].split_once('-').is_some_and(|(_, pool)| pool == self.pool));
+        Ok(names)
+    }
+}
+
+fn socket_for(name: &str) -> io::Result<(Own<Socket>, SockAddr)> {
+    if !use_linux() {
+        return Err(io::Error::new(ErrorKind::Unsupported, "this needs Linux"));
+    }
+    let socket = Own::open(|| Socket::new(Domain::UNIX, Type::STREAM, None))?;
+    socket.set_nonblocking(true)?;
+    Ok((socket, SockAddr::unix(format!("\0{name}"))?))
 }
 
 /// A connection on which the key will arrive.
@@ -109,6 +152,19 @@ pub(crate) enum KeyAnswer {
 }
 
 impl KeyRequest {
+    /// `None` if nothing listens at the moment, or if the backlog is full.
+    fn send(name: &str) -> io::Result<Option<Self>> {
+        let (socket, name) = socket_for(name)?;
+        match socket.connect(&name) {
+            Err(error) if matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::WouldBlock) => {
+                return Ok(None);
+            }
+            connected => connected?,
+        }
+        let holder = PeerUser::of(&socket)?;
+        Ok(Some(Self { socket, holder }))
+    }
+
     /// Blocks for up to `patience`.
     pub(crate) fn wait(&self, patience: Duration) -> io::Result<KeyAnswer> {
         let patience = Timespec::try_from(patience).map_err(io::Error::other)?;

@@ -1,7 +1,11 @@
 //! What Linux tells about the users of this host: their names, their ids outside of a user namespace, and their ports.
 
-use std::fs;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::os::unix::fs::MetadataExt;
+use std::{fs, io};
+
+use crate::net::failure::answer;
 
 /// Such as `the user ada (id 1000)`. It doesn't call `getpwuid`, which loads plugins and may wait for the network.
 pub(crate) fn describe(user: u32) -> String {
@@ -14,10 +18,21 @@ pub(crate) fn describe(user: u32) -> String {
     }
 }
 
-/// The id that `user` has outside of this user namespace. Root of a rootless container is an ordinary user there.
-pub(crate) fn outer_id(user: u32) -> u32 {
+/// A text that no other user of the host has. It is the user's id on the host, if this process can know that id. Root of a
+/// rootless container is an ordinary user there.
+///
+/// The map has only the ids of the parent namespace (user_namespaces(7)). If it leads to the id 0 although the user isn't the
+/// host's root, who owns /proc, the parent isn't the host either. Podman nests its namespaces in that way for `keep-id`.
+pub(crate) fn host_wide_id(user: u32) -> String {
     let ranges = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
-    ranges.lines().find_map(|range| map_id(range, user)).unwrap_or(user)
+    let outer = ranges.lines().find_map(|range| map_id(range, user)).unwrap_or(user);
+    if outer == 0
+        && fs::metadata("/proc").is_ok_and(|folder| folder.uid() != user)
+        && let Ok(namespace) = fs::metadata("/proc/self/ns/user")
+    {
+        return format!("{user}.{}", namespace.ino());
+    }
+    outer.to_string()
 }
 
 /// A range has its first id inside, its first id outside, and its length (user_namespaces(7)).
@@ -28,14 +43,13 @@ fn map_id(range: &str, user: u32) -> Option<u32> {
     if offset < len { outside.checked_add(offset) } else { None }
 }
 
-/// The abstract names of the Unix sockets on this host, without their first byte.
-pub(crate) fn abstract_names() -> Vec<String> {
+/// The abstract names of the Unix sockets on this host that begin with `prefix`, without their first byte.
+pub(crate) fn abstract_names(prefix: &str) -> io::Result<BTreeSet<String>> {
     // Other names may have any bytes.
-    let table = fs::read("/proc/self/net/unix").unwrap_or_default();
-    String::from_utf8_lossy(&table)
-        .lines()
-        .filter_map(|line| Some(line.split_once(" @")?.1.to_owned()))
-        .collect()
+    let table = answer(fs::read("/proc/self/net/unix"))?.unwrap_or_default();
+    let table = String::from_utf8_lossy(&table);
+    let names = table.lines().filter_map(|line| Some(line.split_once(" @")?.1));
+    Ok(names.filter(|name| name.starts_with(prefix)).map(str::to_owned).collect())
 }
 
 /// The UDP sockets of this host, with the users who have opened them. It is empty if /proc doesn't show them.

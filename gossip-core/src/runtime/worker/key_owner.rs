@@ -9,12 +9,11 @@ use sha2::{Digest, Sha256};
 use crate::base::seed::Seed;
 use crate::mux::prefix::Framing;
 use crate::net::worker::key_socket::KeyPlace;
-use crate::net::worker::users::{PortOwners, abstract_names, outer_id};
+use crate::net::worker::users::PortOwners;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::Worker;
 
 pub(super) const ROOT: u32 = 0;
-const PREFIX: &str = "gossip-key-";
 
 /// Where the workers of `user` pass on the key of this pool. Workers are updated one at a time, so the names must never
 /// change.
@@ -26,7 +25,11 @@ pub(super) fn place_of(pool: &PoolConfig, user: u32) -> KeyPlace {
         Framing::Bare => ("bare".to_owned(), &pool.label),
     };
     let digest: String = Sha256::digest(label)[..8].iter().map(|byte| format!("{byte:02x}")).collect();
-    KeyPlace { name: format!("{PREFIX}{}-{mark}-{digest}", outer_id(user)), user }
+    KeyPlace::new(user, format!("{mark}-{digest}"))
+}
+
+pub(super) fn map_file_owner(pool: &PoolConfig) -> Option<u32> {
+    fs::metadata(&pool.map_file).ok().map(|file| file.uid())
 }
 
 /// The search of root's command for the user of the workers.
@@ -43,7 +46,7 @@ impl OwnerSearch {
         let on_host = on_host.map(|port| SocketAddr::new(own.ip(), port));
         let ports =
             on_host.chain(seed_addresses(pool, worker).flatten()).filter(|addr| *addr != own).collect();
-        Self { ports, only_user: fs::metadata(&pool.map_file).ok().map(|file| file.uid()) }
+        Self { ports, only_user: map_file_owner(pool) }
     }
 
     /// The user of the running workers, who may be root.
@@ -56,11 +59,8 @@ impl OwnerSearch {
             return None;
         }
         // Another command of root may be the last process that has a user's key.
-        let user_in = |name: &String| {
-            let user = name.strip_prefix(PREFIX)?.split('-').next()?.parse().ok()?;
-            (place_of(pool, user).name == *name && self.has_workers(pool, user)).then_some(user)
-        };
-        let users: Vec<u32> = abstract_names().iter().filter_map(user_in).collect();
+        let mut users = place_of(pool, ROOT).holders().ok()?;
+        users.retain(|user| self.has_workers(pool, *user));
         let first = *users.first()?;
         users.iter().all(|user| *user == first).then_some(first)
     }

@@ -100,8 +100,7 @@ impl Applicant {
                 _ => UserKey::Real(socket),
             });
         }
-        let second = KeyPlace { name: format!("{}-provisional", place.name), user: place.user };
-        let socket = self.claim_or_ask(&second, &secret)?;
+        let socket = self.claim_or_ask(&place.provisional(), &secret)?;
         let secret = socket.as_ref().map_or(secret, |socket| socket.secret.clone());
         Ok(UserKey::Provisional { secret, socket, place })
     }
