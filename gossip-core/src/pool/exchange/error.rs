@@ -293,6 +293,17 @@ impl ExchangeError {
         }
     }
 
+    /// Whether the two sides have different keys, or only one has any. The peer may have said so in a readable response.
+    pub(in crate::pool) fn is_of_encryption(&self) -> bool {
+        match self {
+            Self::Refused(why) => why.is_of_encryption(),
+            Self::RemoteError(text) => [Refused::NoKey, Refused::Encrypted, Refused::NotEncrypted]
+                .iter()
+                .any(|why| why.reply().is_some_and(|reply| text.contains(&reply))),
+            _ => false,
+        }
+    }
+
     /// Whether the peer responded at all, even incorrectly.
     pub fn is_contact(&self) -> bool {
         use ExchangeError::{Closed, Connect, ConnectTimeout, Dropped, Reset, Timeout};

@@ -22,7 +22,7 @@ use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
 use crate::runtime::node::own_host;
 use crate::runtime::threads::callers::ShutdownWait;
-use crate::runtime::worker::ports;
+use crate::runtime::worker::refusal::refused_by;
 
 interruptible!(
     /// Joins the pool by exchanging state with `seeds`: `host`, `host:port`, `[v6]:port` or `name/host:port`. The
@@ -81,11 +81,13 @@ interruptible!(
         if readiness == Readiness::Joined {
             self.await_merges(deadline).await;
         }
+        let refusal =
+            |machine: &mut Machine, _| Ok((machine.application_that_ended_wait(), machine.is_command()));
         if readiness == Readiness::Incomplete
-            && let Ok(Some(addr)) =
-                self.0.with_machine(|machine, _| Ok(machine.application_that_ended_wait())).await
+            && let Ok((Some(worker), is_command)) = self.0.with_machine(refusal).await
         {
-            return Err(ports::other_application(addr, self.config().is_keyless()).into());
+            let is_agent = self.0.resources.port.seed_role().is_agent();
+            return Err(refused_by(worker, self.config(), is_command || is_agent).into());
         }
         Ok(readiness)
     }

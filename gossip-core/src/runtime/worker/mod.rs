@@ -7,5 +7,6 @@ pub(super) mod further_pools;
 pub(super) mod hairpin;
 mod key_owner;
 pub(super) mod ports;
+pub(super) mod refusal;
 pub(super) mod seed_port_holder;
 pub(super) mod user_key;

@@ -6,7 +6,6 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use rustix::io::Errno;
-use rustix::process::geteuid;
 
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
@@ -14,7 +13,6 @@ use crate::net::address::advertise::unchecked;
 use crate::net::address::source::is_here;
 use crate::net::bind::is_udp_in_use;
 use crate::net::error::NetError;
-use crate::net::worker::users::{PortOwners, describe};
 use crate::runtime::config::Config;
 
 /// A worker that looks for its neighbours binds each free port for a moment. So a full range is tried again.
@@ -55,29 +53,12 @@ pub(crate) fn bind_free<T>(
     )))
 }
 
-/// The error of a worker that the workers of its host refuse.
-pub(crate) fn other_application(addr: SocketAddr, is_keyless: bool) -> NetError {
-    let port = other_port(addr.port());
-    let other_ports =
-        format!("give each application its own bind_port and worker_ports, as with GOSSIP_BIND=:{port}");
-    let owner = PortOwners::read().of(addr);
-    let whose = owner.map(|user| format!(", which runs as {},", describe(user))).unwrap_or_default();
-    if is_keyless && owner.is_some_and(|user| user != geteuid().as_raw()) {
-        return ports_in_use(format!(
-            "the worker at {addr}{whose} has these ports, and workers without an encryption key admit only their own user; run this process as that user, give both the same GOSSIP_KEY_FILE, or {other_ports}"
-        ));
-    }
-    ports_in_use(format!(
-        "the worker at {addr}{whose} has other encryption keys, or belongs to another application, unless it has run out of file descriptors; give this process the same GOSSIP_ variables as that worker, or {other_ports}"
-    ))
-}
-
 /// A `bind_port` whose default `worker_ports` are far from the port `in_use`.
 pub(super) fn other_port(in_use: u16) -> u16 {
     if (8000..10_000).contains(&in_use) { 10_946 } else { 8946 }
 }
 
-fn ports_in_use(text: String) -> NetError {
+pub(super) fn ports_in_use(text: String) -> NetError {
     NetError::WorkerPorts { text, reason: Errno::ADDRINUSE.into() }
 }
 

@@ -22,13 +22,13 @@ use crate::net::failure::is_shortage;
 use crate::net::worker::key_socket::{KeyAnswer, KeyPlace, KeySocket, Secret};
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
-use crate::pool::machine::{GeneratedKey, Worker};
+use crate::pool::machine::{GeneratedKey, RefusingWorker, Worker};
 use crate::runtime::clock::Clock;
 use crate::runtime::entropy;
 use crate::runtime::error::Error;
 use crate::runtime::node::pool::PoolInner;
 use crate::runtime::worker::key_owner::{OwnerSearch, ROOT, foreign_seed, place_of};
-use crate::runtime::worker::ports::other_application;
+use crate::runtime::worker::refusal::refused_by;
 use crate::wire::keyring::Key;
 
 /// How long a start waits for an answer on each of the two sockets.
@@ -74,7 +74,8 @@ impl Applicant {
         if let Some(seed) = foreign_seed(pool, worker, geteuid().as_raw())
             && !self.is_command_of_root()
         {
-            return Err(other_application(seed, true).into());
+            let holder = RefusingWorker { addr: seed, has_other_keys: true };
+            return Err(refused_by(holder, pool, false).into());
         }
         self.obtain_key(pool, worker).map_err(|error| {
             if is_shortage(&error) {

@@ -13,7 +13,17 @@ const DOUBTS_FADE: Duration = Duration::from_secs(3);
 /// A program that asks at once must not cause a warning about hosts that are about to respond.
 const HOSTS_GRACE: Duration = Duration::from_secs(5);
 
+const KEY_HINT: &str = "give both nodes the same encryption key; after a rotation, copy the key file from a host that has taken part";
+
 impl Machine {
+    /// Whether the node that this one can't join has other keys.
+    fn is_key_refused(&self) -> bool {
+        match self.other_application() {
+            Some(worker) => worker.has_other_keys,
+            None => self.rejoin.is_refusal_of_encryption(),
+        }
+    }
+
     /// The reason and a hint. The minimums have warnings of their own instead of a hint.
     pub(super) fn describe(&self, obstacle: Obstacle) -> (String, Option<&'static str>) {
         let show = |addr: Option<SocketAddr>| addr.map(|addr| addr.to_string()).unwrap_or_default();
@@ -30,19 +40,27 @@ impl Machine {
                 ),
                 "give each node its own name, or stop the node at that address",
             ),
-            Obstacle::Refused(RefusedBy::OtherApplication) => (
-                format!(
-                    "another application, or a worker with another label or key, uses {}; change bind_port and worker_ports",
-                    show(self.other_application())
-                ),
-                "give each application its own bind_port and worker_ports, and all workers of one the same label and keys",
-            ),
+            Obstacle::Refused(RefusedBy::OtherApplication) => {
+                let addr = show(self.other_application().map(|worker| worker.addr));
+                if self.is_key_refused() {
+                    (format!("the worker at {addr} has other encryption keys"), KEY_HINT)
+                } else {
+                    (
+                        format!(
+                            "another application, or a worker with another label, uses {addr}; change bind_port and worker_ports"
+                        ),
+                        "give each application its own bind_port and worker_ports, and all workers of one the same label",
+                    )
+                }
+            }
             Obstacle::Refused(RefusedBy::Node) => {
                 let (addr, error) = self.rejoin.refusal().unzip();
-                (
-                    format!("it cannot join the node at {}: {}", show(addr), error.unwrap_or_default()),
-                    "compare the keys, label and name with that node's; to start afresh, stop all old nodes first",
-                )
+                let hint = if self.is_key_refused() {
+                    KEY_HINT
+                } else {
+                    "compare the label and name with that node's; to start afresh, stop all old nodes first"
+                };
+                (format!("it cannot join the node at {}: {}", show(addr), error.unwrap_or_default()), hint)
             }
             Obstacle::TooFewHosts => return (self.describe_missing_hosts(), None),
             Obstacle::TooFewMembers => {
@@ -94,7 +112,8 @@ impl Machine {
         let ready_timeout = self.context.config.ready_timeout;
         let grace = if ready_timeout.is_zero() { HOSTS_GRACE } else { ready_timeout.min(HOSTS_GRACE) };
         let is_early = self.context.derives_min_hosts && now < self.rejoin.started() + grace;
-        if self.rejoin.lacks_hosts() && !is_early {
+        // With a wrong key, the advice to lower `min_hosts` would split the pool.
+        if self.rejoin.lacks_hosts() && !is_early && !self.is_key_refused() {
             let why = self.describe_missing_hosts();
             warn_limited!(
                 self.context.limiter, now, "this node is not ready, because it waits for the maps of other hosts",

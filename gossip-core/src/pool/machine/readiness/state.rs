@@ -19,8 +19,8 @@ pub(in crate::pool::machine) struct Startup {
     pub(in crate::pool::machine) last_host: LastHost,
     /// The minimums aren't counted again before this time.
     pub(super) next_count: Time,
-    /// The port of another application, if its refusals have ended the latest wait for readiness.
-    pub(super) refusing_application: Option<SocketAddr>,
+    /// The worker whose refusals have ended the latest wait for readiness.
+    pub(super) refusing_application: Option<RefusingWorker>,
     pub(super) counted_hosts: CountedHosts,
     pub(super) behind: Behind,
 }
@@ -63,4 +63,12 @@ pub(super) struct Behind {
     pub(super) ready_since: Option<Time>,
     pub(super) has_removed_note: bool,
     pub(super) leave_begun: Option<Time>,
+}
+
+/// A worker of this host that keeps refusing this one.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RefusingWorker {
+    pub(crate) addr: SocketAddr,
+    /// Otherwise it has another label, or no file descriptors left.
+    pub(crate) has_other_keys: bool,
 }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use crate::pool::context::TaskKind;
 use crate::pool::context::UserKey;
 use crate::pool::context::Worker;
-use crate::pool::machine::Machine;
+use crate::pool::machine::{Machine, RefusingWorker};
 use crate::wire::message::{Dead, NodeRecord};
 
 impl Machine {
@@ -30,14 +30,18 @@ impl Machine {
         self.context.is_worker()
     }
 
-    /// The port of another application, if that is why a wait for readiness has failed. The evidence can lapse between
+    pub(crate) fn is_command(&self) -> bool {
+        self.context.worker.as_ref().is_some_and(|worker| worker.is_command)
+    }
+
+    /// The worker of another application, if that is why a wait for readiness has failed. The evidence can lapse between
     /// the end of the wait and this call, as when the worker looks for its key again.
-    pub(crate) fn application_that_ended_wait(&self) -> Option<SocketAddr> {
+    pub(crate) fn application_that_ended_wait(&self) -> Option<RefusingWorker> {
         self.startup.refusing_application.or_else(|| self.other_application())
     }
 
-    /// A port of this worker's range whose node keeps refusing this one, while no ready neighbour has accepted it.
-    pub(super) fn other_application(&self) -> Option<SocketAddr> {
+    /// A node in this worker's range of ports that keeps refusing this one, while no ready neighbour has accepted it.
+    pub(super) fn other_application(&self) -> Option<RefusingWorker> {
         if self.context.user_key == Some(UserKey::Provisional) {
             return None;
         }
@@ -45,18 +49,20 @@ impl Machine {
         // next restart there, and so keep that user's workers apart.
         let has_only_seed_port = self.context.is_in_worker_range(0) && !self.context.swim.has_peers();
         if has_only_seed_port && self.context.user_key == Some(UserKey::Real) {
-            return self.rejoin.refusing_seed_port(&self.context);
+            let addr = self.rejoin.refusing_seed_port(&self.context)?;
+            return Some(RefusingWorker { addr, has_other_keys: true });
         }
-        let (addr, _) = self.rejoin.neighbour_refusal()?;
-        self.map.as_ref().is_none_or(|map| !map.is_loading()).then_some(addr)
+        let (addr, error) = self.rejoin.neighbour_refusal()?;
+        let worker = RefusingWorker { addr, has_other_keys: error.is_of_encryption() };
+        self.map.as_ref().is_none_or(|map| !map.is_loading()).then_some(worker)
     }
 
     /// The program's waits end at once if the worker's ports belong to another application.
     pub(super) fn end_hopeless_waits(&mut self) {
-        let Some(addr) = self.other_application() else { return };
+        let Some(worker) = self.other_application() else { return };
         for id in self.context.tasks.of(|kind| kind == TaskKind::Ready) {
             if self.context.own_wait != Some(id) {
-                self.startup.refusing_application = Some(addr);
+                self.startup.refusing_application = Some(worker);
                 self.end_wait(id);
             }
         }
