@@ -154,13 +154,18 @@ def inspect(system: System, host: Host) -> None:
     report = host.run("systemd-analyze security --threshold=25 gossip-agent.service")
     system.say("systemd-analyze", report.splitlines()[-1])
 
-    # The state directory keeps other users out, whatever the mode of its files. /etc is only read-only for the service.
+    # The state directory keeps other users out, whatever the mode of its files. /etc doesn't.
     host.run(f"install -m 644 {KEY} /etc/gossip; sed -i 's,{KEY},/etc/gossip/pool-1.key,' /etc/gossip/agent.toml")
-    host.run("systemctl restart gossip-agent || true")
+    host.run("systemctl restart gossip-agent")
+    log = partial(host.run, "journalctl --output cat --unit gossip-agent")
+    until(lambda: "open to all users of this container" in log(), "the log has the warning")
+    system.say("key file with mode 0644", "accepted with a warning, because this is a container")
+
+    host.run("chmod 600 /etc/gossip/pool-1.key; systemctl restart gossip-agent || true")
     host.wait_for("failed")
     assert host.unit("ExecMainStatus") == "2"
-    until(lambda: "chmod 600" in host.run("journalctl --output cat --unit gossip-agent"), "the log has the remedy")
-    system.say("key file with mode 0644", "refused, and not restarted")
+    until(lambda: "check that user id" in log(), "the log has the remedy")
+    system.say("key file that only root can read", "refused, and not restarted")
 
     host.run("apt-get purge -y -qq gossip-agent")
     left = host.run("find /etc/systemd /usr/lib/python3 -name 'gossip*'")

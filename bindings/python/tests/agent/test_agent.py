@@ -193,7 +193,7 @@ def test_several_pools_need_a_choice(agent: StartAgent) -> None:
 
 
 @pytest.mark.slow
-def test_keys_are_changed_by_fingerprint_and_never_shown(agent: StartAgent, tmp_path: Path, public_path: Path) -> None:
+def test_keys_are_changed_by_fingerprint_and_never_shown(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a", "--key-file", key_file(tmp_path, KEYS[0]))
     old, new = fingerprint(KEYS[0]), fingerprint(KEYS[1])
 
@@ -209,18 +209,17 @@ def test_keys_are_changed_by_fingerprint_and_never_shown(agent: StartAgent, tmp_
     assert refused.returncode == 1 and "primary" in refused.stderr
     assert keys("remove", old) == [(new, True)]
     assert "no keys of pool 1 match the fingerprint 'ffff'" in a.tell("keys", "use", "ffff").stderr
-    assert a.tell("keys", "install", key_file(public_path, KEYS[2], mode=0o644)).returncode == 2
     for key in KEYS[:2]:
         assert base64.b64encode(key).decode() not in a.tell("keys", "list").stdout
 
 
 @pytest.mark.slow
-def test_commands_over_the_port_need_the_token(agent: StartAgent, tmp_path: Path, public_path: Path) -> None:
+def test_commands_over_the_port_need_the_token(agent: StartAgent, tmp_path: Path) -> None:
     closed = agent("a")
     done = run_here(tmp_path, "broadcast", "x", "--agent", closed.address)
     assert done.returncode == 4 and "this agent has no token" in done.stderr
 
-    file = public_path / "token"
+    file = tmp_path / "token"
     file.write_text(f"{TOKEN}\n")
     file.chmod(0o600)
     a = agent("b", "--token-file", str(file), "--http", "token")
@@ -229,8 +228,6 @@ def test_commands_over_the_port_need_the_token(agent: StartAgent, tmp_path: Path
         assert run_here(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN="wrong" * 5).returncode == 4
         assert run_here(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN=TOKEN).returncode == 0
         assert run_here(tmp_path, *command, "--agent", a.address, "--token-file", str(file)).returncode == 0
-    file.chmod(0o644)
-    assert run_here(tmp_path, "members", "--agent", a.address, "--token-file", str(file)).returncode == 2
 
 
 def test_a_token_for_reading_allows_no_command(agent: StartAgent, tmp_path: Path) -> None:

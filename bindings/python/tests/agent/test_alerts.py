@@ -27,6 +27,7 @@ FAULTS = {
     "GossipIsolated": [{"isolated": f"1x{MINUTES}"}, {SECOND_ISOLATED: "1 stale _ " * 7}],
     "GossipMembersLost": [{"members_lost": f"1x{MINUTES}"}],
     "GossipMapNotSaved": [{"unsaved_age": RISING}, {'map_saves_total.*"failed"': RISING}],
+    "GossipKeyFileMismatch": [{"key_file_mismatch": f"1x{MINUTES}"}],
     "GossipCallsFail": [{'topic_calls_total.*worker="2".*in_doubt': RISING}],
     "GossipTopicOverloaded": [{"topic_served_total.*late": RISING}],
     "GossipUnhealthy": [{"health_score": f"1x{MINUTES}"}],
@@ -52,6 +53,8 @@ HARMLESS = [
     {SECOND_READY: "_x5 0 0 stale"},
     {SECOND_READY: "1x5 stale 0 stale _ _ 0 1x8"},
     {SECOND_ISOLATED: "0x5 1 1 stale"},
+    # A paused worker has missed a rotation, and then takes the new key from its file.
+    {"key_file_mismatch": "0x5 1 0x13"},
     # Only one call is made, and fails.
     {"replied": f"0x{MINUTES}", "in_doubt": "0x5 1x14"},
 ]

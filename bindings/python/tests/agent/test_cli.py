@@ -11,6 +11,7 @@ import subprocess
 import threading
 import tomllib
 from pathlib import Path
+from unittest.mock import patch
 
 import gossip
 import pytest
@@ -295,18 +296,29 @@ def test_flags_go_before_the_environment_and_that_before_the_file(tmp_path: Path
     assert load(parse(["agent", "--bind", "[::1]:5"]), {}).config.bind_addr == ("::1",)
 
 
-@pytest.mark.parametrize(
-    ("mode", "refused"), [(0o600, False), (0o640, False), (0o400, False), (0o644, True), (0o660, False), (0o602, True)]
-)
-def test_a_key_file_that_others_can_read_is_refused(
-    public_path: Path, mode: int, refused: bool, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("mode", [0o600, 0o640, 0o400, 0o660])
+def test_a_key_file_may_be_shared_with_a_group(
+    public_path: Path, mode: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    path = key_file(public_path, KEYS[0], mode=mode)
-    assert main(["agent", "--check", "--key-file", path]) == (2 if refused else 0)
-    err = capsys.readouterr().err
-    if refused:
-        assert f"key file {path} has mode {mode:04o}: other users could read or change it; run: chmod 600" in err
-    assert ("its group can change it" in err) == (mode == 0o660)
+    assert main(["agent", "--check", "--key-file", key_file(public_path, KEYS[0], mode=mode)]) == 0
+    assert ("its group can change it" in capsys.readouterr().err) == (mode == 0o660)
+
+
+@pytest.mark.parametrize(
+    ("access", "status", "text"),
+    [
+        ("open", 2, "other users could read or change it; run: chmod 600"),
+        ("open_in_container", 0, "it is open to all users of this container"),
+    ],
+)
+def test_a_key_file_that_others_can_read_is_refused_outside_a_container(
+    tmp_path: Path, access: str, status: int, text: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """The library's verdict depends on the machine. `tests/workers/test_open_key_files.py` checks the real one."""
+    path = key_file(tmp_path, KEYS[0], mode=0o644)
+    with patch("gossip_agent.config.files.secret_access", return_value=access):
+        assert main(["agent", "--check", "--key-file", path]) == status
+    assert f"key file {path} has mode 0644: {text}" in capsys.readouterr().err
 
 
 def test_a_generated_key_is_one_for_a_key_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
