@@ -25,8 +25,8 @@ if [ "${1:-}" = rust ]; then
     try "$cargo" fmt --check --manifest-path gossip-core/loom/Cargo.toml
     try "$cargo" clippy --quiet --locked --workspace --all-targets -- -D warnings
     # The programs with `test = false` must be named.
-    try "$cargo" clippy --quiet --locked --workspace --test 'process_*' --test promises --test tools --test valgrind \
-        --test rust_examples -- -D warnings
+    try "$cargo" clippy --quiet --locked --workspace --test 'process_*' --test promises --test tools --test rust_examples \
+        -- -D warnings
     exit $failed
 fi
 

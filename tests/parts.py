@@ -138,6 +138,12 @@ def script(*words: str | Path) -> list[str | Path]:
     return [PYTHON, "-X", "faulthandler", *words]
 
 
+def ctest(name: str, preset: str, *needs: str, **variables: str) -> Job:
+    """The programs in C and C++ of one preset in CMakePresets.json."""
+    return Job("c", name, ["sh", "tests/ctest.sh", preset], environment=variables, after=LIBRARY, needs=needs)
+
+
+EXAMPLES = python("tests", "--confcutdir=tests/examples", "tests/examples")
 WORKERS = python("tests", "tests/workers")
 TRAFFIC = python("tests", "-n", "3", "tests/traffic")
 CAMPAIGN = script("tests/workers/run_campaign.py", TARGET / "debug")
@@ -189,6 +195,9 @@ def quick(programs: Sequence[Program]) -> Iterator[Job]:
     """The jobs of `make test`."""
     yield Job("python", "pytest", python("quick"), after=BOTH, lane="pytest")
     yield Job("demo", "readme", ["sh", "tests/pages/play.sh"], after=LIBRARY)
+    # These programs mostly wait, so their number doesn't depend on the cores.
+    yield ctest("ctest", "quick", CTEST_PARALLEL_LEVEL="4")
+    yield Job("c", "examples", [*EXAMPLES, "-m", "not slow"], after=BOTH)
     for program in programs:
         seeds = QUICK_SEEDS.get(program.name)
         job = rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
@@ -215,6 +224,10 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield from _with_cargo()
     yield from _trials()
     yield from _rust_tests(programs, others)
+    yield ctest("ctest-slow", "slow")
+    yield ctest("address-sanitizer", "address")
+    yield ctest("thread-sanitizer", "thread")
+    yield Job("c", "examples-slow", [*EXAMPLES, "-m", "slow"], after=BOTH)
 
     headers = python("tests", "tests/compat/test_cpp_header.py", "tests/compat/test_layout.py")
     documented = python("tests", "tests/compat/test_documented_names.py", "tests/compat/test_documented_programs.py")
@@ -227,10 +240,8 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     # It also compiles the Go packages, which `interop` and the benchmarks then find in Go's cache.
     yield Job("project", "lint", ["sh", "tests/lint.sh"], priority=Priority.LOW, after=VENV)
     yield from (replace(job, priority=Priority.IDLE) for job in _without_deadlines())
-    for program in others:
-        if program.name == "valgrind":
-            # It uses all cores, and its programs could miss their deadlines beside other jobs.
-            yield replace(rust(program), alone=True)
+    # It uses all cores, and its programs could miss their deadlines beside other jobs.
+    yield replace(ctest("valgrind", "valgrind", "valgrind"), alone=True)
 
 
 def _with_cargo() -> Iterator[Job]:
@@ -240,7 +251,11 @@ def _with_cargo() -> Iterator[Job]:
         "bench/bench.py", "--short", *"memory idle port publish rooms subscriptions workers mapredis".split()
     )
     for job in (
-        Job("demo", "first-steps", ["sh", "-ec", 'sh packaging/scripts/build.sh; exec "$0" tests/pages/first_steps.py', PYTHON]),
+        Job(
+            "demo",
+            "first-steps",
+            ["sh", "-ec", 'sh packaging/scripts/build.sh; exec "$0" tests/pages/first_steps.py', PYTHON],
+        ),
         Job("install", "installed", ["sh", "tests/install/run.sh"]),
         Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"]),
         Job("bench", "benchmarks", short, environment=without),
@@ -278,7 +293,7 @@ def _rust_tests(programs: Sequence[Program], others: Sequence[Program]) -> Itera
             # Go peers would miss their deadlines beside the compilers.
             yield replace(rust(program), priority=Priority.HIGH)
     for program in (*programs, *others):
-        if program in others and program.name not in (*CI_SEEDS, "interop", "valgrind"):
+        if program in others and program.name not in (*CI_SEEDS, "interop"):
             yield rust(program)
         seeds = {"GOSSIP_SIM_SEEDS_AT_MOST": "1"} if program.name == "sim" else {}
         yield from ignored(program, "ci", "-slow", **seeds)
@@ -362,7 +377,7 @@ def _cheap() -> Iterator[Job]:
     yield Job("install", "optimise", python("tests", "tests/test_optimise.py::TestProfiles"))
     yield Job("python", "free-threaded", python("free-threaded"), lane="cargo")
     yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
-    yield Job("install", "ctest", ["sh", "tests/install/run.sh", "programs"], lane="cargo")
+    yield ctest("clang", "clang", "clang++")
 
 
 def _expensive(programs: Sequence[Program]) -> Iterator[Job]:

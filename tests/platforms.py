@@ -61,17 +61,6 @@ CORE_TESTS = {
     "runtime": ["addresses::", "config::", "membership::"],
     "process_inherited_sockets": [],
 }
-# C and C++ programs that can't run under qemu, and why.
-NOT_EMULATED = {
-    "process.c": "reads signal masks from /proc, which shows those of qemu",
-    "sigwait.c": "the library reads from /proc which signals have handlers, and finds those of qemu",
-    "soak.c": "measures the memory and threads of the process, which include qemu's",
-}
-# The same for musl.
-NOT_WITH_MUSL = {
-    "allocations.c": "counts allocations with glibc's __libc_malloc",
-    "soak.c": "measures the heap with glibc's mallinfo2",
-}
 
 
 def environment(triple: str) -> dict[str, str]:
@@ -120,25 +109,21 @@ def skip(suite: str, name: str, reason: str) -> Job:
     return Job(suite, name, ["echo", f"SKIPPED {name}: {reason}"])
 
 
-def c_jobs(target: Target, library: Path) -> Iterator[Job]:
-    """The test programs in C and C++."""
-    skipped = (NOT_EMULATED if target.is_emulated else {}) | (NOT_WITH_MUSL if target.is_musl else {})
-    for source in sorted([*ROOT.glob("tests/c/*.c"), *ROOT.glob("tests/cpp/*.cpp")]):
-        # The others are only compiled, or belong to another test.
-        if "int main(" not in source.read_text(encoding="utf-8"):
-            continue
-        if source.name in skipped:
-            yield skip("c", source.name, skipped[source.name])
-            continue
-        program = library / source.name.replace(".", "-")
-        loads_it = source.name == "loading.c"
-        steps: list[list[str | Path]] = [
-            [*compiler(target, source.suffix == ".cpp"), source, "-o", program, *([] if loads_it else link(library))],
-            [program, *([library / "libgossip.so"] if loads_it else [])],
-        ]
-        if source.name == "plain.cpp":
-            steps[0] += ["-fno-exceptions", "-fno-rtti"]
-        yield Job("c", source.name, ["sh", "-c", " && ".join(shlex.join(map(str, step)) for step in steps)])
+def c_job(target: Target, library: Path) -> Job:
+    """The test programs in C and C++. CMake names those that their marks exclude here."""
+    conditions = ["old-compiler", *(["qemu"] if target.is_emulated else []), *(["musl"] if target.is_musl else [])]
+    folder, cores = library / "ctest", str(os.cpu_count() or 1)
+    options = [f"-DGOSSIP_LIBRARY_DIR={library}", f"-DGOSSIP_TEST_WITH={';'.join(conditions)}"]
+    options += [f"-DCMAKE_{name}_COMPILER={';'.join(target.compiler(name == 'CXX'))}" for name in ("C", "CXX")]
+    # zig's linker can't list the files that it has read.
+    options += ["-DCMAKE_LINK_DEPENDS_USE_LINKER=OFF"]
+    steps: list[list[str | Path]] = [
+        ["cmake", "-S", "tests", "-B", folder, *options],
+        ["cmake", "--build", folder, "--parallel", cores],
+        ["ctest", "--test-dir", folder, "--parallel", cores, "--output-on-failure", "--no-tests=error"],
+    ]
+    command = ["sh", "-c", " && ".join(shlex.join(map(str, step)) for step in steps)]
+    return Job("c", "ctest", command, alone=True)
 
 
 def compiler(target: Target, cpp: bool) -> list[str]:
@@ -182,7 +167,7 @@ def test_linux(name: str, suites: list[str]) -> list[Result]:
     if "core" in suites:
         print(f"{name}: SKIPPED the core's tests that CORE_TESTS doesn't select: too slow without optimisation")
     if "c" in suites:
-        jobs += c_jobs(target, library)
+        jobs.append(c_job(target, library))
     if "manual" in suites or "python" in suites:
         jobs += python_jobs(target, library)
     variables = {"PROPTEST_CASES": "8", "RUST_TEST_THREADS": "2"}

@@ -39,6 +39,7 @@ from runner.session import describe, run_all
 from runner.watchdog import PATIENCE
 
 LOGS = TARGET / "tests"
+TOOLS = ("make", "cargo", "cc", "c++", "cmake", "openssl", "python", "venv")
 
 
 def arguments(words: Sequence[str]) -> argparse.Namespace:
@@ -153,9 +154,7 @@ def main() -> int:
         # Otherwise the record would take a skipped job for one that has passed.
         os.environ["CI"] = "true"
     end_quietly_on_signals()
-    if not options.command and subprocess.call(
-        ["sh", ROOT / "packaging/scripts/needs.sh", "make", "cargo", "cc", "python", "venv"]
-    ):
+    if not options.command and subprocess.call(["sh", ROOT / "packaging/scripts/needs.sh", *TOOLS]):
         return 1
     LOGS.mkdir(parents=True, exist_ok=True)
     locks = [lock_release_tier()] if "release" in options.tier and not options.list else []

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Names each tool that a build lacks, with the command that installs it: needs.sh TOOL...
 #
-# The tools are cargo, cc, python, venv, make, cmake and maturin. CARGO, CC, PYTHON and MATURIN may name other programs.
+# The tools are cargo, cc, c++, python, venv, make, cmake, openssl and maturin. CARGO, CC, CXX, PYTHON and MATURIN may name other programs.
 root=${0%/*}/../..
 status=0
 
@@ -85,6 +85,7 @@ for tool; do
     cargo) check_cargo ;;
     cmake) check_cmake ;;
     cc) has_c_compiler || lacks "a C compiler, but ${CC:-cc} is missing" "$(package 'gcc libc6-dev' gcc build-base gcc)" ;;
+    c++) exists "${CXX:-c++}" || lacks "a C++ compiler, but ${CXX:-c++} is missing" "$(package g++ gcc-c++ build-base gcc)" ;;
     python)
         python_runs 'import sys; sys.exit(sys.version_info < (3, 11))' ||
             lacks "Python 3.11 or later, as $python or as PYTHON" "$(package python3 python3 python3 python)"

@@ -1,4 +1,5 @@
 /* What calls that a program makes often may allocate in its thread. */
+// ctest: not_with(address thread valgrind musl), because it counts allocations with glibc's __libc_malloc.
 #include "check.h"
 #include "counting.h"
 #include "queue.h"

@@ -7,6 +7,7 @@
  * was cancelled before it called       a_cancelled_thread_begins_nothing
  * gives away what it owns              a_cancelled_thread_frees_and_is_rid_of_its_delegates
  */
+// ctest: leaks, because it ends threads in the middle of their work.
 #include "check.h"
 
 #include <arpa/inet.h>

@@ -35,6 +35,7 @@
  * a forked child: FORKED; the descriptor works      a_child_can_use_an_accepted_descriptor; process.c
  * what is no socket is refused                      sockets.c: descriptors_that_make_no_port_stay_the_callers
  */
+// ctest: not_with(valgrind), which only imitates a limit on file descriptors. At that limit, its socketpair returns closed ones.
 #include "check.h"
 
 #include <errno.h>

@@ -1,5 +1,7 @@
 /* A callback calls exit(3), and a handler of atexit shuts the node down and frees it: the process ends, with
  * the status that was given. Closed standard streams stay free for what the program puts there. */
+// ctest: leaks, because it ends processes in the middle of their work.
+// ctest: not_with(thread), which allows no threads after a fork.
 #include "check.h"
 
 #include <fcntl.h>

@@ -9,6 +9,8 @@
  * vfork, posix_spawn, system     programs_are_started_as_ever
  * the parent has ended           a_child_takes_the_port_over
  */
+// ctest: leaks, because it ends processes in the middle of their work.
+// ctest: not_with(thread), which allows no threads after a fork.
 #include "check.h"
 
 #include <arpa/inet.h>

@@ -1,5 +1,6 @@
 /* Nothing happens when the library is loaded: no thread, no descriptor, no signal, not a
- * word. This program is not linked to it; the runner gives its path. */
+ * word. This program is not linked to it; its argument is the path. */
+// ctest: not_with(address thread valgrind static), because it counts threads, and needs the shared library.
 #include "check.h"
 
 #include <dlfcn.h>

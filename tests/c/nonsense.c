@@ -1,5 +1,5 @@
 /* Wrong arguments to living handles: each gets its status, and nothing breaks. Calls with
- * nothing but NULL are made from the header by the runner. */
+ * nothing but NULL are made from the header by gossip-ffi/tests/interface/exports.rs. */
 #include "check.h"
 
 static void texts_must_be_utf8(void)

@@ -18,6 +18,9 @@
  * a panic becomes a status                          entry.rs: a_panic_becomes_a_status_and_an_error
  * threads, descriptors, memory are given back       soak.c, process/resources.rs
  */
+// ctest: not_with(valgrind qemu), because /proc shows their signal masks.
+// ctest: not_with(thread), which allows no threads after a fork.
+// ctest: portable
 #include "check.h"
 
 #include <dlfcn.h>

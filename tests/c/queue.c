@@ -1,4 +1,5 @@
 /* The event queue: pools, a listener and datagrams in one thread, batches, overflow, ends. */
+// ctest: portable
 #include "queue.h"
 
 #include <fcntl.h>

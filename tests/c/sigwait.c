@@ -1,5 +1,6 @@
 /* While the main thread is in sigwait, Linux shows the awaited signals as unblocked. Callbacks must block them all the
  * same, or the next one kills the process. */
+// ctest: not_with(valgrind qemu), because the library reads the signal masks from /proc, which shows theirs.
 #include "check.h"
 
 #include <pthread.h>

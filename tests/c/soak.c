@@ -1,5 +1,6 @@
 /* A node is made, used and freed many times over; memory, threads and descriptors stay as
  * they were. GOSSIP_SOAK_CYCLES is how often, 200 unless set; a thorough run takes 10000. */
+// ctest: not_with(address thread valgrind qemu musl), because it counts threads, and memory with glibc's mallinfo2.
 #include "check.h"
 
 #include <malloc.h>

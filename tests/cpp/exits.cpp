@@ -1,5 +1,6 @@
 // Processes and threads that end abruptly: std::exit in a callback, and pthread_cancel.
 // Its macros are those that Qt's headers define.
+// ctest: apart, because those macros must come before the header.
 #define emit
 #define foreach(variable, container) for (variable : container)
 #define forever for (;;)

@@ -1,4 +1,5 @@
 // Without exceptions and without type information: two nodes, functions, a queue, a service, codes.
+// ctest: flags(-fno-exceptions -fno-rtti)
 #include "check.hpp"
 
 #if defined(__cpp_exceptions) || defined(__cpp_rtti)

@@ -7,6 +7,7 @@ Each is given what it needs to come to an end by itself; without an entry below 
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
+from rig.commands import missing
 from rig.paths import ROOT
 from rig.process import Process
 
@@ -36,30 +38,30 @@ RUN_UNTIL_SIGTERM: dict[str, tuple[list[str], str]] = {
     "connect_calls": (["serve"], "serving"),
     "connect_pubsub": (["subscribe", "room:"], "subscribed"),
 }
-# The pkg-config modules of other libraries that an example needs.
-MODULES = {"http_server": "libmicrohttpd"}
+# The options for the other libraries that examples use, by their headers.
+LIBRARIES: dict[str, list[str]] = {"microhttpd.h": ["-lmicrohttpd"], "asio.hpp": []}
+
+
+def other_headers(source: Path) -> list[str]:
+    return [header for header in LIBRARIES if f"#include <{header}>" in source.read_text(encoding="utf-8")]
 
 
 def sources() -> list[Path]:
     """Every example in C and C++, except those that need a missing library. With CI=true that is a failure."""
     found = []
     for source in sorted([*(ROOT / "examples/c").glob("*.c"), *(ROOT / "examples/cpp").glob("*.cpp")]):
-        try:
-            other_flags(source)
-        except (FileNotFoundError, subprocess.CalledProcessError):
-            if os.environ.get("CI") == "true":
-                raise
-            print(f"SKIPPED: no {MODULES[source.stem]}, for {source.name}")
+        if absent := missing(*(f"/usr/include/{header}" for header in other_headers(source))):
+            assert os.environ.get("CI") != "true", f"{source.name} needs {absent[0]}"
+            print(f"SKIPPED: no {absent[0]}, for {source.name}")
         else:
             found.append(source)
     return found
 
 
 def other_flags(source: Path) -> list[str]:
-    """The compiler's options for any other library that the example needs."""
-    if source.stem not in MODULES:
-        return []
-    return subprocess.check_output(["pkg-config", "--cflags", "--libs", MODULES[source.stem]], text=True).split()
+    """The compiler's options for any other library that the example needs, and for a dialect that its comment names."""
+    dialect = re.findall(r"-std=\S+", source.read_text(encoding="utf-8"))
+    return [*dialect, *(flag for header in other_headers(source) for flag in LIBRARIES[header])]
 
 
 def run(program: Path, environment: dict[str, str] | None = None) -> None:
@@ -67,9 +69,10 @@ def run(program: Path, environment: dict[str, str] | None = None) -> None:
     # The examples that call `connect` must not join the developer's own pool.
     environment = {name: value for name, value in (environment or os.environ).items() if not name.startswith("GOSSIP_")}
     environment["GOSSIP_BIND"] = ":0"
-    if program.name in RUN_UNTIL_SIGTERM:
-        return stop_when_ready(program, environment)
-    arguments, text = NEEDS.get(f"{program.parent.name}/{program.name}") or NEEDS.get(program.name, ([], ""))
+    with_language = f"{program.parent.name}/{program.name}"
+    if entry := RUN_UNTIL_SIGTERM.get(with_language) or RUN_UNTIL_SIGTERM.get(program.name):
+        return stop_when_ready(program, *entry, environment)
+    arguments, text = NEEDS.get(with_language) or NEEDS.get(program.name, ([], ""))
     ended = subprocess.run(
         [str(program), *arguments], input=text, env=environment, capture_output=True, text=True, timeout=60, check=False
     )
@@ -78,9 +81,8 @@ def run(program: Path, environment: dict[str, str] | None = None) -> None:
         raise AssertionError(f"{program.name} ended with {ended.returncode}\n{ended.stdout}{ended.stderr}")
 
 
-def stop_when_ready(program: Path, environment: dict[str, str]) -> None:
+def stop_when_ready(program: Path, arguments: list[str], sign: str, environment: dict[str, str]) -> None:
     """Runs an example that ends only on SIGTERM."""
-    arguments, sign = RUN_UNTIL_SIGTERM[program.name]
     with Process(program, *arguments, env=environment, stderr="lines", deadline=60) as process:
         process.says(sign)
         process.send_signal(signal.SIGTERM)

@@ -1,4 +1,5 @@
 // The recipe of docs/cpp.md: the events of a queue and the connections of a listener in asio's loop.
+// ctest: needs(asio.hpp)
 #include <asio.hpp>
 #include <gossip/gossip.hpp>
 

@@ -2,8 +2,8 @@
 
 import re
 
-# A failed assertion in pytest, a panic in Rust, or a failed run of the campaign, and the line after it.
-_CAUSE = re.compile(r"^(?:E   |thread .* panicked at |FAILED \S+: ).*(?:\n.+)?", re.MULTILINE)
+# A failed assertion in pytest, a panic in Rust, a failed run of the campaign or of a program in ctest, and the line after it.
+_CAUSE = re.compile(r"(?m)^(?:E   |thread .* panicked at |FAILED \S+: |.* Test +#\d+: .*\*\*\*(?!Skipped)).*(?:\n.+)?")
 _LINES_MAX = 4
 _CHARACTERS_MAX = 300
 

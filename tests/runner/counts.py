@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-# A line with which a test says that it didn't run.
-SKIPPED = re.compile(r"\bSKIPPED\b.*")
+# A line with which a test says that it didn't run, or with which ctest lists such a test.
+SKIPPED = re.compile(r"\bSKIPPED\b.*|(?<=\d - ).* \(Skipped\)")
 
 
 @dataclass(frozen=True)
@@ -46,8 +46,9 @@ def _ctest(output: str) -> Count | None:
     found = re.search(r"^\d+% tests passed(?:, (\d+) tests failed)? out of (\d+)", output, re.MULTILINE)
     if not found:
         return None
-    failed = int(found[1] or 0)
-    return Count(int(found[2]) - failed, failed)
+    # Its summary counts a skipped test as passed.
+    failed, skipped = int(found[1] or 0), len(SKIPPED.findall(output, found.end()))
+    return Count(int(found[2]) - failed - skipped, failed, skipped)
 
 
 def _rust(output: str) -> Count | None:

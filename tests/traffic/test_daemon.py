@@ -1,6 +1,6 @@
 """examples/c/daemon.c and http_server.c give true answers to probes and scrapes.
 
-gossip-ffi/tests/support/daemon.rs covers the daemon's log, its exit statuses and the order of its stop.
+tests/examples/test_daemon.py covers the daemon's log, its exit statuses and the order of its stop.
 """
 
 import os

@@ -5,8 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::compile::compile_c;
-use crate::support::{has, library_dir, run};
+use crate::support::{compile_c, has, library_dir, run};
 
 #[test]
 fn the_library_exports_exactly_the_functions_of_the_header() {
@@ -89,6 +88,6 @@ fn every_function_survives_null_and_extreme_arguments() {
     if has("cc", "calls with NULL") {
         let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("nothing.c");
         fs::write(&source, nothing_program()).expect("the folder takes a file");
-        run(&mut Command::new(compile_c(source.to_str().expect("the path is text"))));
+        run(&mut Command::new(compile_c(&source)));
     }
 }

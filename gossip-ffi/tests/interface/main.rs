@@ -1,9 +1,6 @@
-//! The header, the exported symbols, and the examples and pages that describe them.
+//! The headers, the exported symbols, and the pages that describe them.
 
-mod c_examples;
-mod connect_examples;
-#[path = "../support/daemon.rs"]
-mod daemon;
+mod cpp_header;
 mod exports;
 mod header;
 mod layers;

@@ -3,16 +3,10 @@
 // Each test program uses its own part.
 #![allow(dead_code)]
 
-pub(crate) mod chatter;
-pub(crate) mod compile;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
-use std::time::Duration;
-
-use gossip_testing::Progress;
 
 /// The root of the repository.
 pub(crate) fn root() -> &'static Path {
@@ -25,38 +19,13 @@ pub(crate) fn include_dir() -> PathBuf {
     root().join("include")
 }
 
-/// The names of the programs in `tests/c` or `tests/cpp`, sorted and without their extension.
-pub(crate) fn programs(language: &str) -> Vec<String> {
-    let mut names = Vec::new();
-    for entry in fs::read_dir(root().join("tests").join(language)).expect("the folder is there") {
-        let file = entry.expect("the folder reads").file_name().into_string().expect("the name is text");
-        names.extend(file.strip_suffix(&format!(".{language}")).map(str::to_owned));
-    }
-    assert!(!names.is_empty(), "tests/{language} has no programs");
-    names.sort();
-    names
-}
-
-/// Prints a line for each of `count` programs that one test runs.
-pub(crate) fn progress_of_programs(count: usize) -> Progress {
-    Progress::with_interval(count as u64, "programs", Duration::ZERO)
-}
-
 /// Whether `tool` is there; without it, what it would have shown is skipped in sight of all.
 pub(crate) fn has(tool: &str, would_show: &str) -> bool {
-    Command::new(tool).arg("--version").output().is_ok() || skips(tool, would_show)
-}
-
-/// Whether `compiler` is there and finds `header`; without, the same.
-pub(crate) fn has_header(compiler: &str, header: &str, would_show: &str) -> bool {
-    let mut finds = Command::new(compiler);
-    finds.args(["-include", header, "-E", "-x", if compiler == "g++" { "c++" } else { "c" }, "/dev/null"]);
-    finds.output().is_ok_and(|found| found.status.success()) || skips(header, would_show)
-}
-
-fn skips(missing: &str, would_show: &str) -> bool {
-    gossip_testing::skip(&format!("{missing}, for {would_show}"));
-    false
+    let is_there = Command::new(tool).arg("--version").output().is_ok();
+    if !is_there {
+        gossip_testing::skip(&format!("{tool}, for {would_show}"));
+    }
+    is_there
 }
 
 /// What a command prints; it must end well.
@@ -71,6 +40,17 @@ pub(crate) fn run(command: &mut Command) -> String {
         text(&output.stderr)
     );
     text(&output.stdout)
+}
+
+/// Compiles a program in C, and links it to the library.
+pub(crate) fn compile_c(source: &Path) -> PathBuf {
+    let name = source.file_stem().expect("a source has a name");
+    let (program, dir) = (Path::new(env!("CARGO_TARGET_TMPDIR")).join(name), library_dir());
+    let mut cc = Command::new("cc");
+    cc.args(["-std=c23", "-g", "-Wall", "-Wextra", "-Wconversion", "-pedantic", "-Werror"]);
+    cc.arg("-I").arg(include_dir()).arg(source).arg("-o").arg(&program);
+    run(cc.arg("-L").arg(dir).args(["-lgossip", "-pthread"]).arg(format!("-Wl,-rpath,{}", dir.display())));
+    program
 }
 
 /// Cargo, without the variables that `cargo test` sets for a test. The build script of ring reads them, so with them

@@ -1,4 +1,5 @@
 /* On every system, a shutdown waits for the program's thread-local destructors. */
+// ctest: portable
 #include "../check.h"
 
 #include <poll.h>

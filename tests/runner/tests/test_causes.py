@@ -14,6 +14,7 @@ AROUND = "some other line\n" * 10
         ["E   assert 1 == 2", "E    +  where 1 = len([0])"],
         ["thread 'workers::waits' (17) panicked at tests/workers.rs:10:5:", "the port is in use"],
         ["FAILED 27: 3 hosts with 3 workers", "    no single pool at the start"],
+        [" 3/70 Test  #9: c/queue ......***Failed    0.31 sec", "tests/c/queue.c:40: not true: count == 2"],
     ],
 )
 def test_a_cause_is_found_among_other_lines(cause: list[str]) -> None:

@@ -28,6 +28,12 @@ def test_ctest() -> None:
     assert count("100% tests passed out of 10\n\nTotal\n", 0) == Count(10, 0, 0)
 
 
+def test_a_test_that_ctest_skips_has_not_passed() -> None:
+    output = "1/3 Test #2: loops/asio: needs asio.hpp ...***Skipped   0.00 sec\n\n100% tests passed out of 3\n\n"
+    output += "The following tests did not run:\n\t  2 - loops/asio: needs asio.hpp (Skipped)\n"
+    assert count(output, 0) == Count(2, 0, 1)
+
+
 def test_a_script_is_one_test() -> None:
     assert count("", 0) == Count(1, 0, 0)
     assert count("", 2) == Count(0, 1, 0)

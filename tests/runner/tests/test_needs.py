@@ -32,6 +32,8 @@ def machine(home: Path) -> Path:
         "python3": f'exec "{sys.executable}" "$@"',
         "cargo": '[ "$1" = --version ] && echo cargo 1.200.0',
         "cc": "",
+        "c++": "",
+        "openssl": "",
         "cmake": "echo cmake version 4.10.0",
         "apt-get": "",
     }.items():
@@ -73,6 +75,14 @@ def test_all_missing_tools_are_named_at_once(machine: Path) -> None:
         (machine / name).unlink()
     errors = errors_of(machine, "make", "test")
     assert RUSTUP in errors and "apt-get install gcc" in errors and "apt-get install python3\n" in errors
+
+
+@pytest.mark.parametrize("command", ["make test", "python3 tests/run.py"])
+def test_the_tools_that_only_tests_need_are_named(machine: Path, command: str) -> None:
+    for name in ("c++", "cmake", "openssl"):
+        (machine / name).unlink()
+    errors = errors_of(machine, *command.split())
+    assert "apt-get install g++" in errors and "pipx install cmake" in errors and "apt-get install openssl" in errors
 
 
 def test_an_old_rust(machine: Path) -> None:

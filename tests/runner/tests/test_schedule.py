@@ -1,5 +1,6 @@
 """The order in which jobs start."""
 
+import json
 import re
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
@@ -21,7 +22,7 @@ from runner.session import run_all
 ROOM = Room(with_deadlines=2, others=1)
 PROGRAMS = [
     Program("interop", Path("true"), ROOT / "tests/interop"),
-    Program("valgrind", Path("true"), ROOT / "gossip-ffi"),
+    Program("tools", Path("true"), ROOT / "gossip-ffi"),
     Program("sim", Path("true"), ROOT / "gossip-core", {"ci": ["slow"], "release": ["large"]}),
 ]
 
@@ -165,6 +166,17 @@ def test_only_a_run_with_more_seeds_replaces_a_quick_job(
 def test_an_ignored_test_runs_in_ci_unless_it_names_a_target() -> None:
     reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: bench.py scale"]
     assert [tier_of(reason) for reason in reasons] == ["ci", "ci", "ci", "release", None]
+
+
+def test_every_program_in_c_or_cpp_belongs_to_a_preset_that_a_job_runs() -> None:
+    tests = ROOT / "tests"
+    used = {job.command[-1] for job in (*parts.quick([]), *parts.ci([], [])) if "tests/ctest.sh" in job.command}
+    presets = json.loads((tests / "CMakePresets.json").read_text())["configurePresets"]
+    patterns = ";".join(it["cacheVariables"]["GOSSIP_TEST_SOURCES"] for it in presets if it["name"] in used)
+    tested = {file for pattern in patterns.split(";") for file in tests.glob(pattern)}
+    sources = {file for folder in ("c", "cpp", "loops") for file in (tests / folder).rglob("*.c*")}
+    named = (tests / "CMakeLists.txt").read_text()
+    assert [file for file in sources - tested if str(file.relative_to(tests)) not in named] == []
 
 
 def test_no_job_runs_make() -> None:

@@ -1,4 +1,5 @@
-/* A static program enters the empty folder that its argument names, where it has neither /dev nor /proc. Run it as root. */
+/* A static program enters the empty folder that its argument names, where it has neither /dev nor /proc. */
+// ctest: root
 #include "../check.h"
 
 #include <poll.h>

@@ -1,4 +1,5 @@
-/* A call that fails at the limit on threads leaves none behind, so the next call can use them all. Run it as root. */
+/* A call that fails at the limit on threads leaves none behind, so the next call can use them all. */
+// ctest: root
 #include "../check.h"
 
 #include <sys/resource.h>

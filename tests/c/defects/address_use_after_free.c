@@ -1,0 +1,10 @@
+// ctest: will_fail
+// ctest: flags(-w)
+#include <stdlib.h>
+
+int main(void)
+{
+    volatile char *freed = malloc(1);
+    free((void *)freed);
+    return freed[0] & 0;
+}

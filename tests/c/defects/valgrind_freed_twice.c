@@ -1,0 +1,11 @@
+// ctest: will_fail
+#include <gossip/gossip.h>
+
+int main(void)
+{
+    gossip_interrupt_t *handle;
+    if (gossip_interrupt_new(&handle) == GOSSIP_OK) {
+        gossip_interrupt_free(handle);
+        gossip_interrupt_free(handle);
+    }
+}

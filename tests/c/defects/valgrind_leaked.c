@@ -1,0 +1,9 @@
+// ctest: will_fail, unless the suppressions hide a handle that the program has lost.
+#include <gossip/gossip.h>
+
+int main(void)
+{
+    gossip_interrupt_t *handle;
+    if (gossip_interrupt_new(&handle) == GOSSIP_OK && gossip_interrupt_new(&handle) == GOSSIP_OK)
+        gossip_interrupt_free(handle);
+}

@@ -1,0 +1,6 @@
+// ctest: will_fail
+int main(int argc, char **)
+{
+    volatile int one[1] = {argc};
+    return one[argc] & 0;
+}

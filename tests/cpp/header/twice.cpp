@@ -1,0 +1,2 @@
+#include <gossip/gossip.hpp>
+#include <gossip/gossip.hpp>

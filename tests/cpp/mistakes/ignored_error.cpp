@@ -1,0 +1,5 @@
+// ctest: error(no matching function)
+// ctest: flags(-fno-exceptions)
+#include <gossip/gossip.hpp>
+
+void mistake(gossip::node &node) { node.start(); }
