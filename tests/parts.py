@@ -8,7 +8,6 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from fnmatch import fnmatchcase
 from pathlib import Path
 
 from rig.paths import ROOT, TARGET
@@ -67,66 +66,9 @@ PORTABLE = {
     "table": [],
 }
 
-# The pages that a maintainer edits while the release tier runs. Only the jobs that copy the checkout read them.
-NOTES = ("CONTRIBUTING.md", "design/RELEASING.md", "ARCHITECTURE.md", "design/RELIABILITY.md", "tests/README.md")
-# It exists only while the job `dist` builds the wheel, and idle jobs may end at that time.
-OF_THE_WHEEL = "bindings/python/LICENCES.txt"
-# The files that the simulations don't read. A pattern also matches in subfolders.
-BESIDE_THE_CORE = (
-    "README.md",
-    "gossip-order/functions.txt",
-    "CMakeLists.txt",
-    "pytest.ini",
-    "tests/conftest.py",
-    "tests/python.sh",
-    "tests/python-tools.txt",
-    *(f"{folder}/*" for folder in ("docs", "design", "examples", "include", "cmake", "packaging", "bench/results")),
-    *(f"bindings/python/{folder}/*" for folder in ("src", "tests")),
-    *(f"tests/{folder}/*" for folder in ("c", "cpp", "pages")),
-)
-_WITH_WORKERS = ("fresh-campaign", "fresh-shapes", "workers-full")
-_WITH_PAGES = ("oldest", "free-threaded", "ctest")
-# Files that only these jobs of the release tier read, besides those that copy the checkout. So mending one test doesn't
-# repeat the others. If another job begins to read such a file, add the job here.
-READERS = {
-    ".ci/*": (),
-    ".github/*": (),
-    "CHANGELOG.md": ("ctest",),
-    "README.md": (*_WITH_PAGES, "platforms"),
-    "docs/*": (*_WITH_PAGES, "hosts", "workers-full", "cpp_programs-*", "miri", "crates", "platforms"),
-    "docs/limits.md": _WITH_PAGES,
-    "docs/performance.md": _WITH_PAGES,
-    "bench/*.md": ("overload-table",),
-    "bench/overload/*": ("overload-table",),
-    "bench/results/*": ("overload-table",),
-    "bindings/python/tests/*": ("oldest", "free-threaded", "killed-*", "fuzzers", "platforms"),
-    "gossip-core/fuzz/*": ("fuzzers",),
-    **{f"gossip-core/tests/{folder}/*": ("platforms",) for folder in ("docs", "port", "process", "runtime")},
-    "gossip-core/tests/hostile_port.rs": ("platforms",),
-    "gossip-core/tests/links/*": ("links-*", "planted", "platforms"),
-    "gossip-core/tests/promises/*": ("promises-*", "fresh-seeds", "planted", "platforms"),
-    "gossip-core/tests/promises/planted/*": ("planted",),
-    "gossip-core/tests/protocol/*": ("fuzzers", "platforms"),
-    "gossip-core/tests/publications/*": ("publications-*", "fresh-publications", "planted", "platforms"),
-    "gossip-core/tests/sim/*": ("sim-*", "platforms"),
-    "gossip-ffi/tests/*": ("cpp_programs-*", "interop-*", "miri", "fuzzers", "platforms"),
-    "packaging/*": ("free-threaded", "optimise", "ctest", "platforms", "extra"),
-    "tests/compat/*": (*_WITH_WORKERS, "hosts", "traffic-tools", "long-absence", "former", "upgrade"),
-    "tests/crates.sh": ("crates",),
-    "tests/ffi/*": ("languages",),
-    "tests/hosts/*": ("hosts",),
-    "tests/install/*": ("ctest", "former", "extra"),
-    "tests/interop/*": ("interop-*", "former", "platforms"),
-    "tests/ordinary.py": (),
-    # The digest of a job's inputs includes its definition.
-    "tests/parts.py": (),
-    "tests/platforms.py": ("platforms",),
-    "tests/rollout/*": ("former", "upgrade"),
-    "tests/runner/tests/*": (),
-    "tests/test_optimise.py": ("optimise",),
-    "tests/traffic/*": ("traffic-tools",),
-    "tests/workers/*": _WITH_WORKERS,
-}
+# The simulations read only Rust, with its manifests and scripts. All other jobs read the whole checkout.
+# A pattern also matches in subfolders. One scenario of `links` checks a table in SECURITY.md.
+RUST = ("*.rs", "*Cargo.toml", "Cargo.lock", ".cargo/*", "gossip-core/*", "tests/seeds.sh", "SECURITY.md")
 
 
 def python(step: str, *words: str) -> list[str]:
@@ -325,15 +267,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
     """What `make test-release` adds to .ci/run. The packages come last, because mending a bug would make them stale."""
     first = [*_fresh_seeds(), *_simulations(programs), *_cheap()]
     for job in (*first, *(replace(job, alone=True) for job in _expensive(programs))):
-        yield replace(job, after=[*ALL_PROGRAMS, *VENV], is_reusable=True, ignores=_not_read_by(job))
-
-
-def _not_read_by(job: Job) -> Sequence[str]:
-    if job.name in ("ordinary", "dist"):
-        # They copy the checkout.
-        return ()
-    of_others = [files for files, jobs in READERS.items() if not any(fnmatchcase(job.name, name) for name in jobs)]
-    return (*NOTES, OF_THE_WHEEL, *job.ignores, *of_others)
+        yield replace(job, after=[*ALL_PROGRAMS, *VENV], is_reusable=True)
 
 
 def _fresh_seeds() -> Iterator[Job]:
@@ -341,7 +275,7 @@ def _fresh_seeds() -> Iterator[Job]:
         Job("core", "fresh-seeds", ["sh", "tests/seeds.sh", "promises", "10000", "random"]),
         Job("core", "fresh-publications", ["sh", "tests/seeds.sh", "publications", "2000", "random"]),
     ):
-        yield replace(job, environment=OPTIMISED, priority=Priority.LOW, lane="campaigns", ignores=BESIDE_THE_CORE)
+        yield replace(job, environment=OPTIMISED, priority=Priority.LOW, lane="campaigns", reads=RUST)
 
 
 def _simulations(programs: Sequence[Program]) -> Iterator[Job]:
@@ -358,7 +292,7 @@ def _simulations(programs: Sequence[Program]) -> Iterator[Job]:
             if names := program.ignored.get(tier):
                 jobs.append(Job("core", f"{program.name}-{suffix}", [*command, "--", "--ignored", "--exact", *names]))
     for job in jobs:
-        yield replace(job, environment=OPTIMISED, priority=Priority.IDLE, ignores=BESIDE_THE_CORE)
+        yield replace(job, environment=OPTIMISED, priority=Priority.IDLE, reads=RUST)
 
 
 def _cheap() -> Iterator[Job]:

@@ -45,7 +45,7 @@ def _digest_of(file: Path) -> str:
 
 
 def _is_input(name: str, job: Job) -> bool:
-    return not any(fnmatchcase(name, pattern) for pattern in job.ignores)
+    return any(fnmatchcase(name, pattern) for pattern in job.reads)
 
 
 class Inputs:

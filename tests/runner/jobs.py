@@ -53,8 +53,8 @@ class Job:
     may_skip: bool = False
     # A later run of its tier may reuse its result, while its inputs are unchanged.
     is_reusable: bool = False
-    # Patterns of files that can't affect its result. All other files of the checkout are its inputs.
-    ignores: Sequence[str] = ()
+    # Patterns for the files of the checkout that can affect its result.
+    reads: Sequence[str] = ("*",)
     # The runner pauses some of its processes, at random.
     has_pauses: bool = False
 

@@ -30,7 +30,7 @@ class Project:
 
     def add(self, name: str, script: str = "") -> None:
         command = ["sh", "-c", f"echo {name} >>../ran; {script}"]
-        self.jobs[name] = Job("core", name, command, self.root, is_reusable=True, ignores=["*.md"])
+        self.jobs[name] = Job("core", name, command, self.root, is_reusable=True, reads=["*.rs", "Makefile"])
 
     def run(self, *names: str, may_reuse: bool = True, tiers: Sequence[str] = ("release",)) -> list[str]:
         """Returns the jobs that it has started."""

@@ -25,6 +25,7 @@ PROGRAMS = [
     Program("tools", Path("true"), ROOT / "gossip-ffi"),
     Program("sim", Path("true"), ROOT / "gossip-core", {"ci": ["slow"], "release": ["large"]}),
 ]
+SIMULATIONS = {"fresh-seeds", "fresh-publications", "planted", *(f"{name}-all-seeds" for name in parts.CI_SEEDS)}
 
 
 def rounds(jobs: Sequence[Job], room: Room = ROOM) -> list[list[str]]:
@@ -103,41 +104,19 @@ def test_a_release_runs_each_test_of_a_simulation_once_and_beside_other_jobs() -
 
 def repeated_after_an_edit_of(file: str) -> set[str]:
     simulations = [Program(name, Path("true"), ROOT / "gossip-core") for name in parts.CI_SEEDS]
-    in_cpp = Program("cpp_programs", Path("true"), ROOT / "gossip-ffi", {"release": ["with_clang"]})
-    jobs = parts.release([PROGRAMS[0], in_cpp, *simulations])
-    return {job.name for job in jobs if not any(fnmatchcase(file, pattern) for pattern in job.ignores)}
+    jobs = parts.release([PROGRAMS[0], *simulations])
+    return {job.name for job in jobs if any(fnmatchcase(file, pattern) for pattern in job.reads)}
 
 
 def test_an_edit_of_the_library_repeats_every_job_of_a_release() -> None:
-    # A file that no table names counts for every job.
-    everything = repeated_after_an_edit_of("unknown")
-    assert {"fresh-seeds", "sim-all-seeds", "planted", "miri", "dist"} <= everything
-    for file in ("gossip-core/src/lib.rs", "gossip-os/src/lib.rs", "gossip-ffi/src/lib.rs", "Cargo.lock", "Makefile"):
+    everything = SIMULATIONS | {job.name for job in parts.release(PROGRAMS[:1])}
+    for file in ("gossip-core/src/lib.rs", "gossip-os/Cargo.toml", "Cargo.lock", "gossip-core/tests/promises/a.patch"):
         assert repeated_after_an_edit_of(file) == everything
 
 
-@pytest.mark.parametrize(
-    ("file", "readers"),
-    [
-        ("design/RELIABILITY.md", set()),
-        ("bindings/python/LICENCES.txt", set()),
-        ("tests/platforms.py", {"platforms"}),
-        ("tests/hosts/servers.py", {"hosts"}),
-        ("tests/workers/lab.py", {"fresh-campaign", "fresh-shapes", "workers-full"}),
-        ("gossip-core/tests/promises/table.rs", {"promises-all-seeds", "fresh-seeds", "planted", "platforms"}),
-        ("gossip-core/tests/promises/planted/run.py", {"planted"}),
-    ],
-)
-def test_an_edit_of_a_test_repeats_only_the_jobs_that_read_it(file: str, readers: set[str]) -> None:
-    assert repeated_after_an_edit_of(file) == readers | {"ordinary", "dist"}
-
-
-def test_the_table_of_readers_names_only_files_and_jobs_that_exist() -> None:
-    jobs = repeated_after_an_edit_of("unknown")
-    for files, readers in parts.READERS.items():
-        assert any(ROOT.glob(files)), files
-        for reader in readers:
-            assert any(fnmatchcase(job, reader) for job in jobs), reader
+@pytest.mark.parametrize("file", ["design/RELIABILITY.md", "bindings/python/LICENCES.txt", "tests/c/pool.c", "unknown"])
+def test_any_other_edit_repeats_all_jobs_except_the_simulations(file: str) -> None:
+    assert repeated_after_an_edit_of("Cargo.lock") - repeated_after_an_edit_of(file) == SIMULATIONS
 
 
 def test_only_the_release_tier_reuses_results() -> None:
