@@ -166,10 +166,14 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield from _with_cargo()
     yield from _trials()
     yield from _rust_tests(programs, others)
-    yield ctest("ctest-slow", "slow")
-    yield ctest("address-sanitizer", "address")
-    yield ctest("thread-sanitizer", "thread")
-    yield Job("c", "examples-slow", [*EXAMPLES, "-m", "slow"], after=BOTH)
+    for job in (
+        ctest("ctest-slow", "slow"),
+        ctest("address-sanitizer", "address"),
+        ctest("thread-sanitizer", "thread"),
+        Job("c", "examples-slow", [*EXAMPLES, "-m", "slow"]),
+    ):
+        # If they started earlier, their compilers would delay the builds that most other jobs wait for.
+        yield replace(job, after=[*ALL_PROGRAMS, *VENV])
 
     headers = python("tests", "tests/compat/test_cpp_header.py", "tests/compat/test_layout.py")
     documented = python("tests", "tests/compat/test_documented_names.py", "tests/compat/test_documented_programs.py")
