@@ -198,8 +198,8 @@ def test_the_demo_node_runs_commands_and_prints_json() -> None:
 def test_the_event_loop_chats_serves_and_answers_in_one_thread() -> None:
     ada, bob, addr = two_chatters("c/event_loop.c")
     bob.send("hello, ada\nand again")
-    ada.says("bob: hello, ada")
-    ada.says("bob: and again")
+    # Broadcasts can arrive in any order.
+    assert {ada.says("bob: .*"), ada.says("bob: .*")} == {"bob: hello, ada", "bob: and again"}
     ada.send("hello, bob")
     bob.says("ada: hello, bob")
     bob.send("/tell ada only for you")
