@@ -115,10 +115,8 @@ def c_job(target: Target, library: Path) -> Job:
     folder, cores = library / "ctest", str(os.cpu_count() or 1)
     options = [f"-DGOSSIP_LIBRARY_DIR={library}", f"-DGOSSIP_TEST_WITH={';'.join(conditions)}"]
     options += [f"-DCMAKE_{name}_COMPILER={';'.join(target.compiler(name == 'CXX'))}" for name in ("C", "CXX")]
-    # zig's linker can't list the files that it has read.
-    options += ["-DCMAKE_LINK_DEPENDS_USE_LINKER=OFF"]
     steps: list[list[str | Path]] = [
-        ["cmake", "-S", "tests", "-B", folder, *options],
+        ["cmake", "--fresh", "-S", "tests", "-B", folder, *options],
         ["cmake", "--build", folder, "--parallel", cores],
         ["ctest", "--test-dir", folder, "--parallel", cores, "--output-on-failure", "--no-tests=error"],
     ]
