@@ -121,7 +121,7 @@ install: library
 
 # tests/run.py builds everything once and runs the jobs of tests/parts.py in parallel.
 # It replaces the shell, so that it notices when make is killed.
-TESTS = $(NEEDS) cargo cc python venv && exec env PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
+TESTS = $(NEEDS) cargo cc c++ cmake openssl python venv && exec env PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
 TIERS = quick
 test:
 	@$(TESTS) $(TIERS:%=--tier %)

@@ -18,7 +18,7 @@ set(gossip_flags --manifest-path "${PROJECT_SOURCE_DIR}/Cargo.toml" --package go
     --profile "${GOSSIP_PROFILE}" ${GOSSIP_CARGO_FLAGS})
 # By default Rust links musl statically, and then builds no shared library.
 list(APPEND gossip_flags --config "${CMAKE_CURRENT_LIST_DIR}/musl.toml")
-# A copy of the sources may have lost the permission to run .cargo/rustc. The functions then stay unordered.
+# A copy of the sources may have lost the permission to run .cargo/rustc.
 execute_process(COMMAND "${PROJECT_SOURCE_DIR}/.cargo/rustc" true RESULT_VARIABLE gossip_failed)
 if(gossip_failed)
     list(APPEND gossip_flags --config "build.rustc-wrapper=''")

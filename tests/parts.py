@@ -215,7 +215,7 @@ def _trials() -> Iterator[Job]:
     # These jobs wait for the last build. If they started earlier, the quick tests could miss their deadlines.
     with_release = [*ALL_PROGRAMS, *VENV, "former-build"]
     steps = sorted(str(file.relative_to(ROOT)) for file in ROOT.glob("tests/compat/test_upgrade_*.py"))
-    upgrade_steps = python("tests", *steps, "-n", "8", "--dist", "worksteal")
+    upgrade_steps = python("tests", *steps, "-n", str(len(steps)), "--dist", "worksteal")
     for job in (
         Job("c", "traffic", TRAFFIC, after=BOTH),
         Job("c", "rollout", python("tests", "tests/rollout"), after=BOTH),

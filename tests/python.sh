@@ -153,7 +153,7 @@ types)
         (cd ../../bench && MYPYPATH=../tests:../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         (cd ../../tests && MYPYPATH=compat:pages:../packaging:../bindings/python/src "$venv/bin/python" -m mypy --strict ./*.py rig runner compat/*.py)
         (cd ../../tests && MYPYPATH=.:pages "$venv/bin/python" -m mypy --strict ffi/test_languages.py install/*.py pages/first_steps.py pages/readme.py pages/tutorial.py pages/programs.py)
-        for folder in workers traffic rollout hosts; do
+        for folder in workers traffic rollout hosts examples; do
             (cd "../../tests/$folder" && MYPYPATH=..:../compat:../../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         done
         (cd ../../packaging && MYPYPATH=../tests "$venv/bin/python" -m mypy --strict .)
