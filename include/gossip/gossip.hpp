@@ -156,11 +156,15 @@ static_assert(GOSSIP_ABI_VERSION == 1, "gossip.h does not match gossip.hpp");
 // IWYU pragma: begin_exports
 #include <gossip/errors.hpp>
 #include <gossip/values.hpp>
+#include <gossip/members.hpp>
+#include <gossip/entries.hpp>
 #include <gossip/configuration.hpp>
 #include <gossip/delegates.hpp>
 #include <gossip/events.hpp>
 #include <gossip/port.hpp>
 #include <gossip/reports.hpp>
+#include <gossip/server.hpp>
+#include <gossip/keys.hpp>
 #include <gossip/pool.hpp>
 #include <gossip/node.hpp>
 #include <gossip/connect.hpp>
