@@ -49,9 +49,9 @@ struct origin {
     std::uint64_t sequence = 0;
 };
 
-/// A view of the details of a received message.
+/// The details of a received message.
 ///
-/// Memory: lives until the callback returns, or as long as the event. Threads: any.
+/// Memory: it keeps its data alive, and is cheap to copy. Threads: any.
 class message {
 public:
     explicit message(const gossip_message_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
@@ -59,28 +59,51 @@ public:
     {
     }
 
+    /// Copies the details from gossip.h, such as the argument of a callback. The copy's `c_handle` is still `borrowed`.
+    static message copy_of(const gossip_message_t *borrowed)
+    {
+        const message of(borrowed);
+        const auto copy = std::make_shared<fields>(
+            fields{of.from(), of.is_reliable(), of.is_encrypted(), std::string(of.sender_name()), std::string(of.origin_name()),
+                   std::string(of.broadcast_name()), of.origin(), of.pool_id(), of.received()});
+        message made(borrowed, copy);
+        made.copy_ = copy.get();
+        return made;
+    }
+
     /// The source address: the sender's gossip port for a datagram, an ephemeral port for a reliable
     /// message.
-    address from() const noexcept { return detail::address_of(gossip_message_from, message_); }
+    address from() const noexcept { return copy_ ? copy_->from : detail::address_of(gossip_message_from, message_); }
 
     /// True for a reliable message, and false for datagrams and broadcasts.
-    bool is_reliable() const noexcept { return gossip_message_is_reliable(message_) != 0; }
+    bool is_reliable() const noexcept { return copy_ ? copy_->is_reliable : gossip_message_is_reliable(message_) != 0; }
 
     /// Whether it was encrypted.
-    bool is_encrypted() const noexcept { return gossip_message_is_encrypted(message_) != 0; }
+    bool is_encrypted() const noexcept { return copy_ ? copy_->is_encrypted : gossip_message_is_encrypted(message_) != 0; }
 
     /// The member that sent or forwarded it. Empty if the sender is unknown or isn't a member.
-    std::string_view sender_name() const noexcept { return detail::text_of(gossip_message_sender_name, message_); }
+    shared_text sender_name() const noexcept
+    {
+        return {copy_ ? copy_->sender_name : detail::text_of(gossip_message_sender_name, message_), owner_};
+    }
 
     /// The member that started a relayed broadcast. Empty for other messages.
-    std::string_view origin_name() const noexcept { return detail::text_of(gossip_message_origin_name, message_); }
+    shared_text origin_name() const noexcept
+    {
+        return {copy_ ? copy_->origin_name : detail::text_of(gossip_message_origin_name, message_), owner_};
+    }
 
     /// The name that a relayed broadcast was given by `pool::broadcast_named`, or an empty string.
-    std::string_view broadcast_name() const noexcept { return detail::text_of(gossip_message_broadcast_name, message_); }
+    shared_text broadcast_name() const noexcept
+    {
+        return {copy_ ? copy_->broadcast_name : detail::text_of(gossip_message_broadcast_name, message_), owner_};
+    }
 
     /// The identity of a relayed broadcast, if it is one.
     std::optional<gossip::origin> origin() const noexcept
     {
+        if (copy_)
+            return copy_->origin;
         gossip::origin found;
         if (gossip_message_origin(message_, &found.instance, &found.sequence) != GOSSIP_OK)
             return std::nullopt;
@@ -88,33 +111,44 @@ public:
     }
 
     /// The pool in which it arrived.
-    std::int32_t pool_id() const noexcept { return gossip_message_pool_id(message_); }
+    std::int32_t pool_id() const noexcept { return copy_ ? copy_->pool_id : gossip_message_pool_id(message_); }
 
     /// When it arrived, counted from the start of the node; `pool::wall_clock` gives the time of day.
     std::chrono::nanoseconds received() const noexcept
     {
-        return std::chrono::nanoseconds(static_cast<std::int64_t>(gossip_message_received_ns(message_)));
+        return copy_ ? copy_->received : std::chrono::nanoseconds(static_cast<std::int64_t>(gossip_message_received_ns(message_)));
     }
 
     const gossip_message_t *c_handle() const noexcept { return message_; }
 
 private:
+    struct fields {
+        address from;
+        bool is_reliable, is_encrypted;
+        std::string sender_name, origin_name, broadcast_name;
+        std::optional<gossip::origin> origin;
+        std::int32_t pool_id;
+        std::chrono::nanoseconds received;
+    };
+
     const gossip_message_t *message_;
+    /// If it is set, `message_` may have been freed.
+    const fields *copy_ = nullptr;
     std::shared_ptr<const void> owner_;
 };
 
-/// The node that sent a state. `name` lives until the callback returns, or as long as the event.
+/// The node that sent a state.
 struct state_sender {
     /// Empty if the member is unknown.
-    std::string_view name;
+    shared_text name;
     /// The peer address of the connection.
     address addr;
 };
 
 /// The callbacks of a pool as a base class. Override those that you need.
 ///
-/// Memory: the library shares ownership until the pool is shut down. Arguments are valid until the callback
-/// returns; use `member::keep` or `bytes::str` to copy them.
+/// Memory: the library shares ownership until the pool is shut down. A `buffer` or a `std::string_view` is
+/// valid until the callback returns. You can store all other arguments.
 ///
 /// Threads: the notifications of a pool run one at a time, in order, but not always on the same thread.
 /// Questions, and the callbacks of other pools, run concurrently with them. Callbacks may call any function,
@@ -341,7 +375,7 @@ inline callbacks &target_of(callbacks &cell) noexcept
     return cell;
 }
 
-/// The functions that C calls, for a delegate in a heap cell.
+/// The functions that C calls, for a delegate in a heap cell. They copy the arguments, which C frees after the call.
 template <class Cell> struct trampolines {
     static void destroy(void *user_data) noexcept { delete static_cast<Cell *>(user_data); }
 
@@ -362,19 +396,19 @@ template <class Cell> struct trampolines {
         table.struct_size = sizeof table;
         table.destroy = destroy;
         table.notify_join = [](void *user_data, const gossip_member_t *who) noexcept {
-            run(user_data, "notify_join", [&](auto &to) { to.notify_join(member(who)); });
+            run(user_data, "notify_join", [&](auto &to) { to.notify_join(member::copy_of(who)); });
         };
         table.notify_leave = [](void *user_data, const gossip_member_t *who) noexcept {
-            run(user_data, "notify_leave", [&](auto &to) { to.notify_leave(member(who)); });
+            run(user_data, "notify_leave", [&](auto &to) { to.notify_leave(member::copy_of(who)); });
         };
         table.notify_update = [](void *user_data, const gossip_member_t *who) noexcept {
-            run(user_data, "notify_update", [&](auto &to) { to.notify_update(member(who)); });
+            run(user_data, "notify_update", [&](auto &to) { to.notify_update(member::copy_of(who)); });
         };
         table.notify_restart = [](void *user_data, const gossip_member_t *who) noexcept {
-            run(user_data, "notify_restart", [&](auto &to) { to.notify_restart(member(who)); });
+            run(user_data, "notify_restart", [&](auto &to) { to.notify_restart(member::copy_of(who)); });
         };
         table.notify_suspect = [](void *user_data, const gossip_member_t *who) noexcept {
-            run(user_data, "notify_suspect", [&](auto &to) { to.notify_suspect(member(who)); });
+            run(user_data, "notify_suspect", [&](auto &to) { to.notify_suspect(member::copy_of(who)); });
         };
         table.notify_declared_dead = [](void *user_data) noexcept {
             run(user_data, "notify_declared_dead", [&](auto &to) { to.notify_declared_dead(); });
@@ -389,10 +423,10 @@ template <class Cell> struct trampolines {
             run(user_data, "notify_broadcasts_lost", [&](auto &to) { to.notify_broadcasts_lost(); });
         };
         table.notify_entry = [](void *user_data, const gossip_entry_t *changed) noexcept {
-            run(user_data, "notify_entry", [&](auto &to) { to.notify_entry(map_entry(changed)); });
+            run(user_data, "notify_entry", [&](auto &to) { to.notify_entry(map_entry::copy_of(changed)); });
         };
         table.notify_conflict = [](void *user_data, const gossip_member_t *existing, const gossip_member_t *other) noexcept {
-            run(user_data, "notify_conflict", [&](auto &to) { to.notify_conflict(member(existing), member(other)); });
+            run(user_data, "notify_conflict", [&](auto &to) { to.notify_conflict(member::copy_of(existing), member::copy_of(other)); });
         };
         table.notify_isolated = [](void *user_data) noexcept {
             run(user_data, "notify_isolated", [&](auto &to) { to.notify_isolated(); });
@@ -406,21 +440,22 @@ template <class Cell> struct trampolines {
             });
         };
         table.notify_msg = [](void *user_data, const std::uint8_t *data, std::size_t len, const gossip_message_t *about) noexcept {
-            run(user_data, "notify_msg", [&](auto &to) { to.notify_msg(bytes(data, len), message(about)); });
+            run(user_data, "notify_msg", [&](auto &to) { to.notify_msg(bytes::copy_of(data, len), message::copy_of(about)); });
         };
         table.merge_remote_state = [](void *user_data, const std::uint8_t *data, std::size_t len, std::int32_t join) noexcept {
-            run(user_data, "merge_remote_state", [&](auto &to) { to.merge_remote_state(bytes(data, len), join != 0); });
+            run(user_data, "merge_remote_state", [&](auto &to) { to.merge_remote_state(bytes::copy_of(data, len), join != 0); });
         };
         table.merge_remote_state_from = [](void *user_data, const std::uint8_t *data, std::size_t len, std::int32_t join,
                                            const char *name, std::size_t name_len, const gossip_addr_t *addr) noexcept {
             run(user_data, "merge_remote_state", [&](auto &to) {
-                to.merge_remote_state_from(bytes(data, len), join != 0, state_sender{{name, name_len}, address(*addr)});
+                const state_sender sender{shared_text::copy_of({name, name_len}), address(*addr)};
+                to.merge_remote_state_from(bytes::copy_of(data, len), join != 0, sender);
             });
         };
         table.notify_ping_complete = [](void *user_data, const gossip_member_t *who, std::int64_t rtt_ns,
                                         const std::uint8_t *payload, std::size_t len) noexcept {
             run(user_data, "notify_ping_complete", [&](auto &to) {
-                to.notify_ping_complete(member(who), std::chrono::nanoseconds(rtt_ns), bytes(payload, len));
+                to.notify_ping_complete(member::copy_of(who), std::chrono::nanoseconds(rtt_ns), bytes::copy_of(payload, len));
             });
         };
         table.notify_overflow = [](void *user_data, std::uint64_t dropped) noexcept {
@@ -434,11 +469,11 @@ template <class Cell> struct trampolines {
         };
         table.notify_merge = [](void *user_data, const gossip_members_t *with, gossip_buffer_t *reason) noexcept {
             return run(user_data, "notify_merge",
-                       [&](auto &to) -> verdict { return to.notify_merge(member_list(with), buffer(reason)); });
+                       [&](auto &to) -> verdict { return to.notify_merge(member_list::copy_of(with), buffer(reason)); });
         };
         table.notify_alive = [](void *user_data, const gossip_member_t *who, gossip_buffer_t *reason) noexcept {
             return run(user_data, "notify_alive",
-                       [&](auto &to) -> verdict { return to.notify_alive(member(who), buffer(reason)); });
+                       [&](auto &to) -> verdict { return to.notify_alive(member::copy_of(who), buffer(reason)); });
         };
         table.allow_tcp_ping = [](void *user_data, const char *name, std::size_t len) noexcept {
             return run(user_data, "allow_tcp_ping",

@@ -16,10 +16,9 @@ enum class entry_kind : std::int32_t {
     own = GOSSIP_PUT_OWN,
 };
 
-/// A view of an entry. In an event it may convert to false, which means: read the whole map.
+/// An entry of the shared map. In an event it may convert to false, which means: read the whole map.
 ///
-/// Memory: an entry from `pool::entries` owns its data. Other entries are valid as long as their event,
-/// or until the callback returns. Threads: any.
+/// Memory: it keeps its data alive, and is cheap to copy. Threads: any.
 class map_entry {
 public:
     map_entry() noexcept = default;
@@ -28,27 +27,51 @@ public:
     {
     }
 
+    /// Copies an entry of gossip.h, such as the argument of a callback. The copy's `c_handle` is still `borrowed`.
+    static map_entry copy_of(const gossip_entry_t *borrowed)
+    {
+        const map_entry from(borrowed);
+        const auto copy = std::make_shared<fields>(fields{std::string(from.key()), from.value().str(), std::string(from.writer()),
+                                                          from.is_removed(), from.is_own(), from.written_at(), from.expires()});
+        map_entry made(borrowed, copy);
+        made.copy_ = copy.get();
+        return made;
+    }
+
     /// The key, in UTF-8.
-    std::string_view key() const noexcept { return gossip_entry_key(entry_); }
+    shared_text key() const noexcept { return {copy_ ? copy_->key : std::string_view(gossip_entry_key(entry_)), owner_}; }
 
     /// Empty if the entry was removed.
-    bytes value() const noexcept { return detail::bytes_of(gossip_entry_value, entry_, owner_); }
+    bytes value() const noexcept
+    {
+        if (copy_)
+            return {copy_->value.data(), copy_->value.size(), owner_};
+        return detail::bytes_of(gossip_entry_value, entry_, owner_);
+    }
 
     /// Whether an event reports that the entry was deleted, has expired, or has disappeared with its member.
-    bool is_removed() const noexcept { return entry_ != nullptr && gossip_entry_value(entry_, nullptr) == nullptr; }
+    bool is_removed() const noexcept
+    {
+        return copy_ ? copy_->is_removed : entry_ != nullptr && gossip_entry_value(entry_, nullptr) == nullptr;
+    }
 
     /// Whether it was written with `entry_kind::own`.
-    bool is_own() const noexcept { return gossip_entry_is_own(entry_) != 0; }
+    bool is_own() const noexcept { return copy_ ? copy_->is_own : gossip_entry_is_own(entry_) != 0; }
 
     /// The name of the member that wrote it.
-    std::string_view writer() const noexcept { return detail::text_of(gossip_entry_writer, entry_); }
+    shared_text writer() const noexcept { return {copy_ ? copy_->writer : detail::text_of(gossip_entry_writer, entry_), owner_}; }
 
     /// The time of the write, by the writer's clock.
-    std::chrono::system_clock::time_point written_at() const noexcept { return detail::unix_time(gossip_entry_written_ns(entry_)); }
+    std::chrono::system_clock::time_point written_at() const noexcept
+    {
+        return copy_ ? copy_->written_at : detail::unix_time(gossip_entry_written_ns(entry_));
+    }
 
     /// When it expires, counted from the start of the node. `pool::wall_clock` gives the time of day.
     std::optional<std::chrono::nanoseconds> expires() const noexcept
     {
+        if (copy_)
+            return copy_->expires;
         constexpr auto latest = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
         const std::chrono::nanoseconds at(static_cast<std::int64_t>(std::min(gossip_entry_expires_ns(entry_), latest)));
         return at.count() == 0 ? std::nullopt : std::optional(at);
@@ -60,34 +83,30 @@ public:
     const gossip_entry_t *c_handle() const noexcept { return entry_; }
 
 private:
+    struct fields {
+        std::string key, value, writer;
+        bool is_removed, is_own;
+        std::chrono::system_clock::time_point written_at;
+        std::optional<std::chrono::nanoseconds> expires;
+    };
+
     const gossip_entry_t *entry_ = nullptr;
+    /// If it is set, `entry_` may have been freed.
+    const fields *copy_ = nullptr;
     std::shared_ptr<const void> owner_;
 };
 
 /// An immutable list of entries, sorted by key and then by member.
 ///
-/// Memory: copies of the list and its entries share the ownership. Threads: any.
-class map_entries {
+/// Memory: the list and each entry keep their data alive. Threads: any.
+class map_entries : public shared_handle<gossip_entries_t, gossip_entries_free>, public detail::list<map_entries, map_entry> {
 public:
-    map_entries() noexcept = default;
-
-    /// Takes ownership of a list from gossip.h.
-    explicit map_entries(gossip_entries_t *taken) : entries_(taken, gossip_entries_free) {}
+    using shared_handle::shared_handle;
 
     std::size_t size() const noexcept { return gossip_entries_len(c_handle()); }
-    bool empty() const noexcept { return size() == 0; }
 
     /// The entry at `index`. Empty if `index` is out of range.
-    map_entry operator[](std::size_t index) const noexcept { return map_entry(gossip_entries_get(c_handle(), index), entries_); }
-
-    using iterator = detail::iterator<map_entries>;
-    iterator begin() const noexcept { return {*this, 0}; }
-    iterator end() const noexcept { return {*this, size()}; }
-
-    const gossip_entries_t *c_handle() const noexcept { return entries_.get(); }
-
-private:
-    std::shared_ptr<gossip_entries_t> entries_;
+    map_entry operator[](std::size_t index) const noexcept { return map_entry(gossip_entries_get(c_handle(), index), owner()); }
 };
 
 } // namespace GOSSIP_HPP_NAMESPACE

@@ -129,11 +129,11 @@ enum class refusal : std::int32_t {
 /// One of several causes of a failure.
 struct problem {
     /// The name of a setting, `seeds` for a join, or `members` for a migration.
-    std::string_view field;
+    shared_text field;
     /// The value of the setting, the seed, or the name of the member.
-    std::string_view value;
+    shared_text value;
     /// The rule that the value breaks, or the reason for the failure.
-    std::string_view rule;
+    shared_text rule;
 };
 
 /// The details of a failed call. It is immutable and cheap to copy.
@@ -184,7 +184,7 @@ public:
         for (std::size_t i = 0; i < all.size(); i++) {
             const char *field = "", *value = "", *rule = "";
             if (gossip_error_problem_at(error_.get(), i, &field, &value, &rule) == GOSSIP_OK)
-                all[i] = {field, value, rule};
+                all[i] = {{field, error_}, {value, error_}, {rule, error_}};
         }
         return all;
     }

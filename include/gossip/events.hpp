@@ -59,9 +59,9 @@ inline const char *to_string(log_level level) noexcept
     return gossip_log_level_name(static_cast<std::int32_t>(level));
 }
 
-/// A view of a log record.
+/// A log record.
 ///
-/// Memory: valid until the callback returns, or as long as the event. Threads: any.
+/// Memory: it keeps its data alive, and is cheap to copy. Its strings live as long as a copy of it. Threads: any.
 class record {
 public:
     explicit record(const gossip_record_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
@@ -69,43 +69,66 @@ public:
     {
     }
 
+    /// Copies a record of gossip.h, such as the argument of a callback. The copy's `c_handle` is still `borrowed`.
+    static record copy_of(const gossip_record_t *borrowed)
+    {
+        const record from(borrowed);
+        const auto copy =
+            std::make_shared<contents>(contents{from.level(), from.target(), from.message(), from.fields(), from.pool(), from.time()});
+        record made(borrowed, copy);
+        made.copy_ = copy.get();
+        return made;
+    }
+
     /// The level at which it was logged.
-    log_level level() const noexcept { return static_cast<log_level>(gossip_record_level(record_)); }
+    log_level level() const noexcept { return copy_ ? copy_->level : static_cast<log_level>(gossip_record_level(record_)); }
 
     /// The module that logged it.
-    const char *target() const noexcept { return gossip_record_target(record_); }
+    const char *target() const noexcept { return copy_ ? copy_->target.c_str() : gossip_record_target(record_); }
 
     /// A short, fixed text that says what happened.
-    const char *message() const noexcept { return gossip_record_message(record_); }
+    const char *message() const noexcept { return copy_ ? copy_->message.c_str() : gossip_record_message(record_); }
 
     /// The details as `key=value` pairs, separated by spaces, on one line.
-    const char *fields() const noexcept { return gossip_record_fields(record_); }
+    const char *fields() const noexcept { return copy_ ? copy_->fields.c_str() : gossip_record_fields(record_); }
 
     /// The id of the pool that it concerns; -1 if none.
-    std::int32_t pool() const noexcept { return gossip_record_pool(record_); }
+    std::int32_t pool() const noexcept { return copy_ ? copy_->pool : gossip_record_pool(record_); }
 
     /// When it happened.
-    std::chrono::system_clock::time_point time() const noexcept { return detail::unix_time(gossip_record_time_ns(record_)); }
+    std::chrono::system_clock::time_point time() const noexcept
+    {
+        return copy_ ? copy_->time : detail::unix_time(gossip_record_time_ns(record_));
+    }
 
     const gossip_record_t *c_handle() const noexcept { return record_; }
 
 private:
+    struct contents {
+        log_level level;
+        std::string target, message, fields;
+        std::int32_t pool;
+        std::chrono::system_clock::time_point time;
+    };
+
     const gossip_record_t *record_;
+    /// If it is set, `record_` may have been freed.
+    const contents *copy_ = nullptr;
     std::shared_ptr<const void> owner_;
 };
 
 /// An address that a join tried.
 struct joined_address {
     /// The address, or the seed as you gave it if it didn't resolve.
-    std::string_view addr;
+    shared_text addr;
     /// Why it was not reached; empty if it was.
-    std::string_view reason;
+    shared_text reason;
 };
 
 namespace detail {
 
 /// The functions that joined and joined_view share.
-template <class List> class joined_addresses {
+template <class List> class joined_addresses : public list<List, joined_address> {
 public:
     /// The number of addresses that were tried, including seeds that didn't resolve.
     std::size_t size() const noexcept { return gossip_joined_len(borrowed()); }
@@ -122,12 +145,9 @@ public:
         const char *addr = nullptr, *reason = nullptr;
         if (gossip_joined_at(borrowed(), index, &addr, &reason) != GOSSIP_OK)
             return {};
-        return {addr == nullptr ? "" : addr, reason == nullptr ? "" : reason};
+        const std::shared_ptr<const void> owner = static_cast<const List &>(*this).owner();
+        return {{addr == nullptr ? "" : addr, owner}, {reason == nullptr ? "" : reason, owner}};
     }
-
-    using iterator = detail::iterator<List>;
-    iterator begin() const noexcept { return {static_cast<const List &>(*this), 0}; }
-    iterator end() const noexcept { return {static_cast<const List &>(*this), size()}; }
 
 private:
     const gossip_joined_t *borrowed() const noexcept { return static_cast<const List &>(*this).c_handle(); }
@@ -137,15 +157,19 @@ private:
 
 /// The result of a join: an immutable list of joined_address. Addresses that were reached come first.
 ///
-/// Memory: owns the strings. Threads: any.
-class joined : public handle<gossip_joined_t, gossip_joined_free>, public detail::joined_addresses<joined> {
+/// Memory: the list and each address keep their data alive. Threads: any.
+class joined : public shared_handle<gossip_joined_t, gossip_joined_free>, public detail::joined_addresses<joined> {
 public:
-    using handle::handle;
+    using shared_handle::shared_handle;
+
+private:
+    friend class detail::joined_addresses<joined>;
 };
 
-/// A view of the result of a join. It is valid as long as its event.
+/// The result of a join in an event. It has the same functions as `joined`.
 class joined_view : public detail::joined_addresses<joined_view> {
 public:
+    joined_view() noexcept = default;
     explicit joined_view(const gossip_joined_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
         : joined_(borrowed), owner_(std::move(owner))
     {
@@ -154,7 +178,11 @@ public:
     const gossip_joined_t *c_handle() const noexcept { return joined_; }
 
 private:
-    const gossip_joined_t *joined_;
+    friend class detail::joined_addresses<joined_view>;
+
+    std::shared_ptr<const void> owner() const noexcept { return owner_; }
+
+    const gossip_joined_t *joined_ = nullptr;
     std::shared_ptr<const void> owner_;
 };
 
@@ -201,13 +229,34 @@ inline const char *to_string(event_type type) noexcept
 class diagnosis;
 class migration;
 
-/// An event from a queue.
+/// An event from a queue. It can be moved but not copied.
 ///
-/// Memory: views are valid as long as the event. Destroying an unanswered question gives it the default
-/// answer, and destroying an unanswered request fails it. Threads: any.
-class event : public handle<gossip_event_t, gossip_event_free> {
+/// Memory: the values that you read from it keep their data alive. Even so, destroying an unanswered question gives
+/// it the default answer, and destroying an unanswered request fails it. Threads: any.
+class event : public shared_handle<gossip_event_t, gossip_event_free> {
 public:
-    using handle::handle;
+    using shared_handle::shared_handle;
+
+    /// Empty.
+    event() noexcept = default;
+
+    event(event &&) noexcept = default;
+    event &operator=(event &&other) noexcept
+    {
+        event taken(std::move(other));
+        const event replaced(std::move(*this));
+        shared_handle::operator=(std::move(taken));
+        return *this;
+    }
+    ~event()
+    {
+        // Freeing the C event would answer it, but a value delays that.
+        if (is_shared() && deadline().count() >= 0)
+            give_default_answer();
+    }
+
+    /// Ends the current event, as the destructor does, and takes ownership of `taken`.
+    void reset(gossip_event_t *taken = nullptr) { *this = event(taken); }
 
     /// The type, which decides which getters apply. `none` for an empty event.
     event_type type() const noexcept { return static_cast<event_type>(gossip_event_type(c_handle())); }
@@ -219,72 +268,47 @@ public:
     std::uint64_t tag() const noexcept { return gossip_event_tag(c_handle()); }
 
     /// The member that the event is about, or an empty member.
-    gossip::member member() const & noexcept { return gossip::member(gossip_event_member(c_handle())); }
+    gossip::member member() const noexcept { return gossip::member(gossip_event_member(c_handle()), owner()); }
 
     /// The node that claims the name of the member, in a conflict.
-    gossip::member other_member() const & noexcept { return gossip::member(gossip_event_other_member(c_handle())); }
+    gossip::member other_member() const noexcept { return gossip::member(gossip_event_other_member(c_handle()), owner()); }
 
     /// The members of an `ask_merge`.
-    member_list members() const & noexcept { return member_list(gossip_event_members(c_handle())); }
+    member_list members() const noexcept { return member_list(gossip_event_members(c_handle()), owner()); }
 
     /// The entry of an `entry` event. If it converts to false, read the whole map.
-    map_entry entry() const & noexcept { return map_entry(gossip_event_entry(c_handle())); }
-
-    /// Views of a temporary event keep it alive: `gossip::member who = queue.poll().member();`
-    gossip::member member() && { return view<gossip::member>(gossip_event_member(c_handle())); }
-    gossip::member other_member() && { return view<gossip::member>(gossip_event_other_member(c_handle())); }
-    member_list members() && { return view<member_list>(gossip_event_members(c_handle())); }
-    message about() && { return view<message>(gossip_event_message(c_handle())); }
-    joined_view joined() && { return view<joined_view>(gossip_event_joined(c_handle())); }
-    gossip::record record() && { return view<gossip::record>(gossip_event_record(c_handle())); }
-    map_entry entry() && { return view<map_entry>(gossip_event_entry(c_handle())); }
-    bytes data() &&
-    {
-        std::size_t len = 0;
-        const std::uint8_t *data = gossip_event_data(c_handle(), &len);
-        return {data, len, leave_to_views()};
-    }
+    map_entry entry() const noexcept { return map_entry(gossip_event_entry(c_handle()), owner()); }
 
     /// The bytes of a message, a publication, a request, a reply, a state, an ack payload or a name.
-    bytes data() const & noexcept { return detail::bytes_of(gossip_event_data, c_handle(), nullptr); }
+    bytes data() const noexcept { return detail::bytes_of(gossip_event_data, c_handle(), owner()); }
 
     /// The topic of a request. Empty for other events.
-    std::string_view topic() const & noexcept { return gossip_event_topic(c_handle()); }
-    std::string_view topic() const && = delete;
+    shared_text topic() const noexcept { return {gossip_event_topic(c_handle()), owner()}; }
 
     /// The subject of a publication. Empty for other events.
-    std::string_view subject() const & noexcept { return gossip_event_subject(c_handle()); }
-    std::string_view subject() const && = delete;
+    shared_text subject() const noexcept { return {gossip_event_subject(c_handle()), owner()}; }
 
     /// The name of the node that sent a publication, message, request or state. Empty if it is unknown, which it
     /// never is for a publication.
-    std::string_view sender_name() const & noexcept
-    {
-        std::size_t len = 0;
-        const char *name = gossip_event_sender_name(c_handle(), &len);
-        return {name, len};
-    }
-    std::string_view sender_name() const && = delete;
+    shared_text sender_name() const noexcept { return {detail::text_of(gossip_event_sender_name, c_handle()), owner()}; }
 
     /// The value of a header of a request or publication, whatever the case of `name`. Empty if there is none.
-    std::optional<std::string_view> header(string_arg name) const &
+    std::optional<shared_text> header(string_arg name) const
     {
         const detail::c_text text(name.view());
         const char *value = text ? gossip_event_header(c_handle(), text.get()) : nullptr;
-        return value == nullptr ? std::nullopt : std::optional<std::string_view>(value);
+        return value == nullptr ? std::nullopt : std::optional(shared_text(value, owner()));
     }
-    std::optional<std::string_view> header(string_arg) const && = delete;
 
-    /// The names and values of all headers, in the sender's order. They are valid as long as the event.
-    std::vector<std::pair<std::string_view, std::string_view>> headers() const &
+    /// The names and values of all headers, in the sender's order.
+    std::vector<std::pair<shared_text, shared_text>> headers() const
     {
-        std::vector<std::pair<std::string_view, std::string_view>> all;
+        std::vector<std::pair<shared_text, shared_text>> all;
         const char *name = nullptr, *value = nullptr;
         while (gossip_event_header_at(c_handle(), all.size(), &name, &value) == GOSSIP_OK)
-            all.emplace_back(name, value);
+            all.emplace_back(shared_text(name, owner()), shared_text(value, owner()));
         return all;
     }
-    std::vector<std::pair<std::string_view, std::string_view>> headers() const && = delete;
 
     /// The source address of a message or request. Empty for other events.
     address from() const noexcept { return detail::address_of(gossip_event_from, c_handle()); }
@@ -293,7 +317,7 @@ public:
     bool is_reliable() const noexcept { return gossip_event_is_reliable(c_handle()) != 0; }
 
     /// The details of a message or request, such as its sender.
-    message about() const & noexcept { return message(gossip_event_message(c_handle())); }
+    message about() const noexcept { return message(gossip_event_message(c_handle()), owner()); }
 
     /// Whether a state is exchanged in a join.
     bool is_join() const noexcept { return gossip_event_is_join(c_handle()) != 0; }
@@ -311,10 +335,10 @@ public:
     std::size_t missing() const noexcept { return gossip_event_missing(c_handle()); }
 
     /// The result of `pool::add_seeds` or a successful `pool::join_async`. Empty for other events.
-    joined_view joined() const & noexcept { return joined_view(gossip_event_joined(c_handle())); }
+    joined_view joined() const noexcept { return joined_view(gossip_event_joined(c_handle()), owner()); }
 
     /// The record of a `log` event.
-    gossip::record record() const & noexcept { return gossip::record(gossip_event_record(c_handle())); }
+    gossip::record record() const noexcept { return gossip::record(gossip_event_record(c_handle()), owner()); }
 
     /// The kind of a `migrated` event.
     gossip::migration_kind migration_kind() const noexcept
@@ -326,15 +350,14 @@ public:
     gossip::step step() const noexcept { return static_cast<gossip::step>(gossip_event_step(c_handle())); }
 
     /// The sender of a `remote_state` event.
-    gossip::state_sender state_sender() const & noexcept
+    gossip::state_sender state_sender() const noexcept
     {
         const char *name = "";
         std::size_t len = 0;
         gossip_addr_t addr = {};
         (void)gossip_event_state_sender(c_handle(), &name, &len, &addr);
-        return {{name, len}, address(addr)};
+        return {{{name, len}, owner()}, address(addr)};
     }
-    gossip::state_sender state_sender() const && = delete;
 
     /// Reports how the asynchronous call of a `result` event ended, as the blocking function would.
     ///
@@ -419,7 +442,18 @@ private:
 
     bool succeeded(on_error &fail) const { return fail.ok(gossip_event_result(c_handle(), fail.c_handle())); }
 
-    template <class View, class T> View view(const T *of) { return View(of, leave_to_views()); }
+    /// Only freeing an `ask_local_state` gives it the default answer. Its values are empty, so they need no owner.
+    std::shared_ptr<const void> owner() const noexcept
+    {
+        return type() == event_type::ask_local_state ? nullptr : shared_handle::owner();
+    }
+
+    void give_default_answer() const noexcept
+    {
+        const std::int32_t answer = type() == event_type::ask_tcp_ping ? GOSSIP_VERDICT_ACCEPT : GOSSIP_VERDICT_REJECT;
+        const char *reason = type() == event_type::request ? "the handler dropped the request" : "the program dropped the question";
+        (void)gossip_event_reply_verdict(c_handle(), answer, reason);
+    }
 };
 
 /// A bounded event queue for any number of pools and nodes: see `pool_config::set_queue`. When it is full,
@@ -448,7 +482,7 @@ public:
     event poll(milliseconds timeout GOSSIP_HPP_OR(forever), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_event_t *got = nullptr;
-        fail.got(gossip_queue_poll(c_handle(), detail::c_timeout(timeout), &got));
+        fail.got(take(c_handle(), timeout, &got));
         return event(got);
     }
 
@@ -468,7 +502,8 @@ public:
         return batch;
     }
 
-    /// The result of `events`. Each event is valid until the iterator advances.
+    /// The result of `events`: an input range. It takes an event from the queue only when you look at it, so
+    /// `std::views::take` leaves the next one there.
     class range {
     public:
         class iterator {
@@ -479,56 +514,86 @@ public:
             using pointer = event *;
             using difference_type = std::ptrdiff_t;
 
-            event &operator*() const noexcept { return range_->now_; }
-            event *operator->() const noexcept { return &range_->now_; }
+            /// The end of every range.
+            iterator() noexcept = default;
+
+            event &operator*() const { return range_->current(); }
+            event *operator->() const { return &range_->current(); }
             iterator &operator++()
             {
-                range_->next();
+                range_->current();
+                range_->drop_current();
                 return *this;
             }
             void operator++(int) { ++*this; }
-            friend bool operator==(const iterator &left, const iterator &right) noexcept
-            {
-                return left.at_end() == right.at_end();
-            }
-            friend bool operator!=(const iterator &left, const iterator &right) noexcept { return !(left == right); }
+            friend bool operator==(const iterator &left, const iterator &right) { return left.at_end() == right.at_end(); }
+            friend bool operator!=(const iterator &left, const iterator &right) { return !(left == right); }
 
         private:
             friend class range;
             explicit iterator(range *over) noexcept : range_(over) {}
-            bool at_end() const noexcept { return range_ == nullptr || !range_->now_; }
-            range *range_;
+
+            bool at_end() const
+            {
+                if (range_ != nullptr)
+                    range_->current();
+                return range_ == nullptr || range_->has_ended_;
+            }
+
+            range *range_ = nullptr;
         };
 
         iterator begin()
         {
-            next();
+            drop_current();
             return iterator(this);
         }
-        iterator end() noexcept { return iterator(nullptr); }
+        iterator end() noexcept { return {}; }
 
     private:
         friend class queue;
-        range(const queue &from, milliseconds timeout) noexcept : from_(&from), timeout_(timeout) {}
+        using owned_queue = handle<gossip_queue_t, gossip_queue_free>;
 
-        void next()
+        range(const gossip_queue_t *from, owned_queue owned, milliseconds timeout) noexcept
+            : from_(from), owned_(std::move(owned)), timeout_(std::move(timeout))
         {
-            now_.reset();            // An unanswered question must not wait for the next event.
-            std::error_code ignored; // Any error ends the range.
-            now_ = from_->poll(timeout_, ignored);
         }
 
-        const queue *from_;
+        event &current()
+        {
+            if (!has_polled_) {
+                gossip_event_t *got = nullptr;
+                has_ended_ = take(from_, timeout_, &got) != GOSSIP_OK; // Any error ends the range.
+                has_polled_ = true;
+                current_.reset(got);
+            }
+            return current_;
+        }
+
+        void drop_current()
+        {
+            current_.reset(); // An unanswered question must not wait for the next event.
+            has_polled_ = false;
+        }
+
+        const gossip_queue_t *from_;
+        owned_queue owned_;
         milliseconds timeout_;
-        event now_;
+        event current_;
+        bool has_polled_ = false, has_ended_ = false;
     };
 
     /// `for (gossip::event &event : queue.events())` runs until the queue is closed, or no event arrives
     /// for `timeout`. To keep an event, move it. Under load it doesn't end even with 0ms, so use `poll` or
     /// `poll_batch` in an event loop.
     ///
-    /// Memory: borrows the queue. Blocks: up to `timeout` for each event.
-    range events(milliseconds timeout = forever) const noexcept { return {*this, timeout}; }
+    /// Memory: borrows the queue, or takes over a temporary one. Blocks: up to `timeout` for each event.
+    range events(milliseconds timeout = forever) const & noexcept { return {c_handle(), {}, timeout}; }
+    range events(milliseconds timeout = forever) && noexcept
+    {
+        const gossip_queue_t *from = c_handle();
+        return {from, range::owned_queue(release()), timeout};
+    }
 
     /// A file descriptor that is readable while `poll` wouldn't block. Don't read or close it.
     ///
@@ -565,6 +630,12 @@ public:
     /// Closes the queue, cancels its calls, stops serving its topics, and ends its subscriptions. Polls return the
     /// remaining events and then `closed`.
     void close() const noexcept { (void)gossip_queue_close(c_handle()); }
+
+private:
+    static gossip_status_t take(const gossip_queue_t *from, milliseconds timeout, gossip_event_t **got)
+    {
+        return gossip_queue_poll(from, detail::c_timeout(timeout), got);
+    }
 };
 
 inline pool_config &pool_config::set_queue(const queue &into, std::uint64_t tag, ask asks, on_error fail)

@@ -63,19 +63,19 @@
  *
  * Ownership
  * ---------
- * handles      own a C handle. They can be moved but not copied, and destroyed in any order. A
- *              default-constructed or moved-from handle is false, and its calls fail with `null_arg`.
- * views        (member, member_list, message, buffer, record, keyring, bytes) are cheap to copy.
- *              They borrow from a handle or a callback. A view of a temporary handle or of a
- *              kept_member owns its data: gossip::member me = pool.local_node();
- * strings      (std::string_view, const char *, string_arg) never own their data. A null pointer as an
- *              argument fails with `null_arg`.
- * lists        have `size`, `empty`, `begin` and `end`, like the standard containers.
- * arguments    are copied, or used only during the call.
+ * handles      (node, pool, queue, event, listener) own a C handle. They can be moved but not copied, and
+ *              destroyed in any order. A default-constructed or moved-from handle is false, and its calls
+ *              fail with `null_arg`.
+ * values       (member, map_entry, message, record, bytes, shared_text) keep their data alive, whether they
+ *              come from a list, an event or a callback. They are cheap to copy.
+ * lists        are immutable random-access ranges of values. They are cheap to copy too.
+ * strings      are returned as a shared_text, which is a std::string_view that keeps its characters alive.
+ *              A `const char *` is valid as long as the object that returned it.
+ * arguments    are copied, or used only during the call. A null pointer as a string fails with `null_arg`.
  * sockets      are returned in a unique_fd, which closes them unless you call `release`.
  * delegates    belong to the library until their pool is shut down.
  * c_handle()   returns the wrapped pointer, for the functions of gossip.h. The explicit constructor of a
- *              view borrows such a pointer, and `owner` keeps its target alive.
+ *              value borrows such a pointer, and `owner` keeps its target alive.
  *
  *
  * Threads and timeouts
@@ -130,21 +130,32 @@
 #include <utility>
 #include <vector>
 
+#if __has_include(<version>)
+#include <version>
+#endif
+#ifdef __cpp_lib_three_way_comparison
+#include <compare>
+#endif
+#ifdef __cpp_lib_format
+#include <format>
+#endif
+
 #include <fcntl.h>
 #include <pthread.h>
 #include <unistd.h>
 
 // A program may mix files that are compiled with and without exceptions, or with an older version of this
 // header. Each variant has its own inline namespace. Raise its number when the layout of a class changes;
-// tests/compat/test_cpp_header.py checks that.
+// tests/compat/test_cpp_header.py checks that. All dialects of C++ share a namespace, so a feature-test macro may add
+// functions and types, but must change no layout and no body of a function.
 #if defined(__cpp_exceptions) || defined(_CPPUNWIND)
 #define GOSSIP_HPP_EXCEPTIONS 1
-#define GOSSIP_HPP_NAMESPACE with_exceptions_3
+#define GOSSIP_HPP_NAMESPACE with_exceptions_4
 #define GOSSIP_HPP_OR(value) = value
 #define GOSSIP_HPP_OR_THROW = {}
 #else
 #define GOSSIP_HPP_EXCEPTIONS 0
-#define GOSSIP_HPP_NAMESPACE without_exceptions_3
+#define GOSSIP_HPP_NAMESPACE without_exceptions_4
 #define GOSSIP_HPP_OR(value)
 #define GOSSIP_HPP_OR_THROW
 #endif
@@ -154,8 +165,10 @@ static_assert(GOSSIP_ABI_VERSION == 1, "gossip.h does not match gossip.hpp");
 
 // Each part uses only those before it.
 // IWYU pragma: begin_exports
+#include <gossip/text.hpp>
 #include <gossip/errors.hpp>
 #include <gossip/values.hpp>
+#include <gossip/lists.hpp>
 #include <gossip/members.hpp>
 #include <gossip/entries.hpp>
 #include <gossip/configuration.hpp>
@@ -168,6 +181,7 @@ static_assert(GOSSIP_ABI_VERSION == 1, "gossip.h does not match gossip.hpp");
 #include <gossip/pool.hpp>
 #include <gossip/node.hpp>
 #include <gossip/connect.hpp>
+#include <gossip/standard.hpp>
 // IWYU pragma: end_exports
 
 #undef GOSSIP_HPP_OR_THROW

@@ -8,25 +8,23 @@
 namespace gossip {
 inline namespace GOSSIP_HPP_NAMESPACE {
 
-/// An encryption key. Its destructor wipes it.
+/// An encryption key.
 ///
-/// Threads: one at a time, unless it is const.
+/// Memory: its copies and its `bytes` share the key, and the last of them wipes it. Threads: any.
 class secret {
 public:
     /// No key.
     secret() noexcept = default;
-    secret(const secret &) noexcept = default;
-    secret &operator=(const secret &) noexcept = default;
-    ~secret() { wipe(data_.data(), data_.size()); }
 
     /// Takes a copy of at most GOSSIP_KEY_MAX bytes.
-    explicit secret(key_bytes key) noexcept : size_(std::min(key.size(), data_.size()))
+    explicit secret(key_bytes key) : key_(std::make_shared<storage>())
     {
-        std::copy_n(key.begin(), size_, data_.begin());
+        key_->size = std::min(key.size(), key_->data.size());
+        std::copy_n(key.begin(), key_->size, key_->data.begin());
     }
 
-    /// The bytes, which are valid as long as this object.
-    bytes get() const noexcept { return {data_.data(), size_}; }
+    /// The bytes of the key.
+    bytes get() const noexcept { return key_ ? bytes(key_->data.data(), key_->size, key_) : bytes(); }
 
     /// Zeroes memory in a way that the compiler can't optimise away.
     static void wipe(std::uint8_t *data, std::size_t size) noexcept
@@ -36,14 +34,20 @@ public:
     }
 
 private:
-    std::array<std::uint8_t, GOSSIP_KEY_MAX> data_ = {};
-    std::size_t size_ = 0;
+    struct storage {
+        ~storage() { wipe(data.data(), data.size()); }
+
+        std::array<std::uint8_t, GOSSIP_KEY_MAX> data = {};
+        std::size_t size = 0;
+    };
+
+    std::shared_ptr<storage> key_;
 };
 
-/// A view of a pool's keys. To rotate by hand, `add` the new key on all nodes, then `use` it on all, then
+/// Access to a pool's keys. To rotate by hand, `add` the new key on all nodes, then `use` it on all, then
 /// `remove` the old key from all.
 ///
-/// Memory: borrows from its pool. Threads: any.
+/// Memory: it may outlive the handle of its pool. Threads: any.
 class keyring {
 public:
     explicit keyring(const gossip_pool_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept

@@ -10,11 +10,10 @@ inline namespace GOSSIP_HPP_NAMESPACE {
 
 class kept_member;
 
-/// A view of a member.
+/// A member, as this node saw it at one moment. Members are compared and hashed by their names.
 ///
-/// Memory: valid as long as its snapshot or event, or until the callback returns. `keep` makes a
-/// copy. Threads: any.
-class member {
+/// Memory: it keeps its data alive, and is cheap to copy. Threads: any.
+class member : detail::ordered<member> {
 public:
     /// An empty member, which converts to false.
     member() noexcept = default;
@@ -23,8 +22,11 @@ public:
     {
     }
 
+    /// Copies a member of gossip.h, such as the argument of a callback.
+    static member copy_of(const gossip_member_t *borrowed);
+
     /// The name may contain any bytes.
-    std::string_view name() const noexcept { return detail::text_of(gossip_member_name, member_); }
+    shared_text name() const noexcept { return {borrowed_name(), owner_}; }
 
     /// The metadata that the member has announced.
     bytes meta() const noexcept { return detail::bytes_of(gossip_member_meta, member_, owner_); }
@@ -49,7 +51,7 @@ public:
         return all;
     }
 
-    /// Returns a copy that owns its data.
+    /// Returns a copy that shares nothing with its snapshot or event.
     ///
     /// Errors: null_arg for an empty member.
     kept_member keep(on_error fail GOSSIP_HPP_OR_THROW) const;
@@ -59,17 +61,21 @@ public:
 
     const gossip_member_t *c_handle() const noexcept { return member_; }
 
+    /// Compares the names.
+    friend bool operator==(const member &left, const member &right) noexcept { return left.borrowed_name() == right.borrowed_name(); }
+    friend bool operator<(const member &left, const member &right) noexcept { return left.borrowed_name() < right.borrowed_name(); }
+
 private:
+    std::string_view borrowed_name() const noexcept { return detail::text_of(gossip_member_name, member_); }
+
     const gossip_member_t *member_ = nullptr;
-    /// Set if this view owns its data.
     std::shared_ptr<const void> owner_;
 };
 
-/// A view of a list of members, sorted by name.
+/// The members of an event or a callback, sorted by name.
 ///
-/// Memory: the list and its members are valid as long as their snapshot or event, or until the callback
-/// returns. Threads: any.
-class member_list {
+/// Memory: the list and each member keep their data alive. Threads: any.
+class member_list : public detail::list<member_list, member> {
 public:
     member_list() noexcept = default;
     explicit member_list(const gossip_members_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
@@ -77,90 +83,93 @@ public:
     {
     }
 
-    std::size_t size() const noexcept { return gossip_members_len(members_); }
-    bool empty() const noexcept { return size() == 0; }
+    /// Copies the members of a list of gossip.h, such as the argument of a callback.
+    static member_list copy_of(const gossip_members_t *borrowed)
+    {
+        const auto copies = std::make_shared<std::vector<member>>(gossip_members_len(borrowed));
+        for (std::size_t i = 0; i < copies->size(); i++)
+            (*copies)[i] = member::copy_of(gossip_members_get(borrowed, i));
+        member_list made(nullptr, copies);
+        made.copies_ = copies.get();
+        return made;
+    }
+
+    std::size_t size() const noexcept { return copies_ ? copies_->size() : gossip_members_len(members_); }
 
     /// Increases with every change of the pool. 0 unless the list is from `pool::members`.
     std::uint64_t version() const noexcept { return gossip_members_version(members_); }
 
     /// The member at `index`. Empty if `index` is out of range.
-    member operator[](std::size_t index) const noexcept { return member(gossip_members_get(members_, index), owner_); }
+    member operator[](std::size_t index) const noexcept
+    {
+        if (copies_)
+            return index < copies_->size() ? (*copies_)[index] : member();
+        return member(gossip_members_get(members_, index), owner_);
+    }
 
     /// The member with this name, or an empty member.
     member find(string_arg name) const noexcept
     {
         const std::string_view text = name.view();
-        return name.is_null() ? member() : member(gossip_members_find(members_, text.data(), text.size()), owner_);
+        if (name.is_null())
+            return {};
+        if (!copies_)
+            return member(gossip_members_find(members_, text.data(), text.size()), owner_);
+        const auto found = std::partition_point(copies_->begin(), copies_->end(), [&](const member &who) { return who.name() < text; });
+        return found != copies_->end() && found->name() == text ? *found : member();
     }
-
-    using iterator = detail::iterator<member_list>;
-    iterator begin() const noexcept { return {*this, 0}; }
-    iterator end() const noexcept { return {*this, size()}; }
 
 private:
     const gossip_members_t *members_ = nullptr;
+    const std::vector<member> *copies_ = nullptr;
     std::shared_ptr<const void> owner_;
 };
 
-/// A snapshot of a pool's members: `for (gossip::member who : pool.members())`. It is immutable and safe to
-/// keep.
+/// An immutable snapshot of a pool's members, sorted by name: `for (gossip::member who : pool.members())`.
 ///
-/// Memory: its members are valid until it is destroyed. Threads: any.
-class members : public handle<gossip_members_t, gossip_members_free> {
+/// Memory: the snapshot and each member keep their data alive. Threads: any.
+class members : public shared_handle<gossip_members_t, gossip_members_free>, public detail::list<members, member> {
 public:
-    using handle::handle;
+    using shared_handle::shared_handle;
 
-    /// Converts to a view.
-    operator member_list() const & noexcept { return list(); }
+    /// Converts to the type that events and callbacks have.
+    operator member_list() const noexcept { return member_list(c_handle(), owner()); }
 
-    std::size_t size() const noexcept { return list().size(); }
-    bool empty() const noexcept { return size() == 0; }
+    std::size_t size() const noexcept { return gossip_members_len(c_handle()); }
 
     /// Increases with every change of the pool. Snapshots with the same version are equal.
-    std::uint64_t version() const noexcept { return list().version(); }
+    std::uint64_t version() const noexcept { return gossip_members_version(c_handle()); }
 
     /// The member at `index`. Empty if `index` is out of range.
-    member operator[](std::size_t index) const & noexcept { return list()[index]; }
+    member operator[](std::size_t index) const noexcept { return member(gossip_members_get(c_handle(), index), owner()); }
 
     /// The member with this name, or an empty member.
-    member find(string_arg name) const & noexcept { return list().find(name); }
-
-    using iterator = detail::iterator<members>;
-    iterator begin() const & noexcept { return {*this, 0}; }
-    iterator end() const & noexcept { return {*this, size()}; }
-
-    // On a temporary, these would return dangling views.
-    operator member_list() const && = delete;
-    member operator[](std::size_t) const && = delete;
-    member find(string_arg) const && = delete;
-
-private:
-    member_list list() const noexcept { return member_list(c_handle()); }
+    member find(string_arg name) const noexcept { return operator member_list().find(name); }
 };
 
-/// A member that owns its data.
-///
-/// Memory: each `member` that is copied from it shares the ownership. Threads: any.
+/// The result of `pool::local_node` and `member::keep`. Use it as a `member`.
 class kept_member : public member {
 public:
     kept_member() noexcept = default;
 
     /// The first member of a snapshot.
-    explicit kept_member(members of_one) : member(first(std::move(of_one))) {}
+    explicit kept_member(const members &of_one) noexcept : member(of_one[0]) {}
+    kept_member(const kept_member &) noexcept = default;
+    kept_member &operator=(const kept_member &) noexcept = default;
     kept_member(kept_member &&other) noexcept : member(std::exchange(static_cast<member &>(other), member())) {}
     kept_member &operator=(kept_member &&other) noexcept
     {
         static_cast<member &>(*this) = std::exchange(static_cast<member &>(other), member());
         return *this;
     }
-
-private:
-    static member first(members of_one)
-    {
-        const gossip_member_t *first = gossip_members_get(of_one.c_handle(), 0);
-        return member(first, {of_one.release(), gossip_members_free});
-    }
 };
+
+inline member member::copy_of(const gossip_member_t *borrowed)
+{
+    gossip_members_t *of_one = nullptr;
+    (void)gossip_member_clone(borrowed, &of_one); // It fails only for NULL, which gives an empty member.
+    return members(of_one)[0];
+}
 
 inline kept_member member::keep(on_error fail) const
 {
@@ -168,12 +177,11 @@ inline kept_member member::keep(on_error fail) const
 }
 
 /// Orders members for a key, and returns the first `count`. The first owns the key, and the next ones succeed it,
-/// even if they run on its host. `candidates` is a snapshot or a container of members; empty members are left out.
+/// even if they run on its host. `candidates` is a snapshot or another range of members; empty members are left out.
 ///
-/// Memory: the results are valid as long as the members that they were copied from. Threads: any.
-/// Errors: null_arg for a null string; without exceptions, the result is empty.
+/// Threads: any. Errors: null_arg for a null string; without exceptions, the result is empty.
 template <class Members>
-std::vector<member> owners(bytes key, const Members &candidates, std::size_t count = std::numeric_limits<std::size_t>::max())
+std::vector<member> owners(bytes key, Members &&candidates, std::size_t count = std::numeric_limits<std::size_t>::max())
 {
 #if GOSSIP_HPP_EXCEPTIONS
     if (key.c_size() != key.size())
@@ -195,9 +203,6 @@ std::vector<member> owners(bytes key, const Members &candidates, std::size_t cou
         first.push_back(std::move(all[index]));
     return first;
 }
-
-// With a temporary snapshot, it would return dangling views.
-void owners(bytes, const members &&, std::size_t = 0) = delete;
 
 } // namespace GOSSIP_HPP_NAMESPACE
 } // namespace gossip

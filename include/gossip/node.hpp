@@ -280,12 +280,12 @@ private:
         auto &sink = *static_cast<std::function<void(record)> *>(user_data);
 #if GOSSIP_HPP_EXCEPTIONS
         try {
-            sink(record(borrowed));
+            sink(record::copy_of(borrowed));
         } catch (...) {
             // Logging it would call the sink again.
         }
 #else
-        sink(record(borrowed));
+        sink(record::copy_of(borrowed));
 #endif
     }
 

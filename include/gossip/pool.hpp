@@ -12,11 +12,11 @@ inline namespace GOSSIP_HPP_NAMESPACE {
 struct first_reply {
     /// The member that has replied. After a failure of `request_first`, the one that was tried last, if any.
     gossip::member member;
-    /// The reply, which owns its data.
+    /// The reply.
     bytes data;
 };
 
-/// The result of `pool::request_all` for one member. It owns its contents.
+/// The result of `pool::request_all` for one member.
 struct member_reply {
     /// The member that was asked.
     gossip::member member;
@@ -289,12 +289,12 @@ public:
         write_entry(key, bytes(), kind, 0, fail);
     }
 
-    /// Deletes the entries of a container of keys in order, as `remove` does, but with less work for each. It isn't a
+    /// Deletes the entries of a range of keys in order, as `remove` does, but with less work for each. It isn't a
     /// transaction: it stops at the first key that fails. Returns how many keys are done, including those without an entry.
     ///
     /// Errors: as `put`.
     template <class Keys>
-    std::size_t remove_many(const Keys &keys, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared), on_error fail GOSSIP_HPP_OR_THROW) const
+    std::size_t remove_many(Keys &&keys, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return remove_entries(keys, kind, fail);
     }
@@ -440,9 +440,9 @@ public:
     /// Sends a request to the member named `to`, which may be this node, and returns the reply of its
     /// handler for `topic`. The handler runs at most once. Request and reply have up to 1 MiB.
     ///
-    /// Memory: the result owns its data. Blocks: up to `timeout`. Errors: request_failed, with the reason
-    /// of the handler; not_taken if the handler never runs, so that you can try another member; timeout,
-    /// connect, cancelled or closed if it may run; too_large, invalid_arg, invalid_utf8.
+    /// Blocks: up to `timeout`. Errors: request_failed, with the reason of the handler; not_taken if the
+    /// handler never runs, so that you can try another member; timeout, connect, cancelled or closed if it
+    /// may run; too_large, invalid_arg, invalid_utf8.
     bytes request(string_arg to, string_arg topic, bytes data, milliseconds timeout,
                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -466,8 +466,7 @@ public:
     /// members can act for one key. If a key must have a single writer, pass only its first owner. Empty
     /// members are skipped.
     ///
-    /// Memory: the result's member is valid as long as the candidate. Blocks: up to `timeout` in all.
-    /// Errors: as `request`; not_taken if no member has taken it.
+    /// Blocks: up to `timeout` in all. Errors: as `request`; not_taken if no member has taken it.
     first_reply request_first(const std::vector<member> &candidates, string_arg topic, bytes data, milliseconds timeout,
                               on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -489,8 +488,8 @@ public:
     /// It picks a server at random, unless `prefer_idle_servers` is set. If that server doesn't accept the request,
     /// the call tries the next one, as `request_first` does. If the topic has no server, the call waits for one.
     ///
-    /// Memory: the result owns its member and its data. Blocks: up to `timeout` in all. Errors: as
-    /// `request_first`; not_taken with `refusal::no_server` if no server has appeared. Its text names the cause.
+    /// Blocks: up to `timeout` in all. Errors: as `request_first`; not_taken with `refusal::no_server` if no
+    /// server has appeared. Its text names the cause.
     first_reply call(string_arg topic, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return call_server(topic, nullptr, 0, data, timeout, fail);
@@ -541,10 +540,12 @@ public:
         return with_these(headers.begin(), headers.size(), fail);
     }
 
-    /// As above, for a container of headers or pairs, such as a `std::map` or the result of `event::headers`.
-    template <class Headers> [[nodiscard]] pool with_headers(const Headers &headers, on_error fail GOSSIP_HPP_OR_THROW) const
+    /// As above, for a range of headers or pairs, such as a `std::map` or the result of `event::headers`.
+    template <class Headers> [[nodiscard]] pool with_headers(Headers &&headers, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const std::vector<header> copies(std::begin(headers), std::end(headers));
+        std::vector<header> copies;
+        for (const auto &one : headers)
+            copies.emplace_back(one);
         return with_these(copies.data(), copies.size(), fail);
     }
 
@@ -704,11 +705,14 @@ public:
     }
 
     /// The pool's keys.
-    gossip::keyring keyring() const & noexcept { return gossip::keyring(c_handle()); }
-    gossip::keyring keyring() &&
+    gossip::keyring keyring() const
     {
-        const gossip_pool_t *borrowed = c_handle();
-        return gossip::keyring(borrowed, leave_to_views());
+        // The keyring gets a handle of its own. If that fails, as in a forked child, its calls report the reason.
+        const char *const no_headers[] = {nullptr};
+        gossip_pool_t *own = nullptr;
+        if (gossip_pool_with_headers(c_handle(), no_headers, &own, nullptr) != GOSSIP_OK)
+            return gossip::keyring(c_handle());
+        return gossip::keyring(own, {own, gossip_pool_free});
     }
 
     /// Sets whether a pool with keys refuses unencrypted traffic and encrypts its own. To encrypt a running
@@ -1053,7 +1057,7 @@ private:
         return written;
     }
 
-    template <class Keys> std::size_t remove_entries(const Keys &keys, entry_kind kind, on_error &fail) const
+    template <class Keys> std::size_t remove_entries(Keys &keys, entry_kind kind, on_error &fail) const
     {
         detail::batch_keys texts;
         for (const auto &key : keys)

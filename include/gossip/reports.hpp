@@ -10,16 +10,16 @@ inline namespace GOSSIP_HPP_NAMESPACE {
 
 /// A counter: its name and its value.
 struct counter {
-    std::string_view name;
+    shared_text name;
     std::uint64_t value = 0;
 };
 
 /// A snapshot of counters: `for (gossip::counter count : node.stats())`.
 ///
-/// Memory: owns the names. Threads: any.
-class stats : public handle<gossip_stats_t, gossip_stats_free> {
+/// Memory: the snapshot and each element keep their data alive. Threads: any.
+class stats : public shared_handle<gossip_stats_t, gossip_stats_free>, public detail::list<stats, counter> {
 public:
-    using handle::handle;
+    using shared_handle::shared_handle;
 
     std::size_t size() const noexcept { return gossip_stats_len(c_handle()); }
 
@@ -29,7 +29,7 @@ public:
         const char *name = "";
         counter found;
         if (gossip_stats_at(c_handle(), index, &name, &found.value) == GOSSIP_OK)
-            found.name = name;
+            found.name = shared_text(name, owner());
         return found;
     }
 
@@ -42,26 +42,22 @@ public:
             return std::nullopt;
         return value;
     }
-
-    using iterator = detail::iterator<stats>;
-    iterator begin() const noexcept { return {*this, 0}; }
-    iterator end() const noexcept { return {*this, size()}; }
 };
 
 /// An element of `listeners`.
 struct listener_stats {
     /// As `listener::name` returns it.
-    std::string_view name;
+    shared_text name;
     /// The counters of its backlog.
     queue_stats stats;
 };
 
 /// A snapshot of a node's listeners: first the native listener, then ids, then prefixes.
 ///
-/// Memory: owns the names. Threads: any.
-class listeners : public handle<gossip_listeners_t, gossip_listeners_free> {
+/// Memory: the snapshot and each element keep their data alive. Threads: any.
+class listeners : public shared_handle<gossip_listeners_t, gossip_listeners_free>, public detail::list<listeners, listener_stats> {
 public:
-    using handle::handle;
+    using shared_handle::shared_handle;
 
     std::size_t size() const noexcept { return gossip_listeners_len(c_handle()); }
 
@@ -72,12 +68,8 @@ public:
         queue_stats all;
         if (gossip_listeners_at(c_handle(), index, &name, &all.accepted, &all.dropped, &all.pending, &all.limit) != GOSSIP_OK)
             return {};
-        return {name, all};
+        return {{name, owner()}, all};
     }
-
-    using iterator = detail::iterator<listeners>;
-    iterator begin() const noexcept { return {*this, 0}; }
-    iterator end() const noexcept { return {*this, size()}; }
 };
 
 /// The network path to a member, according to the probes.
@@ -106,21 +98,18 @@ struct explanation_times {
 
 /// The reasons for the state of a member. Iterate over it for the names of the members that suspect it.
 ///
-/// Memory: owns the strings and the member. Threads: any.
-class explanation : public handle<gossip_explanation_t, gossip_explanation_free> {
+/// Memory: the member and the names keep their data alive. `text` lives as long as a copy of the explanation.
+/// Threads: any.
+class explanation
+    : public shared_handle<gossip_explanation_t, gossip_explanation_free>, public detail::list<explanation, shared_text> {
 public:
-    using handle::handle;
+    using shared_handle::shared_handle;
 
     /// A few readable lines that end with a conclusion.
     const char *text() const noexcept { return gossip_explanation_text(c_handle()); }
 
     /// The member, with the state that is explained.
-    member who() const & noexcept { return member(gossip_explanation_member(c_handle())); }
-    member who() &&
-    {
-        const gossip_member_t *who = gossip_explanation_member(c_handle());
-        return member(who, leave_to_views());
-    }
+    member who() const noexcept { return member(gossip_explanation_member(c_handle()), owner()); }
 
     /// The state of the network path to the member.
     gossip::path path() const noexcept { return static_cast<gossip::path>(gossip_explanation_path(c_handle())); }
@@ -140,15 +129,11 @@ public:
     std::size_t size() const noexcept { return gossip_explanation_accuser_count(c_handle()); }
 
     /// The name of the suspecting member at `index`. Empty if `index` is out of range.
-    std::string_view operator[](std::size_t index) const noexcept
+    shared_text operator[](std::size_t index) const noexcept
     {
         const char *name = nullptr;
-        return gossip_explanation_accuser_at(c_handle(), index, &name) == GOSSIP_OK ? name : "";
+        return {gossip_explanation_accuser_at(c_handle(), index, &name) == GOSSIP_OK ? name : "", owner()};
     }
-
-    using iterator = detail::iterator<explanation>;
-    iterator begin() const noexcept { return {*this, 0}; }
-    iterator end() const noexcept { return {*this, size()}; }
 };
 
 /// A conclusion in a diagnosis.
@@ -156,29 +141,30 @@ struct finding {
     /// A gossip_finding_t, or -1.
     std::int32_t code = -1;
     /// Its short name, such as `udp_blocked`.
-    std::string_view name;
+    shared_text name;
     /// What it means, and what to look at.
-    std::string_view sentence;
+    shared_text sentence;
 };
 
 /// A check in a diagnosis.
 struct check {
     /// Its short name, such as `udp_full`.
-    std::string_view name;
+    shared_text name;
     /// A gossip_check_t, or -1.
     std::int32_t result = -1;
     /// The duration, or -1 ns if it has none.
     std::chrono::nanoseconds took{-1};
     /// A description of the result.
-    std::string_view detail;
+    shared_text detail;
 };
 
 /// The result of `pool::doctor`: an immutable list of findings. The most important comes first.
 ///
-/// Memory: owns the strings. Threads: any.
-class diagnosis : public handle<gossip_diagnosis_t, gossip_diagnosis_free> {
+/// Memory: findings and checks keep their data alive. `text` lives as long as a copy of the diagnosis.
+/// Threads: any.
+class diagnosis : public shared_handle<gossip_diagnosis_t, gossip_diagnosis_free>, public detail::list<diagnosis, finding> {
 public:
-    using handle::handle;
+    using shared_handle::shared_handle;
 
     /// A readable report: a line for each check, then the conclusions.
     const char *text() const noexcept { return gossip_diagnosis_text(c_handle()); }
@@ -196,14 +182,10 @@ public:
         finding found;
         if (gossip_diagnosis_finding_at(c_handle(), index, &found.code, &name, &sentence) != GOSSIP_OK)
             return {};
-        found.name = name;
-        found.sentence = sentence;
+        found.name = shared_text(name, owner());
+        found.sentence = shared_text(sentence, owner());
         return found;
     }
-
-    using iterator = detail::iterator<diagnosis>;
-    iterator begin() const noexcept { return {*this, 0}; }
-    iterator end() const noexcept { return {*this, size()}; }
 
     /// How many checks were made.
     std::size_t check_count() const noexcept { return gossip_diagnosis_check_count(c_handle()); }
@@ -216,9 +198,9 @@ public:
         gossip::check made;
         if (gossip_diagnosis_check_at(c_handle(), index, &name, &made.result, &took, &detail) != GOSSIP_OK)
             return {};
-        made.name = name;
+        made.name = shared_text(name, owner());
         made.took = std::chrono::nanoseconds(took);
-        made.detail = detail;
+        made.detail = shared_text(detail, owner());
         return made;
     }
 };

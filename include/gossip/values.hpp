@@ -69,6 +69,8 @@ private:
 /// A pointer and a length, made from a string or a container of bytes. An array of `char` is treated as a
 /// string and ends before its first NUL; for binary data, write `bytes(data, sizeof data)`. Encryption keys
 /// are an exception: see `key_bytes`.
+///
+/// Memory: bytes from the library keep their data alive. Bytes that you make from your own data only borrow it.
 class bytes {
 public:
     /// No bytes.
@@ -92,6 +94,9 @@ public:
     /// The bytes of a string, which may include NULs.
     bytes(std::string_view text) noexcept : bytes(text.data(), text.size()) {}
 
+    /// The bytes of a string from the library, which they keep alive.
+    bytes(const shared_text &text) noexcept : bytes(text.data(), text.size(), text.owner_) {}
+
     /// The elements of a std::string, std::vector, std::array, std::span of bytes, or an array of other bytes.
     template <class Container, class Element = std::remove_pointer_t<decltype(std::data(std::declval<const Container &>()))>,
               class = std::enable_if_t<sizeof(Element) == 1 && std::is_trivially_copyable_v<Element> &&
@@ -100,6 +105,9 @@ public:
     bytes(const Container &container) noexcept : bytes(std::data(container), std::size(container))
     {
     }
+
+    /// Copies `size` bytes at `data`.
+    static bytes copy_of(const void *data, std::size_t size) { return shared_text::copy_of(bytes(data, size).view()); }
 
     /// Access to the bytes, as in a standard container. `operator[]` doesn't check the index.
     const std::uint8_t *data() const noexcept { return data_; }
@@ -111,28 +119,32 @@ public:
 
     /// The length to pass with `data` to a function of gossip.h. For a null string it is 1, so that the
     /// function fails.
-    std::size_t c_size() const noexcept { return data_ == nullptr && owner_ && owner_.use_count() == 0 ? 1 : size_; }
+    std::size_t c_size() const noexcept { return is_null_ ? 1 : size_; }
 
-    /// A view of the bytes, which may not be valid UTF-8.
-    std::string_view text() const noexcept { return {reinterpret_cast<const char *>(data_), size_}; }
+    /// The same bytes as a string, which may not be valid UTF-8.
+    shared_text text() const noexcept { return {view(), owner_}; }
 
     /// A copy of the bytes.
-    std::string str() const { return std::string(text()); }
+    std::string str() const { return std::string(view()); }
 
     /// Compares the contents.
-    friend bool operator==(bytes left, bytes right) noexcept { return left.text() == right.text(); }
+    friend bool operator==(bytes left, bytes right) noexcept { return left.view() == right.view(); }
     friend bool operator!=(bytes left, bytes right) noexcept { return !(left == right); }
 
 private:
     static bytes of(string_arg text) noexcept
     {
-        // The layout has no room for a flag, so an `owner_` that owns nothing marks a null string.
-        return text.is_null() ? bytes(nullptr, 0, {std::shared_ptr<const void>(), ""}) : bytes(text.view());
+        bytes made = text.is_null() ? bytes() : bytes(text.view());
+        made.is_null_ = text.is_null();
+        return made;
     }
+
+    std::string_view view() const noexcept { return {reinterpret_cast<const char *>(data_), size_}; }
 
     const std::uint8_t *data_ = nullptr;
     std::size_t size_ = 0;
     std::shared_ptr<const void> owner_;
+    bool is_null_ = false;
 };
 
 /// An encryption key as an argument. Unlike `bytes`, it uses all of a `char` array that has the size of a
@@ -325,12 +337,64 @@ public:
     /// False if it is empty.
     explicit operator bool() const noexcept { return handle_ != nullptr; }
 
+private:
+    T *handle_ = nullptr;
+};
+
+/// Owns a C handle together with its copies, and with the values that were read from it. The last of them frees it.
+///
+/// Threads: one at a time, unless it is const.
+template <class T, void (*Free)(T *)> class shared_handle {
+public:
+    /// Empty.
+    shared_handle() noexcept = default;
+
+    /// Takes ownership of a handle from gossip.h.
+    explicit shared_handle(T *taken) : handle_(taken)
+    {
+        if (taken != nullptr)
+            owner_ = std::make_shared<handle<T, Free>>(handle<T, Free>(taken));
+    }
+
+    shared_handle(const shared_handle &) noexcept = default;
+    shared_handle &operator=(const shared_handle &) noexcept = default;
+    shared_handle(shared_handle &&other) noexcept
+        : handle_(std::exchange(other.handle_, nullptr)), owner_(std::move(other.owner_))
+    {
+    }
+    shared_handle &operator=(shared_handle &&other) noexcept
+    {
+        handle_ = std::exchange(other.handle_, nullptr);
+        owner_ = std::exchange(other.owner_, nullptr);
+        return *this;
+    }
+
+    /// The C handle, or NULL.
+    T *c_handle() const noexcept { return handle_; }
+
+    /// Transfers ownership to the caller. Any copies and values then only borrow the handle.
+    [[nodiscard]] T *release() noexcept
+    {
+        handle_ = nullptr;
+        return owner_ == nullptr ? nullptr : std::exchange(owner_, nullptr)->release();
+    }
+
+    /// Gives up the current handle and takes ownership of `taken`.
+    void reset(T *taken = nullptr) { *this = shared_handle(taken); }
+
+    /// False if it is empty.
+    explicit operator bool() const noexcept { return handle_ != nullptr; }
+
 protected:
-    /// Transfers the handle to its views. The last view frees it.
-    std::shared_ptr<const void> leave_to_views() { return {release(), Free}; }
+    /// Keeps the handle alive.
+    std::shared_ptr<const void> owner() const noexcept { return owner_; }
+
+    /// Whether a copy or a value keeps the handle alive too.
+    bool is_shared() const noexcept { return owner_.use_count() > 1; }
 
 private:
     T *handle_ = nullptr;
+    std::shared_ptr<handle<T, Free>> owner_;
 };
 
 namespace detail {
@@ -490,37 +554,25 @@ std::vector<Element> read_list(on_error &fail, Call call, Arguments... arguments
     return list;
 }
 
-/// An iterator for classes with `operator[]`.
-template <class Container> class iterator {
-public:
-    using iterator_category = std::input_iterator_tag;
-    using value_type = std::decay_t<decltype(std::declval<const Container &>()[0])>;
-    using reference = value_type;
-    using pointer = void;
-    using difference_type = std::ptrdiff_t;
-
-    iterator() noexcept = default;
-    iterator(const Container &container, std::size_t index) noexcept : container_(&container), index_(index) {}
-
-    reference operator*() const { return (*container_)[index_]; }
-    iterator &operator++() noexcept
+/// Gives a class that has `==` and `<` the other comparisons.
+template <class T> class ordered {
+    friend bool operator!=(const T &left, const T &right) noexcept { return !(left == right); }
+    friend bool operator>(const T &left, const T &right) noexcept { return right < left; }
+    friend bool operator<=(const T &left, const T &right) noexcept { return !(right < left); }
+    friend bool operator>=(const T &left, const T &right) noexcept { return !(left < right); }
+#ifdef __cpp_lib_three_way_comparison
+    friend std::strong_ordering operator<=>(const T &left, const T &right) noexcept
     {
-        ++index_;
-        return *this;
+        if (left == right)
+            return std::strong_ordering::equal;
+        return left < right ? std::strong_ordering::less : std::strong_ordering::greater;
     }
-    iterator operator++(int) noexcept { return {*container_, index_++}; }
-    friend bool operator==(const iterator &left, const iterator &right) noexcept { return left.index_ == right.index_; }
-    friend bool operator!=(const iterator &left, const iterator &right) noexcept { return left.index_ != right.index_; }
-
-private:
-    const Container *container_ = nullptr;
-    std::size_t index_ = 0;
+#endif
 };
 
 } // namespace detail
 
-/// A list of strings as an argument: `{"10.0.0.2", "10.0.0.3:7946"}`, one string, or a container. It copies
-/// them.
+/// A list of strings as an argument: `{"10.0.0.2", "10.0.0.3:7946"}`, one string, or a range. It copies them.
 class texts {
 public:
     texts(std::initializer_list<string_arg> list)
@@ -529,11 +581,11 @@ public:
             add(text);
     }
     texts(const char *one) { add(one); }
-    texts(std::string_view one) : texts_(1, std::string(one)) {}
-    texts(const std::string &one) : texts_(1, one) {}
+    texts(std::string_view one) { add(one); }
+    texts(const std::string &one) { add(one); }
     template <class Container, class = std::enable_if_t<std::is_convertible_v<
-                                   decltype(*std::begin(std::declval<const Container &>())), std::string_view>>>
-    texts(const Container &container)
+                                   decltype(*std::begin(std::declval<Container &>())), std::string_view>>>
+    texts(Container &&container)
     {
         for (auto &&text : container)
             add(std::forward<decltype(text)>(text));
@@ -543,9 +595,10 @@ public:
     std::pair<std::vector<const char *>, std::vector<std::size_t>> c_texts() const
     {
         std::pair<std::vector<const char *>, std::vector<std::size_t>> both;
-        for (const std::string &text : texts_) {
-            both.first.push_back(is_null(text) ? nullptr : text.c_str());
-            both.second.push_back(text.size());
+        for (const std::optional<std::string> &text : texts_) {
+            both.first.push_back(text ? text->c_str() : nullptr);
+            // With the length 0, C would accept a null pointer as an empty name.
+            both.second.push_back(text ? text->size() : 1);
         }
         return both;
     }
@@ -553,22 +606,15 @@ public:
     /// False if a string contains a NUL.
     bool ok() const noexcept
     {
-        return std::all_of(texts_.begin(), texts_.end(),
-                           [](const std::string &text) { return text.find('\0') == std::string::npos || is_null(text); });
+        return std::none_of(texts_.begin(), texts_.end(),
+                            [](const std::optional<std::string> &text) { return text && text->find('\0') != std::string::npos; });
     }
 
 private:
-    /// The layout has no room for flags, so this many NULs stand for a null string. No name or seed is like that.
-    static constexpr std::size_t null_size = 256;
+    void add(string_arg text) { texts_.push_back(text.is_null() ? std::nullopt : std::optional<std::string>(text.view())); }
 
-    static bool is_null(const std::string &text) noexcept
-    {
-        return text.size() == null_size && text.find_first_not_of('\0') == std::string::npos;
-    }
-
-    void add(string_arg text) { texts_.push_back(text.is_null() ? std::string(null_size, '\0') : std::string(text.view())); }
-
-    std::vector<std::string> texts_;
+    /// A null string has no value.
+    std::vector<std::optional<std::string>> texts_;
 };
 
 // ---------------------------------------------------------------------------------------------
@@ -578,7 +624,7 @@ private:
 /// An IP address and a port.
 ///
 /// For asio, write `{asio::ip::address_v4(addr.v4()), addr.port()}`.
-class address {
+class address : detail::ordered<address> {
 public:
     /// An empty address.
     address() noexcept = default;
@@ -635,7 +681,6 @@ public:
 
     /// Compares family, IP address, port and scope, in that order.
     friend bool operator==(const address &left, const address &right) noexcept { return left.key() == right.key(); }
-    friend bool operator!=(const address &left, const address &right) noexcept { return left.key() != right.key(); }
     friend bool operator<(const address &left, const address &right) noexcept { return left.key() < right.key(); }
 
 private:
