@@ -51,7 +51,7 @@ public:
     /// Sets a duration. Its key may omit the `_ms`.
     ///
     /// Errors: as above.
-    Self &set(string_arg key, milliseconds value, on_error fail GOSSIP_HPP_OR_THROW)
+    Self &set(string_arg key, time_limit time, on_error fail GOSSIP_HPP_OR_THROW)
     {
         // The unit goes into the key, because every library of this ABI accepts it there.
         const std::string with_unit = std::string(key.view()) + "_ms";
@@ -59,7 +59,7 @@ public:
             if (known.name == with_unit)
                 key = known.name;
         }
-        return set_text(fail, key, std::to_string(value.count()));
+        return set_text(fail, key, std::to_string(time.value().count()));
     }
 
     /// Reads a setting as a string, in the format of `set`.

@@ -59,14 +59,14 @@ public:
     ///
     /// Blocks: up to `timeout`. Errors: config, addr_in_use; timeout, with the reason why the worker isn't
     /// ready; abi_mismatch if the library is incompatible.
-    connected_pool(string_arg name, const std::vector<setting> &settings, milliseconds timeout,
+    connected_pool(string_arg name, const std::vector<setting> &settings, const wait_limit &timeout,
                    on_error fail GOSSIP_HPP_OR_THROW)
     {
         open(name, settings, nullptr, timeout, fail);
     }
 
     /// The same, with a queue that receives the pool's events with the tag 0.
-    connected_pool(string_arg name, const std::vector<setting> &settings, const queue &into, milliseconds timeout,
+    connected_pool(string_arg name, const std::vector<setting> &settings, const queue &into, const wait_limit &timeout,
                    on_error fail GOSSIP_HPP_OR_THROW)
     {
         open(name, settings, into.c_handle(), timeout, fail);
@@ -79,7 +79,7 @@ public:
     ///
     /// Blocks: up to `timeout`, and then until running handlers return. Errors: again, timeout; writes_lost if
     /// the worker has seeds or a map file, and its own shared writes are neither saved nor confirmed.
-    outcome disconnect(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW)
+    outcome disconnect(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW)
     {
         // `gossip_disconnect` reports a loss in its status or in its flag, so a second handle supplies the flag.
         std::int32_t pool_id = -1, kept = 0;
@@ -87,7 +87,7 @@ public:
         if (gossip_pool_id(c_handle(), &pool_id) == GOSSIP_OK)
             (void)gossip_get_pool(gossip_pool_node(c_handle()), pool_id, &second);
         const pool ended(second);
-        fail.ok(gossip_disconnect(release(), detail::c_timeout(timeout), nullptr, fail.c_handle()));
+        fail.ok(gossip_disconnect(release(), detail::stoppable(timeout).ms(), nullptr, fail.c_handle()));
         (void)gossip_pool_leave_kept_map(ended.c_handle(), &kept);
         return {kept == 0};
     }
@@ -115,7 +115,7 @@ private:
         return list;
     }
 
-    void open(string_arg name, const std::vector<setting> &settings, const gossip_queue_t *into, milliseconds timeout,
+    void open(string_arg name, const std::vector<setting> &settings, const gossip_queue_t *into, const wait_limit &timeout,
               on_error &fail)
     {
         const detail::c_text application(name, fail);
@@ -127,7 +127,7 @@ private:
         gossip_pool_t *made = nullptr;
         gossip_status_t status = gossip_abi_check(GOSSIP_ABI_VERSION);
         if (status == GOSSIP_OK)
-            status = gossip_connect(application.get(), list.data(), into, detail::c_timeout(timeout), &made, fail.c_handle());
+            status = gossip_connect(application.get(), list.data(), into, detail::stoppable(timeout).ms(), &made, fail.c_handle());
         reset(made);
         fail.ok(status);
     }

@@ -264,11 +264,11 @@ public:
         return status == GOSSIP_OK;
     }
 
-    /// Like `ok`, but never throws `again`, `timeout` or `closed`.
+    /// Like `ok`, but never throws `again`, `timeout`, `closed` or `cancelled`.
     bool got(gossip_status_t status)
     {
-        const bool nothing =
-            status == GOSSIP_ERR_AGAIN || status == GOSSIP_ERR_TIMEOUT || status == GOSSIP_ERR_CLOSED;
+        const bool nothing = status == GOSSIP_ERR_AGAIN || status == GOSSIP_ERR_TIMEOUT || status == GOSSIP_ERR_CLOSED ||
+                             status == GOSSIP_ERR_CANCELLED;
         if (!nothing || code_ != nullptr)
             return ok(status);
         return false;

@@ -476,10 +476,10 @@ public:
         reset(detail::output<gossip_queue_t *>(fail, gossip_queue_new, max_events, max_bytes));
     }
 
-    /// Returns the oldest event. It is empty after a timeout, and when the queue is closed and drained.
+    /// Returns the oldest event. It is empty after a timeout or a stop, and when the queue is closed and drained.
     ///
-    /// Blocks: up to `timeout`. Errors: again, timeout, closed (never thrown).
-    event poll(milliseconds timeout GOSSIP_HPP_OR(forever), on_error fail GOSSIP_HPP_OR_THROW) const
+    /// Blocks: up to `timeout`. Errors: again, timeout, closed, cancelled (never thrown).
+    event poll(const wait_limit &timeout GOSSIP_HPP_OR(forever), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_event_t *got = nullptr;
         fail.got(take(c_handle(), timeout, &got));
@@ -489,14 +489,15 @@ public:
     /// Returns up to `max` events. It waits only for the first.
     ///
     /// Blocks: up to `timeout`. Errors: invalid_arg if `max` is 0; as above.
-    std::vector<event> poll_batch(std::size_t max, milliseconds timeout GOSSIP_HPP_OR(forever),
+    std::vector<event> poll_batch(std::size_t max, const wait_limit &timeout GOSSIP_HPP_OR(forever),
                                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
         std::vector<gossip_event_t *> got(std::max<std::size_t>(max, 1));
         std::vector<event> batch;
         batch.reserve(max);
         std::size_t count = 0;
-        if (fail.got(gossip_queue_poll_batch(c_handle(), detail::c_timeout(timeout), got.data(), max, &count)))
+        const auto attempt = [&](std::int32_t ms) { return gossip_queue_poll_batch(c_handle(), ms, got.data(), max, &count); };
+        if (fail.got(detail::wait_for_item(timeout, attempt)))
             for (std::size_t i = 0; i < count; i++)
                 batch.emplace_back(got[i]);
         return batch;
@@ -554,7 +555,7 @@ public:
         friend class queue;
         using owned_queue = handle<gossip_queue_t, gossip_queue_free>;
 
-        range(const gossip_queue_t *from, owned_queue owned, milliseconds timeout) noexcept
+        range(const gossip_queue_t *from, owned_queue owned, wait_limit timeout) noexcept
             : from_(from), owned_(std::move(owned)), timeout_(std::move(timeout))
         {
         }
@@ -578,18 +579,18 @@ public:
 
         const gossip_queue_t *from_;
         owned_queue owned_;
-        milliseconds timeout_;
+        wait_limit timeout_;
         event current_;
         bool has_polled_ = false, has_ended_ = false;
     };
 
-    /// `for (gossip::event &event : queue.events())` runs until the queue is closed, or no event arrives
-    /// for `timeout`. To keep an event, move it. Under load it doesn't end even with 0ms, so use `poll` or
-    /// `poll_batch` in an event loop.
+    /// `for (gossip::event &event : queue.events())` runs until the queue is closed, a stop is requested, or no
+    /// event arrives for `timeout`. To keep an event, move it. Under load it doesn't end even with 0ms, so use
+    /// `poll` or `poll_batch` in an event loop.
     ///
     /// Memory: borrows the queue, or takes over a temporary one. Blocks: up to `timeout` for each event.
-    range events(milliseconds timeout = forever) const & noexcept { return {c_handle(), {}, timeout}; }
-    range events(milliseconds timeout = forever) && noexcept
+    range events(const wait_limit &timeout = forever) const & noexcept { return {c_handle(), {}, timeout}; }
+    range events(const wait_limit &timeout = forever) && noexcept
     {
         const gossip_queue_t *from = c_handle();
         return {from, range::owned_queue(release()), timeout};
@@ -632,9 +633,9 @@ public:
     void close() const noexcept { (void)gossip_queue_close(c_handle()); }
 
 private:
-    static gossip_status_t take(const gossip_queue_t *from, milliseconds timeout, gossip_event_t **got)
+    static gossip_status_t take(const gossip_queue_t *from, const wait_limit &timeout, gossip_event_t **got)
     {
-        return gossip_queue_poll(from, detail::c_timeout(timeout), got);
+        return detail::wait_for_item(timeout, [&](std::int32_t ms) { return gossip_queue_poll(from, ms, got); });
     }
 };
 

@@ -1,5 +1,5 @@
 /*
- * libgossip for C++17: gossip pools and application protocols on one port.
+ * libgossip for C++17 and later: gossip pools and application protocols on one port.
  *
  * SPDX-License-Identifier: MIT OR Apache-2.0
  *
@@ -57,8 +57,8 @@
  * and, where an equivalent exists, with std::errc. If a failure isn't thrown, the result is empty:
  * false, 0 or "". Functions that return strings or containers may also throw std::bad_alloc.
  *
- * `accept`, `recv` and `poll` don't throw after a timeout or a close. They return an empty value,
- * and set the error_code, if you pass one, to `timeout`, `again` or `closed`.
+ * `accept`, `recv` and `poll` don't throw after a timeout, a close or a stop. They return an empty value,
+ * and set the error_code, if you pass one, to `timeout`, `again`, `closed` or `cancelled`.
  *
  *
  * Ownership
@@ -82,8 +82,18 @@
  * --------------------
  * const functions are thread-safe, and may be called in callbacks. Other functions, moves and
  * destructors need exclusive access. A function blocks only if its comment says so. Its timeout is
- * gossip::forever, 0ms not to wait, or a duration, which is capped at 24 days. A negative duration
- * means 0ms. If `forever` is a macro, as it is with Qt, write gossip::no_limit.
+ * gossip::forever, 0ms not to wait, or any std::chrono duration, which is rounded up to milliseconds. A
+ * negative duration means 0ms. A century or more, such as hours::max(), means forever, and other durations
+ * are capped at 24 days. If `forever` is a macro, as it is with Qt, write gossip::no_limit.
+ *
+ * From C++20, the timeout can also be a std::stop_token, or {duration, token}. After a stop is requested,
+ * the call fails with `cancelled`.
+ *
+ *
+ * The standard library
+ * --------------------
+ * std::hash works for member, address and shared_text. std::format works for these three, and for state,
+ * event_type, log_level, errc, failure and error.
  *
  *
  * Event loops
@@ -110,7 +120,9 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
@@ -121,6 +133,7 @@
 #include <iterator>
 #include <limits>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -139,9 +152,13 @@
 #ifdef __cpp_lib_format
 #include <format>
 #endif
+#ifdef __cpp_lib_jthread
+#include <stop_token>
+#endif
 
 #include <fcntl.h>
 #include <pthread.h>
+#include <signal.h>
 #include <unistd.h>
 
 // A program may mix files that are compiled with and without exceptions, or with an older version of this
@@ -169,6 +186,7 @@ static_assert(GOSSIP_ABI_VERSION == 1, "gossip.h does not match gossip.hpp");
 #include <gossip/errors.hpp>
 #include <gossip/values.hpp>
 #include <gossip/lists.hpp>
+#include <gossip/waiting.hpp>
 #include <gossip/members.hpp>
 #include <gossip/entries.hpp>
 #include <gossip/configuration.hpp>

@@ -60,19 +60,19 @@ public:
     /// Leaves all pools, like `pool::leave`.
     ///
     /// Blocks: up to `timeout`. Errors: invalid_state before the start; again, timeout.
-    void leave(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    void leave(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_leave(c_handle(), detail::c_timeout(timeout), fail.c_handle()));
+        fail.ok(gossip_leave(c_handle(), detail::stoppable(timeout).ms(), fail.c_handle()));
     }
 
     /// Stops the node without leaving, waits for its callbacks, and releases all delegates. After a
-    /// timeout, call it again.
+    /// timeout or a stop, call it again. It needs up to 200 ms to notice either.
     ///
     /// Blocks: up to `timeout`. Errors: deadlock from a callback of this node; again, timeout if a callback
     /// is still running.
-    void shutdown(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    void shutdown(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_shutdown(c_handle(), detail::c_timeout(timeout), fail.c_handle()));
+        detail::shut_down(fail, gossip_shutdown, c_handle(), timeout);
     }
 
     /// Whether it was started and not shut down.
@@ -290,38 +290,6 @@ private:
     }
 
     static void free_log(void *user_data) noexcept { delete static_cast<std::function<void(record)> *>(user_data); }
-};
-
-/// Cancels calls that are blocked in other threads, for example when a user cancels a query. Create one for
-/// each query.
-///
-/// Memory: owns the interrupt. Threads: any.
-class interrupt : public handle<gossip_interrupt_t, gossip_interrupt_free> {
-public:
-    using handle::handle;
-
-    /// Creates an interrupt that hasn't been raised.
-    explicit interrupt(on_error fail GOSSIP_HPP_OR_THROW)
-    {
-        reset(detail::output<gossip_interrupt_t *>(fail, gossip_interrupt_new));
-    }
-
-    /// Runs `calls` in this thread. `raise` makes them fail with `cancelled`. Afterwards no interrupt is
-    /// attached to the thread.
-    template <class Calls> decltype(auto) during(Calls &&calls) const
-    {
-        struct attached {
-            explicit attached(const gossip_interrupt_t *to) { (void)gossip_interrupt_attach(to); }
-            attached(const attached &) = delete;
-            attached &operator=(const attached &) = delete;
-            ~attached() { (void)gossip_interrupt_attach(nullptr); }
-        };
-        const attached here(c_handle());
-        return std::forward<Calls>(calls)();
-    }
-
-    /// Cancels the calls. It is safe in any thread and in signal handlers.
-    void raise() const noexcept { gossip_interrupt_raise(c_handle()); }
 };
 
 /// The sockets that systemd passed, for the constructor of `node`. `unset` removes the environment

@@ -103,7 +103,7 @@ public:
     ///
     /// Blocks: up to `timeout`. Errors: join_failed, with the reasons in `failure::problems`; crypto,
     /// protocol or rejected if all seeds failed for that reason; again, timeout, cancelled, invalid_arg.
-    joined join(const texts &seeds, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    joined join(const texts &seeds, const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_joined_t *made = nullptr;
         if (!seeds.ok()) {
@@ -111,7 +111,7 @@ public:
             return {};
         }
         const auto [list, lens] = seeds.c_texts();
-        fail.ok(gossip_pool_join(c_handle(), list.data(), lens.size(), detail::c_timeout(timeout), &made, fail.c_handle()));
+        fail.ok(gossip_pool_join(c_handle(), list.data(), lens.size(), detail::stoppable(timeout).ms(), &made, fail.c_handle()));
         return joined(made);
     }
 
@@ -134,9 +134,9 @@ public:
     /// With `min_members`, the result is `incomplete` until the node has listed that many members.
     ///
     /// Blocks: up to `timeout`. Errors: invalid_state before the start or after a leave.
-    readiness wait_ready(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    readiness wait_ready(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        const auto result = detail::output<std::int32_t>(fail, gossip_pool_wait_ready, c_handle(), detail::c_timeout(timeout));
+        const auto result = detail::output<std::int32_t>(fail, gossip_pool_wait_ready, c_handle(), detail::stoppable(timeout).ms());
         return static_cast<readiness>(result);
     }
 
@@ -155,9 +155,9 @@ public:
     ///
     /// Blocks: up to `timeout`, until the members have acknowledged it. Errors: again, timeout; the leave
     /// then continues in the background.
-    void leave(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    void leave(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_leave(c_handle(), detail::c_timeout(timeout), fail.c_handle()));
+        fail.ok(gossip_pool_leave(c_handle(), detail::stoppable(timeout).ms(), fail.c_handle()));
     }
 
     /// A snapshot of the alive and suspect members, including this node, sorted by name. It also works
@@ -211,9 +211,9 @@ public:
     /// Announces new metadata of at most GOSSIP_META_MAX bytes, and waits until it has been gossiped.
     ///
     /// Blocks: up to `timeout`. Errors: too_large; again or timeout, after which it is still announced.
-    void update_node(bytes meta, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    void update_node(bytes meta, const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_update_node(c_handle(), meta.data(), meta.c_size(), detail::c_timeout(timeout), fail.c_handle()));
+        fail.ok(gossip_pool_update_node(c_handle(), meta.data(), meta.c_size(), detail::stoppable(timeout).ms(), fail.c_handle()));
     }
 
     /// Sets the state that other members receive in push/pulls.
@@ -257,13 +257,11 @@ public:
     /// Errors: map_full, too_large, invalid_utf8; invalid_arg for an empty key or a `ttl` that isn't
     /// positive; config if `map_size` is 0; invalid_state after a leave.
     void put(string_arg key, bytes value, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
-             milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
+             time_limit ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         // An empty container may have a null pointer, which would delete the entry.
-        if (ttl == no_limit || ttl.count() > 0)
-            write_entry(key, value.c_size() == 0 ? bytes("") : value, kind, ttl == no_limit ? 0 : ttl.count(), fail);
-        else
-            fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
+        if (const std::optional<std::int64_t> ttl_ms = c_ttl(ttl, fail))
+            write_entry(key, value.c_size() == 0 ? bytes("") : value, kind, *ttl_ms, fail);
     }
 
     /// Writes pairs of key and value in order, as `put` does, but with less work for each. It isn't a
@@ -271,14 +269,14 @@ public:
     ///
     /// Errors: as `put`.
     std::size_t put_many(const std::vector<std::pair<std::string_view, bytes>> &batch, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
-                         milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
+                         time_limit ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return write_entries(batch, kind, ttl, fail);
     }
 
     /// As above, for a list in braces, whose keys may be null pointers.
     std::size_t put_many(std::initializer_list<std::pair<string_arg, bytes>> batch, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
-                         milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
+                         time_limit ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return write_entries(batch, kind, ttl, fail);
     }
@@ -364,18 +362,18 @@ public:
     ///
     /// Blocks: up to `timeout` for room in the queue, not for delivery. Errors: too_large above
     /// `max_broadcast_size`; again, timeout if the queue is full; invalid_state after a leave.
-    void broadcast(bytes data, milliseconds timeout GOSSIP_HPP_OR(milliseconds(0)), on_error fail GOSSIP_HPP_OR_THROW) const
+    void broadcast(bytes data, const wait_limit &timeout GOSSIP_HPP_OR(milliseconds(0)), on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_broadcast(c_handle(), data.data(), data.c_size(), detail::c_timeout(timeout), fail.c_handle()));
+        fail.ok(gossip_pool_broadcast(c_handle(), data.data(), data.c_size(), detail::stoppable(timeout).ms(), fail.c_handle()));
     }
 
     /// Broadcasts a message that replaces this node's older broadcasts with the same name, which has up to
     /// 255 bytes.
-    void broadcast_named(bytes name, bytes data, milliseconds timeout GOSSIP_HPP_OR(milliseconds(0)),
+    void broadcast_named(bytes name, bytes data, const wait_limit &timeout GOSSIP_HPP_OR(milliseconds(0)),
                          on_error fail GOSSIP_HPP_OR_THROW) const
     {
         fail.ok(gossip_pool_broadcast_named(c_handle(), name.data(), name.c_size(), data.data(), data.c_size(),
-                                            detail::c_timeout(timeout), fail.c_handle()));
+                                            detail::stoppable(timeout).ms(), fail.c_handle()));
     }
 
     /// The maximum size of a broadcast in bytes.
@@ -404,12 +402,12 @@ public:
     ///
     /// Blocks: up to `timeout`, only to resolve a host name. Errors: too_large, addr_invalid, resolve,
     /// invalid_utf8, again, timeout; invalid_arg if the pool requires a name.
-    void send_best_effort_to(string_arg to, bytes data, milliseconds timeout,
+    void send_best_effort_to(string_arg to, bytes data, const wait_limit &timeout,
                              on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             fail.ok(gossip_pool_send_best_effort_to(c_handle(), text.get(), data.data(), data.c_size(),
-                                                    detail::c_timeout(timeout), fail.c_handle()));
+                                                    detail::stoppable(timeout).ms(), fail.c_handle()));
     }
 
     /// Sends a message to one member over TCP, and waits until it has arrived. Messages to a member that
@@ -417,23 +415,23 @@ public:
     ///
     /// Blocks: up to `timeout`. Errors: too_large, not_taken, cancelled, again, rejected, protocol, crypto,
     /// null_arg; connect or timeout, after which the message may have arrived.
-    delivery send_reliable(const member &to, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    delivery send_reliable(const member &to, bytes data, const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const auto arrived = detail::output<std::int32_t>(fail, gossip_pool_send_reliable, c_handle(), to.c_handle(),
-                                                          data.data(), data.c_size(), detail::c_timeout(timeout));
+                                                          data.data(), data.c_size(), detail::stoppable(timeout).ms());
         return static_cast<delivery>(arrived);
     }
 
     /// As above, but `to` is the name of a member, `host:port` or `name/host:port`.
     ///
     /// Blocks: up to `timeout`. Errors: as above, and those of `send_best_effort_to`.
-    delivery send_reliable_to(string_arg to, bytes data, milliseconds timeout,
+    delivery send_reliable_to(string_arg to, bytes data, const wait_limit &timeout,
                               on_error fail GOSSIP_HPP_OR_THROW) const
     {
         std::int32_t arrived = 0;
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
             fail.ok(gossip_pool_send_reliable_to(c_handle(), text.get(), data.data(), data.c_size(),
-                                                 detail::c_timeout(timeout), &arrived, fail.c_handle()));
+                                                 detail::stoppable(timeout).ms(), &arrived, fail.c_handle()));
         return static_cast<delivery>(arrived);
     }
 
@@ -443,19 +441,19 @@ public:
     /// Blocks: up to `timeout`. Errors: request_failed, with the reason of the handler; not_taken if the
     /// handler never runs, so that you can try another member; timeout, connect, cancelled or closed if it
     /// may run; too_large, invalid_arg, invalid_utf8.
-    bytes request(string_arg to, string_arg topic, bytes data, milliseconds timeout,
+    bytes request(string_arg to, string_arg topic, bytes data, const wait_limit &timeout,
                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const detail::c_text name(to, fail), text(topic, fail);
         gossip_event_t *reply = nullptr;
         if (name && text)
-            fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.c_size(), detail::c_timeout(timeout),
+            fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.c_size(), detail::stoppable(timeout).ms(),
                                         &reply, fail.c_handle()));
         return reply == nullptr ? bytes() : event(reply).data();
     }
 
     /// As above, for a member of a snapshot or an event. With an empty member it fails with not_taken.
-    bytes request(const member &to, string_arg topic, bytes data, milliseconds timeout,
+    bytes request(const member &to, string_arg topic, bytes data, const wait_limit &timeout,
                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return request_to_first({to}, topic, data, timeout, fail).data;
@@ -467,7 +465,7 @@ public:
     /// members are skipped.
     ///
     /// Blocks: up to `timeout` in all. Errors: as `request`; not_taken if no member has taken it.
-    first_reply request_first(const std::vector<member> &candidates, string_arg topic, bytes data, milliseconds timeout,
+    first_reply request_first(const std::vector<member> &candidates, string_arg topic, bytes data, const wait_limit &timeout,
                               on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return request_to_first(candidates, topic, data, timeout, fail);
@@ -490,7 +488,7 @@ public:
     ///
     /// Blocks: up to `timeout` in all. Errors: as `request_first`; not_taken with `refusal::no_server` if no
     /// server has appeared. Its text names the cause.
-    first_reply call(string_arg topic, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    first_reply call(string_arg topic, bytes data, const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return call_server(topic, nullptr, 0, data, timeout, fail);
     }
@@ -498,7 +496,7 @@ public:
     /// As above, but the request goes to the server that owns the routing key `key`. While this node is still
     /// joining, the call waits for the list of servers, for up to half of its timeout. Unless `sticky_keys` is off,
     /// the call fails with `not_taken` if the owner is overloaded, declines it or stays silent.
-    first_reply call(string_arg topic, bytes key, bytes data, milliseconds timeout,
+    first_reply call(string_arg topic, bytes key, bytes data, const wait_limit &timeout,
                      on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return call_server(topic, key_address(key), key.c_size(), data, timeout, fail);
@@ -510,7 +508,7 @@ public:
     ///
     /// Blocks: up to `timeout`. Errors: too_large, invalid_arg, invalid_utf8, cancelled, closed. The failure
     /// of a single request is in its result.
-    std::vector<member_reply> request_all(string_arg topic, bytes data, milliseconds timeout,
+    std::vector<member_reply> request_all(string_arg topic, bytes data, const wait_limit &timeout,
                                           on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return request_to_all(nullptr, 0, topic, data, timeout, fail);
@@ -518,7 +516,7 @@ public:
 
     /// As above, for these members and in their order. Empty members are skipped.
     std::vector<member_reply> request_all(const std::vector<member> &to, string_arg topic, bytes data,
-                                          milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+                                          const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const auto handles = handles_of(to);
         // An empty vector may have no address, and NULL would stand for all servers.
@@ -612,11 +610,11 @@ public:
     /// Blocks: up to `timeout`, in the first call and while this node's queue of publications is full.
     /// Errors: invalid_arg, invalid_utf8, too_large, cancelled; invalid_state after a leave; again or timeout, after
     /// which nothing is published; those of `join` if a seed refuses this node.
-    void publish(string_arg subject, bytes data, milliseconds timeout GOSSIP_HPP_OR(forever),
+    void publish(string_arg subject, bytes data, const wait_limit &timeout GOSSIP_HPP_OR(forever),
                  on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{subject, fail})
-            fail.ok(gossip_pool_publish(c_handle(), text.get(), data.data(), data.c_size(), detail::c_timeout(timeout),
+            fail.ok(gossip_pool_publish(c_handle(), text.get(), data.data(), data.c_size(), detail::stoppable(timeout).ms(),
                                         fail.c_handle()));
     }
 
@@ -638,6 +636,26 @@ public:
         return subscribe_to(subjects.text(), true, into, tag, fail);
     }
 
+#ifdef __cpp_lib_jthread
+    /// As above, but a stop ends the wait.
+    subscription subscribe(string_arg subject, const queue &into, std::uint64_t tag, const std::stop_token &token,
+                           on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const wait_limit limit(token);
+        const detail::stoppable during_the_call(limit);
+        return subscribe_to(subject, false, into, tag, fail);
+    }
+
+    /// As above, for all subjects with a prefix.
+    subscription subscribe(const prefix &subjects, const queue &into, std::uint64_t tag, const std::stop_token &token,
+                           on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const wait_limit limit(token);
+        const detail::stoppable during_the_call(limit);
+        return subscribe_to(subjects.text(), true, into, tag, fail);
+    }
+#endif
+
     /// Ends all subscriptions that have this queue and tag, such as those of `subscribe_async`, and removes their
     /// publications from the queue. Returns whether there was one.
     bool unsubscribe(const queue &from, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
@@ -650,33 +668,33 @@ public:
     /// Pings a member and returns the round-trip time.
     ///
     /// Blocks: up to `timeout`. Errors: no_response, again, timeout; null_arg for an empty member.
-    std::chrono::nanoseconds ping(const member &to, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    std::chrono::nanoseconds ping(const member &to, const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         std::int64_t rtt = 0;
-        fail.ok(gossip_pool_ping(c_handle(), to.c_handle(), detail::c_timeout(timeout), &rtt, fail.c_handle()));
+        fail.ok(gossip_pool_ping(c_handle(), to.c_handle(), detail::stoppable(timeout).ms(), &rtt, fail.c_handle()));
         return std::chrono::nanoseconds(rtt);
     }
 
     /// As above, but `to` is the name of a member, `host:port` or `name/host:port`.
     ///
     /// Blocks: up to `timeout`. Errors: as above, and those of `send_best_effort_to`.
-    std::chrono::nanoseconds ping_to(string_arg to, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    std::chrono::nanoseconds ping_to(string_arg to, const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         std::int64_t rtt = 0;
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
-            fail.ok(gossip_pool_ping_to(c_handle(), text.get(), detail::c_timeout(timeout), &rtt, fail.c_handle()));
+            fail.ok(gossip_pool_ping_to(c_handle(), text.get(), detail::stoppable(timeout).ms(), &rtt, fail.c_handle()));
         return std::chrono::nanoseconds(rtt);
     }
 
     /// Like `gossip::dial`, but `to` may also be the name of a member.
     ///
     /// Blocks: up to `timeout`.
-    unique_fd dial(string_arg to, std::int32_t listener_id, milliseconds timeout,
+    unique_fd dial(string_arg to, std::int32_t listener_id, const wait_limit &timeout,
                    fd_mode mode GOSSIP_HPP_OR(blocking), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_fd_t fd = -1;
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
-            fail.ok(gossip_pool_dial(c_handle(), text.get(), listener_id, detail::c_timeout(timeout),
+            fail.ok(gossip_pool_dial(c_handle(), text.get(), listener_id, detail::stoppable(timeout).ms(),
                                      static_cast<std::uint32_t>(mode), &fd, fail.c_handle()));
         return unique_fd(fd);
     }
@@ -696,11 +714,11 @@ public:
     ///
     /// Blocks: up to `timeout`, which should be a few seconds. Errors: again while another diagnosis is
     /// running in this pool, and those of `send_best_effort_to`.
-    gossip::diagnosis doctor(string_arg target, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    gossip::diagnosis doctor(string_arg target, const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         gossip_diagnosis_t *made = nullptr;
         if (const detail::c_text text{target, fail, GOSSIP_ERR_ADDR_INVALID})
-            fail.ok(gossip_pool_doctor(c_handle(), text.get(), detail::c_timeout(timeout), &made, fail.c_handle()));
+            fail.ok(gossip_pool_doctor(c_handle(), text.get(), detail::stoppable(timeout).ms(), &made, fail.c_handle()));
         return gossip::diagnosis(made);
     }
 
@@ -753,9 +771,9 @@ public:
     /// Blocks: up to `timeout`. Errors: not_migrated, with the blocking members in `failure::problems`;
     /// invalid_arg for other lengths or an unencrypted pool; again while another migration is running;
     /// cancelled.
-    void rotate_key(key_bytes key, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    void rotate_key(key_bytes key, const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_rotate_key(c_handle(), key.data(), key.c_size(), detail::c_timeout(timeout), fail.c_handle()));
+        fail.ok(gossip_pool_rotate_key(c_handle(), key.data(), key.c_size(), detail::stoppable(timeout).ms(), fail.c_handle()));
     }
 
     /// Rotates to a key that every member already has, without sending it. Use it if the old key may have
@@ -763,7 +781,7 @@ public:
     /// locks them out.
     ///
     /// Blocks: up to `timeout`. Errors: as `rotate_key`.
-    migration rotate_held_key(key_bytes key, milliseconds timeout, const migration_options &options GOSSIP_HPP_OR({}),
+    migration rotate_held_key(key_bytes key, const wait_limit &timeout, const migration_options &options GOSSIP_HPP_OR({}),
                               on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return migrate_with(GOSSIP_MIGRATION_NEVER_SEND, migration_kind::key, key, timeout, options, fail);
@@ -772,7 +790,7 @@ public:
     /// Migrates all members to another key, to encryption, or to another label.
     ///
     /// Blocks: up to `timeout`. Errors: as above, and too_large for a label.
-    migration migrate(migration_kind kind, const key_or_label &to, milliseconds timeout,
+    migration migrate(migration_kind kind, const key_or_label &to, const wait_limit &timeout,
                       const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return migrate_with(0, kind, kind == migration_kind::label ? to.label : to.key, timeout, options, fail);
@@ -784,7 +802,7 @@ public:
     /// one event of type `result` with `tag`. `queue::cancel` cancels the call.
     ///
     /// Errors: again if the queue has `max_events` calls whose results you haven't polled yet.
-    void join_async(const texts &seeds, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void join_async(const texts &seeds, time_limit timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const auto [list, lens] = seeds.c_texts();
@@ -795,28 +813,28 @@ public:
     }
 
     /// Starts `wait_ready`. Read the result with `event::readiness`.
-    void wait_ready_async(milliseconds timeout, const queue &results, std::uint64_t tag,
+    void wait_ready_async(time_limit timeout, const queue &results, std::uint64_t tag,
                           on_error fail GOSSIP_HPP_OR_THROW) const
     {
         start(gossip_pool_wait_ready_async, timeout, results, tag, fail);
     }
 
     /// Starts `leave`.
-    void leave_async(milliseconds timeout, const queue &results, std::uint64_t tag,
+    void leave_async(time_limit timeout, const queue &results, std::uint64_t tag,
                      on_error fail GOSSIP_HPP_OR_THROW) const
     {
         start(gossip_pool_leave_async, timeout, results, tag, fail);
     }
 
     /// Starts `update_node`.
-    void update_node_async(bytes meta, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void update_node_async(bytes meta, time_limit timeout, const queue &results, std::uint64_t tag,
                            on_error fail GOSSIP_HPP_OR_THROW) const
     {
         start(gossip_pool_update_node_async, timeout, results, tag, fail, meta.data(), meta.c_size());
     }
 
     /// Starts `send_reliable_to`. Read the result with `event::delivery`.
-    void send_reliable_async(string_arg to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void send_reliable_async(string_arg to, bytes data, time_limit timeout, const queue &results, std::uint64_t tag,
                              on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -824,7 +842,7 @@ public:
     }
 
     /// Starts `request`. Check the result with `event::result`, and read the reply with `event::data`.
-    void request_async(string_arg to, string_arg topic, bytes data, milliseconds timeout, const queue &results,
+    void request_async(string_arg to, string_arg topic, bytes data, time_limit timeout, const queue &results,
                        std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const detail::c_text name(to, fail), text(topic, fail);
@@ -833,7 +851,7 @@ public:
     }
 
     /// Starts `request_first`, like `request_async`. `event::member` is the member that was tried last.
-    void request_first_async(const std::vector<member> &candidates, string_arg topic, bytes data, milliseconds timeout,
+    void request_first_async(const std::vector<member> &candidates, string_arg topic, bytes data, time_limit timeout,
                              const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const auto handles = handles_of(candidates);
@@ -843,21 +861,21 @@ public:
     }
 
     /// Starts `call`, like `request_first_async`.
-    void call_async(string_arg topic, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void call_async(string_arg topic, bytes data, time_limit timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
         start_call(topic, nullptr, 0, data, timeout, results, tag, fail);
     }
 
     /// As above, for the owner of `key`.
-    void call_async(string_arg topic, bytes key, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void call_async(string_arg topic, bytes key, bytes data, time_limit timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
         start_call(topic, key_address(key), key.c_size(), data, timeout, results, tag, fail);
     }
 
     /// Starts `publish`. Publications keep the order of the calls.
-    void publish_async(string_arg subject, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void publish_async(string_arg subject, bytes data, time_limit timeout, const queue &results, std::uint64_t tag,
                        on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{subject, fail})
@@ -878,7 +896,7 @@ public:
     }
 
     /// Starts `send_best_effort_to`.
-    void send_best_effort_async(string_arg to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void send_best_effort_async(string_arg to, bytes data, time_limit timeout, const queue &results, std::uint64_t tag,
                                 on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -886,7 +904,7 @@ public:
     }
 
     /// Starts `ping_to`. Read the result with `event::rtt`.
-    void ping_async(string_arg to, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void ping_async(string_arg to, time_limit timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -894,7 +912,7 @@ public:
     }
 
     /// Starts `dial`. Take the connection with `event::take_fd`.
-    void dial_async(string_arg to, std::int32_t listener_id, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void dial_async(string_arg to, std::int32_t listener_id, time_limit timeout, const queue &results, std::uint64_t tag,
                     on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{to, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -902,7 +920,7 @@ public:
     }
 
     /// Starts `doctor`. Read the result with `event::diagnosis`.
-    void doctor_async(string_arg target, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void doctor_async(string_arg target, time_limit timeout, const queue &results, std::uint64_t tag,
                       on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (const detail::c_text text{target, fail, GOSSIP_ERR_ADDR_INVALID})
@@ -910,13 +928,13 @@ public:
     }
 
     /// Starts `all_metrics`. Read the text with `event::data`.
-    void all_metrics_async(milliseconds timeout, const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
+    void all_metrics_async(time_limit timeout, const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         start(gossip_pool_all_metrics_async, timeout, results, tag, fail);
     }
 
     /// Starts `migrate`, without calling `options.progress`. Read the result with `event::migration`.
-    void migrate_async(migration_kind kind, const key_or_label &to, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void migrate_async(migration_kind kind, const key_or_label &to, time_limit timeout, const queue &results, std::uint64_t tag,
                        const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const bytes &value = kind == migration_kind::label ? to.label : to.key;
@@ -925,7 +943,7 @@ public:
     }
 
     /// Starts `rotate_held_key`, like `migrate_async`.
-    void rotate_held_key_async(key_bytes key, milliseconds timeout, const queue &results, std::uint64_t tag,
+    void rotate_held_key_async(key_bytes key, time_limit timeout, const queue &results, std::uint64_t tag,
                                const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         start(gossip_pool_migrate_async, timeout, results, tag, fail, std::int32_t(GOSSIP_MIGRATION_KEY), key.data(), key.c_size(),
@@ -934,14 +952,14 @@ public:
 
 private:
     first_reply request_to_first(const std::vector<member> &candidates, string_arg topic, const bytes &data,
-                                 milliseconds timeout, on_error &fail) const
+                                 const wait_limit &timeout, on_error &fail) const
     {
         const auto handles = handles_of(candidates);
         std::size_t chosen = handles.size();
         gossip_event_t *reply = nullptr;
         if (const detail::c_text text{topic, fail})
             fail.ok(gossip_pool_request_first(c_handle(), handles.data(), handles.size(), text.get(), data.data(), data.c_size(),
-                                              detail::c_timeout(timeout), &chosen, &reply, fail.c_handle()));
+                                              detail::stoppable(timeout).ms(), &chosen, &reply, fail.c_handle()));
         first_reply result{member(), reply == nullptr ? bytes() : event(reply).data()};
         if (chosen < handles.size())
             result.member = *std::find_if(candidates.begin(), candidates.end(),
@@ -962,16 +980,16 @@ private:
     }
 
     first_reply call_server(string_arg topic, const void *key, std::size_t key_len, const bytes &data,
-                            milliseconds timeout, on_error &fail) const
+                            const wait_limit &timeout, on_error &fail) const
     {
         gossip_event_t *reply = nullptr;
         if (const detail::c_text text{topic, fail})
-            fail.ok(gossip_pool_call(c_handle(), text.get(), key, key_len, data.data(), data.c_size(), detail::c_timeout(timeout),
+            fail.ok(gossip_pool_call(c_handle(), text.get(), key, key_len, data.data(), data.c_size(), detail::stoppable(timeout).ms(),
                                      &reply, fail.c_handle()));
         return reply == nullptr ? first_reply() : reply_in(reply, std::shared_ptr<gossip_event_t>(reply, gossip_event_free));
     }
 
-    void start_call(string_arg topic, const void *key, std::size_t key_len, const bytes &data, milliseconds timeout,
+    void start_call(string_arg topic, const void *key, std::size_t key_len, const bytes &data, time_limit timeout,
                     const queue &results, std::uint64_t tag, on_error &fail) const
     {
         if (const detail::c_text text{topic, fail})
@@ -979,12 +997,12 @@ private:
     }
 
     std::vector<member_reply> request_to_all(const gossip_member_t *const *to, std::size_t count, string_arg topic,
-                                             const bytes &data, milliseconds timeout, on_error &fail) const
+                                             const bytes &data, const wait_limit &timeout, on_error &fail) const
     {
         gossip_event_t *made = nullptr;
         if (const detail::c_text text{topic, fail})
             fail.ok(gossip_pool_request_all(c_handle(), to, count, text.get(), data.data(), data.c_size(),
-                                            detail::c_timeout(timeout), &made, fail.c_handle()));
+                                            detail::stoppable(timeout).ms(), &made, fail.c_handle()));
         const std::shared_ptr<gossip_event_t> results(made, gossip_event_free);
         std::vector<member_reply> replies;
         while (const gossip_event_t *result = gossip_event_result_at(made, replies.size())) {
@@ -1027,6 +1045,17 @@ private:
             fail.ok(gossip_pool_subscribe_async(c_handle(), text.get(), is_prefix, into.c_handle(), tag, fail.c_handle()));
     }
 
+    /// In C, 0 means that the entry never expires.
+    static std::optional<std::int64_t> c_ttl(time_limit ttl, on_error &fail)
+    {
+        if (ttl.value() == no_limit || ttl.value() == milliseconds::max())
+            return 0;
+        if (ttl.value().count() > 0)
+            return ttl.value().count();
+        fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
+        return std::nullopt;
+    }
+
     void write_entry(string_arg key, const bytes &value, entry_kind kind, std::int64_t ttl_ms, on_error &fail) const
     {
         if (const detail::c_text text{key, fail})
@@ -1034,7 +1063,7 @@ private:
                                     fail.c_handle()));
     }
 
-    template <class Batch> std::size_t write_entries(const Batch &batch, entry_kind kind, milliseconds ttl, on_error &fail) const
+    template <class Batch> std::size_t write_entries(const Batch &batch, entry_kind kind, time_limit ttl, on_error &fail) const
     {
         detail::batch_keys texts;
         std::vector<const void *> values;
@@ -1047,12 +1076,11 @@ private:
         }
         const std::vector<const char *> keys = texts.pointers();
         std::size_t written = 0;
-        if (ttl != no_limit && ttl.count() <= 0) {
-            fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
+        const std::optional<std::int64_t> ttl_ms = c_ttl(ttl, fail);
+        if (!ttl_ms)
             return 0;
-        }
-        const auto status = gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(), static_cast<std::int32_t>(kind),
-                                                 ttl == no_limit ? 0 : ttl.count(), &written, fail.c_handle());
+        const auto status = gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(),
+                                                 static_cast<std::int32_t>(kind), *ttl_ms, &written, fail.c_handle());
         texts.finish(status, fail);
         return written;
     }
@@ -1072,7 +1100,7 @@ private:
     }
 
     template <class Function, class... Arguments>
-    void start(Function function, milliseconds timeout, const queue &results, std::uint64_t tag, on_error &fail,
+    void start(Function function, time_limit timeout, const queue &results, std::uint64_t tag, on_error &fail,
                Arguments... arguments) const
     {
         fail.ok(function(c_handle(), arguments..., detail::c_timeout(timeout), results.c_handle(), tag, fail.c_handle()));
@@ -1105,7 +1133,7 @@ private:
                (options.without_crashed ? std::uint32_t(GOSSIP_MIGRATION_WITHOUT_CRASHED) : 0);
     }
 
-    migration migrate_with(std::uint32_t more, migration_kind kind, bytes to, milliseconds timeout,
+    migration migrate_with(std::uint32_t more, migration_kind kind, bytes to, const wait_limit &timeout,
                            const migration_options &options, on_error &fail) const
     {
         const std::uint32_t flags = more | flags_of(options);
@@ -1117,7 +1145,7 @@ private:
         };
         gossip_migration_t *made = nullptr;
         fail.ok(gossip_pool_migrate(c_handle(), static_cast<std::int32_t>(kind), to.data(), to.c_size(),
-                                    static_cast<std::int32_t>(options.until), flags, detail::c_timeout(timeout), on_progress,
+                                    static_cast<std::int32_t>(options.until), flags, detail::stoppable(timeout).ms(), on_progress,
                                     const_cast<migration_options *>(&options), &made, fail.c_handle()));
         return migration(made);
     }
@@ -1140,7 +1168,7 @@ public:
     /// works before the pool is ready. A worker that doesn't answer in time is left out.
     ///
     /// Blocks: up to `timeout`, and once more for a text above 16 MiB. Errors: invalid_state before the start.
-    std::string host_metrics(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    std::string host_metrics(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return detail::read_scrape(fail, gossip_pool_host_metrics, c_handle(), timeout);
     }
@@ -1156,7 +1184,7 @@ public:
     /// that doesn't answer in time is left out.
     ///
     /// Blocks: up to `timeout`, and once more for a text above 16 MiB. Errors: invalid_state before the start.
-    std::string all_metrics(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    std::string all_metrics(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         return detail::read_scrape(fail, gossip_pool_all_metrics, c_handle(), timeout);
     }
@@ -1171,9 +1199,9 @@ public:
     ///
     /// Blocks: up to `timeout`. Errors: deadlock from a callback of this pool; again, timeout if a callback
     /// is still running.
-    void shutdown(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    void shutdown(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_pool_shutdown(c_handle(), detail::c_timeout(timeout), fail.c_handle()));
+        detail::shut_down(fail, gossip_pool_shutdown, c_handle(), timeout);
     }
 };
 

@@ -44,6 +44,23 @@ public:
     }
 };
 
+namespace detail {
+
+/// Reads metrics. Unlike `read_text`, it begins with a large buffer, because a second try would wait for a frozen
+/// worker again. Untouched pages cost no memory.
+template <class Call>
+std::string read_scrape(on_error &fail, Call call, const gossip_pool_t *pool, const wait_limit &timeout)
+{
+    for (std::size_t cap = std::size_t{16} << 20, len = 0;; cap = 2 * len) {
+        const std::unique_ptr<char[]> text(new char[cap]);
+        const gossip_status_t status = call(pool, stoppable(timeout).ms(), text.get(), cap, &len);
+        if (status != GOSSIP_ERR_BUFFER_TOO_SMALL)
+            return fail.ok(status) ? std::string(text.get(), len) : std::string();
+    }
+}
+
+} // namespace detail
+
 /// An element of `listeners`.
 struct listener_stats {
     /// As `listener::name` returns it.

@@ -58,6 +58,21 @@ public:
         shared_.reset();
     }
 
+    /// As above, with a limit for the wait. After a failure the server isn't empty: it gets no new requests, but its
+    /// handler goes on, and the destructor waits for it.
+    ///
+    /// Blocks: up to `timeout`. Errors: again, timeout, cancelled.
+    void stop(const wait_limit &timeout, on_error fail GOSSIP_HPP_OR_THROW)
+    {
+        gossip_status_t status = GOSSIP_OK;
+        if (shared_ != nullptr && gossip_queue_close(shared_->requests.c_handle()) == GOSSIP_OK) {
+            const auto is_caller = [](pthread_t thread) { return ::pthread_equal(thread, ::pthread_self()) != 0; };
+            status = shared_->running.wait(std::any_of(threads_.begin(), threads_.end(), is_caller) ? 1 : 0, timeout);
+        }
+        if (fail.ok(status))
+            stop();
+    }
+
     /// False if it is empty.
     explicit operator bool() const noexcept { return shared_ != nullptr; }
 
@@ -68,6 +83,7 @@ private:
     struct shared {
         queue requests;
         std::function<void(event &)> handler;
+        detail::countdown running;
     };
 
     /// It uses pthread_create because std::thread can't report a failure without exceptions.
@@ -82,8 +98,10 @@ private:
         while (status == GOSSIP_OK && threads_.size() < threads) {
             auto owner = std::make_unique<std::shared_ptr<shared>>(shared_);
             threads_.emplace_back();
+            shared_->running.add();
             if (::pthread_create(&threads_.back(), nullptr, run, owner.get()) != 0) {
                 threads_.pop_back();
+                shared_->running.finish_one();
                 return GOSSIP_ERR_RESOURCE_LIMIT;
             }
             (void)owner.release(); // `run` deletes it.
@@ -101,6 +119,7 @@ private:
             else
                 (void)gossip_event_decline(request.c_handle());
         }
+        (*owner)->running.finish_one();
         return nullptr;
     }
 

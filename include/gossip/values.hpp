@@ -25,12 +25,6 @@ inline std::size_t text_size(const char *text, std::size_t size) noexcept
 
 } // namespace detail
 
-/// A timeout that never expires. Subtracting two times can't produce this value. Converted to `int` it is
-/// -1, as poll(2) expects.
-inline constexpr milliseconds no_limit{~(std::int64_t{1} << 62)};
-/// The same as `no_limit`.
-inline constexpr milliseconds forever = no_limit;
-
 /// A string as an argument. It accepts everything that `std::string_view` does. A null pointer, such as the
 /// result of `getenv` for an unset variable, makes the call fail with `null_arg`.
 class string_arg {
@@ -481,13 +475,6 @@ private:
     bool has_nul_ = false;
 };
 
-/// Converts a timeout for C. Negative timeouts become 0.
-inline std::int32_t c_timeout(milliseconds time) noexcept
-{
-    constexpr milliseconds none{0}, longest{std::numeric_limits<std::int32_t>::max()};
-    return time == no_limit ? -1 : static_cast<std::int32_t>(std::clamp(time, none, longest).count());
-}
-
 /// Converts nanoseconds since 1970.
 inline std::chrono::system_clock::time_point unix_time(std::int64_t ns) noexcept
 {
@@ -525,18 +512,6 @@ template <class Call, class... Arguments> std::string read_text(on_error &fail, 
     if (!fail.ok(status))
         text.clear();
     return text;
-}
-
-/// Unlike `read_text`, it begins with a large buffer, because a second try would wait for a frozen worker again.
-/// Untouched pages cost no memory.
-template <class Call> std::string read_scrape(on_error &fail, Call call, const gossip_pool_t *pool, milliseconds timeout)
-{
-    for (std::size_t cap = std::size_t{16} << 20, len = 0;; cap = 2 * len) {
-        const std::unique_ptr<char[]> text(new char[cap]);
-        const gossip_status_t status = call(pool, c_timeout(timeout), text.get(), cap, &len);
-        if (status != GOSSIP_ERR_BUFFER_TOO_SMALL)
-            return fail.ok(status) ? std::string(text.get(), len) : std::string();
-    }
 }
 
 /// Reads a list with `call(arguments..., array, cap, count)`, and retries if it has grown.
