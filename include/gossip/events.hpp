@@ -127,61 +127,47 @@ struct joined_address {
 
 namespace detail {
 
-/// The functions that joined and joined_view share.
-template <class List> class joined_addresses : public list<List, joined_address> {
-public:
-    /// The number of addresses that were tried, including seeds that didn't resolve.
-    std::size_t size() const noexcept { return gossip_joined_len(borrowed()); }
-
-    /// How many of them were reached.
-    std::size_t reached() const noexcept { return gossip_joined_reached(borrowed()); }
-
-    /// The number of addresses that were skipped because a host name had more than 64.
-    std::size_t untried() const noexcept { return gossip_joined_untried(borrowed()); }
-
-    /// The address at `index`. Empty if `index` is out of range.
-    joined_address operator[](std::size_t index) const noexcept
-    {
-        const char *addr = nullptr, *reason = nullptr;
-        if (gossip_joined_at(borrowed(), index, &addr, &reason) != GOSSIP_OK)
-            return {};
-        const std::shared_ptr<const void> owner = static_cast<const List &>(*this).owner();
-        return {{addr == nullptr ? "" : addr, owner}, {reason == nullptr ? "" : reason, owner}};
-    }
-
-private:
-    const gossip_joined_t *borrowed() const noexcept { return static_cast<const List &>(*this).c_handle(); }
-};
+inline std::optional<joined_address> joined_at(const gossip_joined_t *from, std::size_t index, const std::shared_ptr<const void> &owner)
+{
+    const char *addr = nullptr, *reason = nullptr;
+    if (index >= gossip_joined_len(from) || gossip_joined_at(from, index, &addr, &reason) != GOSSIP_OK)
+        return std::nullopt;
+    return joined_address{{addr == nullptr ? "" : addr, owner}, {reason == nullptr ? "" : reason, owner}};
+}
 
 } // namespace detail
 
-/// The result of a join: an immutable list of joined_address. Addresses that were reached come first.
+/// The result of a join: an immutable list of the addresses that were tried, including seeds that didn't resolve.
+/// Addresses that were reached come first.
 ///
 /// Memory: the list and each address keep their data alive. Threads: any.
-class joined : public shared_handle<gossip_joined_t, gossip_joined_free>, public detail::joined_addresses<joined> {
+class joined : public detail::struct_list_handle<gossip_joined_t, gossip_joined_free, joined_address, detail::joined_at> {
 public:
-    using shared_handle::shared_handle;
+    using struct_list_handle::struct_list_handle;
 
-private:
-    friend class detail::joined_addresses<joined>;
+    /// How many of the addresses were reached.
+    std::size_t reached() const noexcept { return gossip_joined_reached(c_handle()); }
+
+    /// The number of addresses that were skipped because a host name had more than 64.
+    std::size_t untried() const noexcept { return gossip_joined_untried(c_handle()); }
 };
 
-/// The result of a join in an event. It has the same functions as `joined`.
-class joined_view : public detail::joined_addresses<joined_view> {
+/// The result of a join in an event. Its functions are those of `joined`.
+class joined_view : public detail::struct_list<joined_address> {
 public:
     joined_view() noexcept = default;
-    explicit joined_view(const gossip_joined_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
+    explicit joined_view(const gossip_joined_t *borrowed, std::shared_ptr<const void> owner = nullptr)
         : joined_(borrowed), owner_(std::move(owner))
     {
+        fill(detail::joined_at, joined_, owner_);
     }
+
+    std::size_t reached() const noexcept { return gossip_joined_reached(joined_); }
+    std::size_t untried() const noexcept { return gossip_joined_untried(joined_); }
 
     const gossip_joined_t *c_handle() const noexcept { return joined_; }
 
 private:
-    friend class detail::joined_addresses<joined_view>;
-
-    std::shared_ptr<const void> owner() const noexcept { return owner_; }
-
     const gossip_joined_t *joined_ = nullptr;
     std::shared_ptr<const void> owner_;
 };
@@ -268,29 +254,34 @@ public:
     std::uint64_t tag() const noexcept { return gossip_event_tag(c_handle()); }
 
     /// The member that the event is about, or an empty member.
-    gossip::member member() const noexcept { return gossip::member(gossip_event_member(c_handle()), owner()); }
+    gossip::member member() const noexcept { return value_of<gossip::member>(gossip_event_member(c_handle())); }
 
     /// The node that claims the name of the member, in a conflict.
-    gossip::member other_member() const noexcept { return gossip::member(gossip_event_other_member(c_handle()), owner()); }
+    gossip::member other_member() const noexcept { return value_of<gossip::member>(gossip_event_other_member(c_handle())); }
 
     /// The members of an `ask_merge`.
-    member_list members() const noexcept { return member_list(gossip_event_members(c_handle()), owner()); }
+    member_list members() const noexcept { return value_of<member_list>(gossip_event_members(c_handle())); }
 
     /// The entry of an `entry` event. If it converts to false, read the whole map.
-    map_entry entry() const noexcept { return map_entry(gossip_event_entry(c_handle()), owner()); }
+    map_entry entry() const noexcept { return value_of<map_entry>(gossip_event_entry(c_handle())); }
 
     /// The bytes of a message, a publication, a request, a reply, a state, an ack payload or a name.
-    bytes data() const noexcept { return detail::bytes_of(gossip_event_data, c_handle(), owner()); }
+    bytes data() const noexcept
+    {
+        std::size_t len = 0;
+        const std::uint8_t *data = gossip_event_data(c_handle(), &len);
+        return {data, len, owner_if(len > 0)};
+    }
 
     /// The topic of a request. Empty for other events.
-    shared_text topic() const noexcept { return {gossip_event_topic(c_handle()), owner()}; }
+    shared_text topic() const noexcept { return text_of(gossip_event_topic(c_handle())); }
 
     /// The subject of a publication. Empty for other events.
-    shared_text subject() const noexcept { return {gossip_event_subject(c_handle()), owner()}; }
+    shared_text subject() const noexcept { return text_of(gossip_event_subject(c_handle())); }
 
     /// The name of the node that sent a publication, message, request or state. Empty if it is unknown, which it
     /// never is for a publication.
-    shared_text sender_name() const noexcept { return {detail::text_of(gossip_event_sender_name, c_handle()), owner()}; }
+    shared_text sender_name() const noexcept { return text_of(detail::text_of(gossip_event_sender_name, c_handle())); }
 
     /// The value of a header of a request or publication, whatever the case of `name`. Empty if there is none.
     std::optional<shared_text> header(string_arg name) const
@@ -317,7 +308,7 @@ public:
     bool is_reliable() const noexcept { return gossip_event_is_reliable(c_handle()) != 0; }
 
     /// The details of a message or request, such as its sender.
-    message about() const noexcept { return message(gossip_event_message(c_handle()), owner()); }
+    message about() const noexcept { return value_of<message>(gossip_event_message(c_handle())); }
 
     /// Whether a state is exchanged in a join.
     bool is_join() const noexcept { return gossip_event_is_join(c_handle()) != 0; }
@@ -335,10 +326,10 @@ public:
     std::size_t missing() const noexcept { return gossip_event_missing(c_handle()); }
 
     /// The result of `pool::add_seeds` or a successful `pool::join_async`. Empty for other events.
-    joined_view joined() const noexcept { return joined_view(gossip_event_joined(c_handle()), owner()); }
+    joined_view joined() const { return value_of<joined_view>(gossip_event_joined(c_handle())); }
 
     /// The record of a `log` event.
-    gossip::record record() const noexcept { return gossip::record(gossip_event_record(c_handle()), owner()); }
+    gossip::record record() const noexcept { return value_of<gossip::record>(gossip_event_record(c_handle())); }
 
     /// The kind of a `migrated` event.
     gossip::migration_kind migration_kind() const noexcept
@@ -356,7 +347,7 @@ public:
         std::size_t len = 0;
         gossip_addr_t addr = {};
         (void)gossip_event_state_sender(c_handle(), &name, &len, &addr);
-        return {{{name, len}, owner()}, address(addr)};
+        return {text_of({name, len}), address(addr)};
     }
 
     /// Reports how the asynchronous call of a `result` event ended, as the blocking function would.
@@ -442,11 +433,13 @@ private:
 
     bool succeeded(on_error &fail) const { return fail.ok(gossip_event_result(c_handle(), fail.c_handle())); }
 
-    /// Only freeing an `ask_local_state` gives it the default answer. Its values are empty, so they need no owner.
-    std::shared_ptr<const void> owner() const noexcept
-    {
-        return type() == event_type::ask_local_state ? nullptr : shared_handle::owner();
-    }
+    /// An empty value gets no owner. So an `ask_local_state`, whose values are all empty, is freed with this object.
+    /// Nothing else gives that question its default answer.
+    std::shared_ptr<const void> owner_if(bool has_data) const noexcept { return has_data ? owner() : nullptr; }
+
+    template <class Value, class T> Value value_of(const T *part) const { return Value(part, owner_if(part != nullptr)); }
+
+    shared_text text_of(std::string_view part) const noexcept { return {part, owner_if(!part.empty())}; }
 
     void give_default_answer() const noexcept
     {

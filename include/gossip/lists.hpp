@@ -1,4 +1,4 @@
-// The iterator and the functions that all immutable lists share.
+// The base classes of the immutable lists. standard.hpp must name each class that derives from them.
 // SPDX-License-Identifier: MIT OR Apache-2.0
 
 #ifndef GOSSIP_HPP_NAMESPACE
@@ -57,7 +57,7 @@ private:
     difference_type index_ = 0;
 };
 
-/// Makes a range of a class that has `size` and `operator[]`, and is cheap to copy. Also name that class in standard.hpp.
+/// Makes a range of a class that has `size` and `operator[]`, and is cheap to copy. It reads each element on demand.
 template <class List, class Element> class list {
 public:
     using value_type = Element;
@@ -75,6 +75,57 @@ public:
 
 private:
     const List &self() const noexcept { return static_cast<const List &>(*this); }
+};
+
+/// A list of structs, which it stores. If its iterator returned them by value, `std::views::transform(&counter::name)`
+/// would return a reference into a temporary.
+template <class Element> class struct_list {
+public:
+    using value_type = Element;
+    using size_type = std::size_t;
+    using iterator = const Element *;
+    using const_iterator = iterator;
+
+    iterator begin() const noexcept { return elements_ ? elements_->data() : nullptr; }
+    iterator end() const noexcept { return begin() + size(); }
+    std::size_t size() const noexcept { return elements_ ? elements_->size() : 0; }
+    bool empty() const noexcept { return size() == 0; }
+
+    /// The element at `index`. Empty if `index` is out of range.
+    Element operator[](std::size_t index) const noexcept { return index < size() ? begin()[index] : Element(); }
+    Element front() const noexcept { return (*this)[0]; }
+    Element back() const noexcept { return (*this)[size() - 1]; }
+
+protected:
+    /// Stores the results of `read(from, index, owner)`, up to the first that is empty.
+    template <class Read, class T> void fill(Read read, const T *from, const std::shared_ptr<const void> &owner)
+    {
+        std::vector<Element> all;
+        while (std::optional<Element> next = read(from, all.size(), owner))
+            all.push_back(std::move(*next));
+        elements_ = all.empty() ? nullptr : std::make_shared<const std::vector<Element>>(std::move(all));
+    }
+
+    void clear() noexcept { elements_.reset(); }
+
+private:
+    std::shared_ptr<const std::vector<Element>> elements_;
+};
+
+/// A struct_list that owns its C handle.
+template <class T, void (*Free)(T *), class Element, auto Read>
+class struct_list_handle : public shared_handle<T, Free>, public struct_list<Element> {
+public:
+    struct_list_handle() noexcept = default;
+    explicit struct_list_handle(T *taken) : shared_handle<T, Free>(taken) { this->fill(Read, taken, this->owner()); }
+
+    [[nodiscard]] T *release() noexcept
+    {
+        this->clear();
+        return shared_handle<T, Free>::release();
+    }
+
+    void reset(T *taken = nullptr) { *this = struct_list_handle(taken); }
 };
 
 } // namespace detail

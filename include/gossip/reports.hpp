@@ -14,24 +14,25 @@ struct counter {
     std::uint64_t value = 0;
 };
 
+namespace detail {
+
+inline std::optional<counter> counter_at(const gossip_stats_t *from, std::size_t index, const std::shared_ptr<const void> &owner)
+{
+    const char *name = "";
+    std::uint64_t value = 0;
+    if (index >= gossip_stats_len(from) || gossip_stats_at(from, index, &name, &value) != GOSSIP_OK)
+        return std::nullopt;
+    return counter{{name, owner}, value};
+}
+
+} // namespace detail
+
 /// A snapshot of counters: `for (gossip::counter count : node.stats())`.
 ///
 /// Memory: the snapshot and each element keep their data alive. Threads: any.
-class stats : public shared_handle<gossip_stats_t, gossip_stats_free>, public detail::list<stats, counter> {
+class stats : public detail::struct_list_handle<gossip_stats_t, gossip_stats_free, counter, detail::counter_at> {
 public:
-    using shared_handle::shared_handle;
-
-    std::size_t size() const noexcept { return gossip_stats_len(c_handle()); }
-
-    /// The counter at `index`. Empty if `index` is out of range.
-    counter operator[](std::size_t index) const noexcept
-    {
-        const char *name = "";
-        counter found;
-        if (gossip_stats_at(c_handle(), index, &name, &found.value) == GOSSIP_OK)
-            found.name = shared_text(name, owner());
-        return found;
-    }
+    using struct_list_handle::struct_list_handle;
 
     /// The value of the counter with this name, if it exists.
     std::optional<std::uint64_t> find(string_arg name) const
@@ -69,24 +70,27 @@ struct listener_stats {
     queue_stats stats;
 };
 
+namespace detail {
+
+inline std::optional<listener_stats> listener_at(const gossip_listeners_t *from, std::size_t index,
+                                                 const std::shared_ptr<const void> &owner)
+{
+    const char *name = "";
+    queue_stats all;
+    if (index >= gossip_listeners_len(from) ||
+        gossip_listeners_at(from, index, &name, &all.accepted, &all.dropped, &all.pending, &all.limit) != GOSSIP_OK)
+        return std::nullopt;
+    return listener_stats{{name, owner}, all};
+}
+
+} // namespace detail
+
 /// A snapshot of a node's listeners: first the native listener, then ids, then prefixes.
 ///
 /// Memory: the snapshot and each element keep their data alive. Threads: any.
-class listeners : public shared_handle<gossip_listeners_t, gossip_listeners_free>, public detail::list<listeners, listener_stats> {
+class listeners : public detail::struct_list_handle<gossip_listeners_t, gossip_listeners_free, listener_stats, detail::listener_at> {
 public:
-    using shared_handle::shared_handle;
-
-    std::size_t size() const noexcept { return gossip_listeners_len(c_handle()); }
-
-    /// The listener at `index`. Empty if `index` is out of range.
-    listener_stats operator[](std::size_t index) const noexcept
-    {
-        const char *name = "";
-        queue_stats all;
-        if (gossip_listeners_at(c_handle(), index, &name, &all.accepted, &all.dropped, &all.pending, &all.limit) != GOSSIP_OK)
-            return {};
-        return {{name, owner()}, all};
-    }
+    using struct_list_handle::struct_list_handle;
 };
 
 /// The network path to a member, according to the probes.
@@ -175,34 +179,32 @@ struct check {
     shared_text detail;
 };
 
+namespace detail {
+
+inline std::optional<finding> finding_at(const gossip_diagnosis_t *from, std::size_t index, const std::shared_ptr<const void> &owner)
+{
+    const char *name = nullptr, *sentence = nullptr;
+    std::int32_t code = -1;
+    if (index >= gossip_diagnosis_finding_count(from) || gossip_diagnosis_finding_at(from, index, &code, &name, &sentence) != GOSSIP_OK)
+        return std::nullopt;
+    return finding{code, {name, owner}, {sentence, owner}};
+}
+
+} // namespace detail
+
 /// The result of `pool::doctor`: an immutable list of findings. The most important comes first.
 ///
 /// Memory: findings and checks keep their data alive. `text` lives as long as a copy of the diagnosis.
 /// Threads: any.
-class diagnosis : public shared_handle<gossip_diagnosis_t, gossip_diagnosis_free>, public detail::list<diagnosis, finding> {
+class diagnosis : public detail::struct_list_handle<gossip_diagnosis_t, gossip_diagnosis_free, finding, detail::finding_at> {
 public:
-    using shared_handle::shared_handle;
+    using struct_list_handle::struct_list_handle;
 
     /// A readable report: a line for each check, then the conclusions.
     const char *text() const noexcept { return gossip_diagnosis_text(c_handle()); }
 
     /// True if no problem was found.
     bool is_healthy() const noexcept { return gossip_diagnosis_is_healthy(c_handle()) != 0; }
-
-    /// How many conclusions there are.
-    std::size_t size() const noexcept { return gossip_diagnosis_finding_count(c_handle()); }
-
-    /// The conclusion at `index`. Empty if `index` is out of range.
-    finding operator[](std::size_t index) const noexcept
-    {
-        const char *name = nullptr, *sentence = nullptr;
-        finding found;
-        if (gossip_diagnosis_finding_at(c_handle(), index, &found.code, &name, &sentence) != GOSSIP_OK)
-            return {};
-        found.name = shared_text(name, owner());
-        found.sentence = shared_text(sentence, owner());
-        return found;
-    }
 
     /// How many checks were made.
     std::size_t check_count() const noexcept { return gossip_diagnosis_check_count(c_handle()); }

@@ -27,23 +27,25 @@ template <> struct std::hash<gossip::address> {
 };
 
 #ifdef __cpp_lib_ranges
-// A pipeline copies a view, so it may outlive the variable of the list. The iterators of a borrowed range may outlive
-// the range, so an algorithm accepts a temporary list. <string_view> declares both templates, and <ranges> is slow to compile.
-#define GOSSIP_HPP_LIST(list) \
-    template <> inline constexpr bool std::ranges::enable_view<gossip::list> = true; \
-    template <> inline constexpr bool std::ranges::enable_borrowed_range<gossip::list> = true;
-GOSSIP_HPP_LIST(members)
-GOSSIP_HPP_LIST(member_list)
-GOSSIP_HPP_LIST(map_entries)
-GOSSIP_HPP_LIST(joined)
-GOSSIP_HPP_LIST(joined_view)
-GOSSIP_HPP_LIST(stats)
-GOSSIP_HPP_LIST(listeners)
-GOSSIP_HPP_LIST(explanation)
-GOSSIP_HPP_LIST(diagnosis)
-#undef GOSSIP_HPP_LIST
+// <string_view> declares both templates, and <ranges> is slow to compile.
 
+// A pipeline copies a view, so it may outlive the variable of the list.
+template <> inline constexpr bool std::ranges::enable_view<gossip::members> = true;
+template <> inline constexpr bool std::ranges::enable_view<gossip::member_list> = true;
+template <> inline constexpr bool std::ranges::enable_view<gossip::map_entries> = true;
+template <> inline constexpr bool std::ranges::enable_view<gossip::explanation> = true;
+template <> inline constexpr bool std::ranges::enable_view<gossip::joined> = true;
+template <> inline constexpr bool std::ranges::enable_view<gossip::joined_view> = true;
+template <> inline constexpr bool std::ranges::enable_view<gossip::stats> = true;
+template <> inline constexpr bool std::ranges::enable_view<gossip::listeners> = true;
+template <> inline constexpr bool std::ranges::enable_view<gossip::diagnosis> = true;
 template <> inline constexpr bool std::ranges::enable_view<gossip::shared_text> = true;
+
+// These iterators keep their list alive, so an algorithm may return one for a temporary list.
+template <> inline constexpr bool std::ranges::enable_borrowed_range<gossip::members> = true;
+template <> inline constexpr bool std::ranges::enable_borrowed_range<gossip::member_list> = true;
+template <> inline constexpr bool std::ranges::enable_borrowed_range<gossip::map_entries> = true;
+template <> inline constexpr bool std::ranges::enable_borrowed_range<gossip::explanation> = true;
 #endif
 
 #ifdef __cpp_lib_format

@@ -346,8 +346,11 @@ public:
     /// Takes ownership of a handle from gossip.h.
     explicit shared_handle(T *taken) : handle_(taken)
     {
-        if (taken != nullptr)
-            owner_ = std::make_shared<handle<T, Free>>(handle<T, Free>(taken));
+        if (taken == nullptr)
+            return;
+        std::unique_ptr<T, void (*)(T *)> if_allocation_fails(taken, Free);
+        owner_ = std::make_shared<handle<T, Free>>(taken);
+        (void)if_allocation_fails.release();
     }
 
     shared_handle(const shared_handle &) noexcept = default;
