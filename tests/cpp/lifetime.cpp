@@ -5,9 +5,8 @@
 
 namespace {
 
-template <class Handle> void can_be_moved_and_not_copied(Handle made)
+template <class Handle> void can_be_moved(Handle made)
 {
-    static_assert(!std::is_copy_constructible_v<Handle> && !std::is_copy_assignable_v<Handle>);
     static_assert(std::is_nothrow_move_constructible_v<Handle> && std::is_nothrow_move_assignable_v<Handle>);
     CHECK(made);
     const auto *before = made.c_handle();
@@ -24,19 +23,27 @@ template <class Handle> void can_be_moved_and_not_copied(Handle made)
     CHECK(!taken);
 }
 
+template <class Handle> void can_be_moved_and_not_copied(Handle made)
+{
+    static_assert(!std::is_copy_constructible_v<Handle> && !std::is_copy_assignable_v<Handle>);
+    can_be_moved(std::move(made));
+}
+
 void every_handle_can_be_moved()
 {
     const gossip::node node = open_node("moves");
-    const gossip::pool pool = node.register_pool(fast_pool(1));
+    const gossip::queue events(10, 1000);
+    const gossip::pool pool = node.register_pool(fast_pool(1).set_queue(events));
     node.start();
+    can_be_moved_and_not_copied(events.poll(patience));
     can_be_moved_and_not_copied(gossip::config());
     can_be_moved_and_not_copied(gossip::pool_config(3));
     can_be_moved_and_not_copied(open_node("moved"));
     can_be_moved_and_not_copied(node.get_pool(1));
-    can_be_moved_and_not_copied(pool.members());
+    can_be_moved(pool.members());
     can_be_moved_and_not_copied(node.listen(7));
     can_be_moved_and_not_copied(node.packets());
-    can_be_moved_and_not_copied(node.stats());
+    can_be_moved(node.stats());
     can_be_moved_and_not_copied(gossip::queue(10, 1000));
 }
 

@@ -154,7 +154,7 @@ void two_nodes_gossip()
     CHECK(seen.meta() == "role=web"); // A snapshot.
 
     CHECK(blue.stats().size() > 5 && blue_node.stats().size() > 5 && !blue.stats().find("no such thing"));
-    for (const gossip::counter count : blue.stats())
+    for (const gossip::counter &count : blue.stats())
         CHECK(!count.name.empty() && blue.stats().find(count.name));
     CHECK(blue_node.metrics_text().find("# TYPE") != std::string::npos && !blue.metrics_text().empty());
     blue.disable_tcp_pings_for({"green"});

@@ -31,9 +31,11 @@ def test_the_fragments_in_the_manual_compile() -> None:
     # tests/pages runs the program. The fragments for asio and gRPC are parts of other programs.
     scopes = [f"{{\n{block}}}\n" for block in blocks if not re.search("int main|async_wait|grpc::", block)]
     assert len(scopes) > 2
+    headers = ["gossip/gossip.hpp", "iostream", "print", "ranges", "thread", "unordered_set"]
     check_syntax(
-        "#include <gossip/gossip.hpp>\n#include <iostream>\nusing namespace std::chrono_literals;\n"
-        f"void f(gossip::node &node, gossip::pool &pool, gossip::texts &seeds) {{\n{''.join(scopes)}}}\n"
+        "".join(f"#include <{header}>\n" for header in headers) + "using namespace std::chrono_literals;\n"
+        f"void f(gossip::node &node, gossip::pool &pool, gossip::texts &seeds) {{\n{''.join(scopes)}}}\n",
+        "-std=c++23",
     )
 
 
