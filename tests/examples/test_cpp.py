@@ -1,29 +1,12 @@
 """The examples in C++."""
 
 import pytest
-from copies import Host, ask, built, need_header, rest_of_line
+from copies import built, need_header, rest_of_line
 from rig.commands import run
 from rig.process import Process
 from rig.skipping import need
-from rig.waiting import eventually
 
 pytestmark = pytest.mark.slow
-
-
-def test_the_registry_example_works() -> None:
-    host = Host()
-    ada = host.start(built("cpp/map.cpp"), "ada", "http://ada")
-    assert ada.line() == "web: http://ada"
-    bob = host.start(built("cpp/map.cpp"), "bob", "http://bob")
-    assert bob.line() == "web: http://ada http://bob"
-    ada.finish()
-
-    def lists_only_bob() -> bool:
-        bob.send("")
-        return bob.line() == "web: http://bob"
-
-    eventually(lists_only_bob)
-    bob.finish()
 
 
 def test_the_chat_tells_who_is_there_and_what_they_say() -> None:
@@ -40,19 +23,6 @@ def test_the_chat_tells_who_is_there_and_what_they_say() -> None:
     blue.says("- green left.*")
     green.finish()
     blue.finish()
-
-
-def test_one_port_serves_pools_http_and_a_service() -> None:
-    blue = Process(built("cpp/one_port.cpp"), "blue", "0")
-    addr = rest_of_line(blue, "http://").rstrip("/")
-    green = Process(built("cpp/one_port.cpp"), "green", "0", addr)
-    blue.says(r"\+ green.*")
-    green.says(r"\+ blue.*")
-
-    page = ask(addr, "GET / HTTP/1.1\r\n\r\n")
-
-    assert "200 OK" in page and f"blue at {addr}\n" in page
-    green.says("news: blue was asked by 127.0.0.1:.*")
 
 
 def test_grpc_calls_of_any_size_share_the_port_with_gossip() -> None:

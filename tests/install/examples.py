@@ -23,7 +23,6 @@ from rig.process import Process
 NEEDS: dict[str, tuple[list[str], str]] = {
     "hello": (["ada", "0"], "\n"),
     "map": (["ada", "http://ada"], "\n"),
-    "cpp/map": (["http://ada"], "\n"),
     "publish": (["room:42", "hello"], ""),
     "chat": (["ada", "0"], "hello\n"),
     "pool": (["ada", "0"], "hello\n/quit\n"),
@@ -32,6 +31,7 @@ NEEDS: dict[str, tuple[list[str], str]] = {
 RUN_UNTIL_SIGTERM: dict[str, tuple[list[str], str]] = {
     "epoll": ([], "ready"),
     "daemon": (["0"], "up: .*"),
+    "cpp/service": (["0"], "ready"),
     "http_server": (["0"], "serving HTTP"),
     "connect_members": (["web"], "members: .*"),
     "connect_map": (["follow"], "entries: 0"),
