@@ -44,3 +44,18 @@ def test_files_of_two_releases_run_in_one_program(released_files: Path, tmp_path
     for objects in ((former, today), (today, former)):
         run(*compiler(".cpp"), *objects, *link_flags(tmp_path), "-o", tmp_path / "mixed", seconds=None)
         run(tmp_path / "mixed")
+
+
+def test_types_have_one_layout_in_all_dialects() -> None:
+    assert not differences(layout_of(ROOT, "-fexceptions"), layout_of(ROOT, "-std=c++23"))
+
+
+def test_files_in_two_dialects_run_in_one_program(tmp_path: Path) -> None:
+    def compiled(standard: int) -> Path:
+        flags = [f"-std=c++{standard}", f"-I{ROOT}/include", f"-I{ROOT}/tests/cpp", "-c"]
+        return compile_c(ROOT / f"tests/cpp/dialects/in_cpp{standard}.cpp", tmp_path / f"{standard}.o", *flags)
+
+    older, newer = compiled(17), compiled(23)
+    for objects in ((older, newer), (newer, older)):
+        run(*compiler(".cpp"), *objects, *link_flags(tmp_path), "-o", tmp_path / "mixed", seconds=None)
+        run(tmp_path / "mixed")
