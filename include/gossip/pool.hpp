@@ -266,6 +266,7 @@ public:
 
     /// Writes pairs of key and value in order, as `put` does, but with less work for each. It isn't a
     /// transaction: it stops at the first entry that fails, and the earlier ones stay. Returns their number.
+    /// If the disk has failed, that number includes only the entries that the journal has.
     ///
     /// Errors: as `put`.
     std::size_t put_many(const std::vector<std::pair<std::string_view, bytes>> &batch, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
@@ -289,6 +290,7 @@ public:
 
     /// Deletes the entries of a range of keys in order, as `remove` does, but with less work for each. It isn't a
     /// transaction: it stops at the first key that fails. Returns how many keys are done, including those without an entry.
+    /// If the disk has failed, that number includes only the deletions that the journal has.
     ///
     /// Errors: as `put`.
     template <class Keys>
