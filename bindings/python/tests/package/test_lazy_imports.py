@@ -60,6 +60,35 @@ def test_an_open_node_leaves_no_import_for_a_signal_handler_or_the_exit(start: s
     """)
 
 
+def test_a_feature_that_is_first_used_on_an_open_node_leaves_no_import() -> None:
+    run_lazily("""
+    import gossip
+    with gossip.Gossip(gossip.Config(bind_addr="127.0.0.1", bind_port=0)) as node:
+        pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=1000))
+        pool.map.watch("colour")
+        pool.serve("shout", lambda request: b"")
+        assert not pending("gossip"), pending("gossip")
+        from gossip import aio
+        aio.__name__
+        assert not pending("gossip"), pending("gossip")
+    """)
+
+
+def test_a_missing_optional_package_fails_its_adapter_and_no_node() -> None:
+    run_lazily("""
+    import gossip
+    sys.modules["opentelemetry"] = None
+    try:
+        from gossip.contrib.opentelemetry import instrument
+    except ImportError:
+        pass
+    else:
+        raise AssertionError
+    with gossip.Gossip(gossip.Config(bind_addr="127.0.0.1", bind_port=0)):
+        pass
+    """)
+
+
 def test_a_command_leaves_no_import_for_a_signal_handler_or_the_exit() -> None:
     run_lazily("""
     from gossip_agent.cli.main import main

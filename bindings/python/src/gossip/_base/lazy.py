@@ -2,6 +2,7 @@
 
 import sys
 import types
+from contextlib import suppress
 from importlib import import_module
 from typing import Any, final
 
@@ -15,9 +16,14 @@ class LazyModule:
     def __init__(self, module: str, package: str | None = None) -> None:
         self._module = module
         self._package = package
+        self._is_loaded = False
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(import_module(self._module, self._package), name)
+        module = import_module(self._module, self._package)
+        if not self._is_loaded:
+            self._is_loaded = True
+            finish_imports(__name__.partition(".")[0])
+        return getattr(module, name)
 
 
 def finish_imports(package: str) -> None:
@@ -33,7 +39,10 @@ def finish_imports(package: str) -> None:
             for module in map(sys.modules.get, names):
                 for name, value in getattr(module, "__dict__", {}).copy().items():
                     if type(value) is types.LazyImportType:
-                        getattr(module, name)
+                        # An adapter may lack its optional package, or the name's own import may have led here. Such a
+                        # name is left to its first use, and stops no node.
+                        with suppress(ImportError):
+                            getattr(module, name)
 
 
 def _loaded_modules(package: str) -> list[str]:

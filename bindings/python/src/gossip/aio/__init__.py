@@ -11,6 +11,7 @@ A node belongs to one event loop, and no network thread calls into that loop. Yo
 The pool of `connect` works on any loop. Import values, configurations and errors from `gossip`.
 """
 
+from .._base.lazy import finish_imports as _finish_imports
 from ._connect import ConnectedPool, connect
 from ._delegate import Delegate
 from ._dial import dial, open_connection
@@ -39,3 +40,6 @@ __all__ = [
     "open_connection",
     "start_server",
 ]
+
+# A node may be open already.
+_finish_imports(__name__.rpartition(".")[0])

@@ -25,6 +25,7 @@ from asyncio import AbstractEventLoop, CancelledError
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache, wraps
+from importlib import import_module
 from inspect import isawaitable, iscoroutinefunction
 from typing import Any, TypeAlias, TypeVar
 
@@ -38,6 +39,9 @@ from ..aio import Pool as AsyncPool
 from ._spans import ClientSpan, ConsumerSpan, ProducerSpan, ServerSpan, TracedHeaders
 
 __all__ = ["instrument", "process"]
+
+# Without OpenTelemetry, importing this module must fail, even with lazy imports.
+import_module("opentelemetry.trace")
 
 P = TypeVar("P", bound=Pool | AsyncPool)
 
