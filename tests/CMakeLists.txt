@@ -7,6 +7,7 @@ enable_testing()
 set(GOSSIP_TEST_SOURCES "c/*.c;cpp/*.cpp" CACHE STRING "Patterns for the files to test")
 set(GOSSIP_TEST_WITH "" CACHE STRING "The conditions of this build, which the mark not_with refers to")
 cmake_path(GET PROJECT_SOURCE_DIR PARENT_PATH root)
+set(GOSSIP_HEADER_DIR "${root}/include" CACHE PATH "The folder with gossip/gossip.h")
 
 # Tests call `connect`, which would otherwise join the developer's own pool.
 file(STRINGS "${root}/.cargo/config.toml" environment REGEX "^GOSSIP_[A-Z_]+ =")
@@ -33,7 +34,7 @@ set(warnings -Wall -Wextra -Wconversion -pedantic)
 # Full debug information would add half to the time of each compilation in C++.
 add_compile_options(${warnings} -pthread "$<IF:$<COMPILE_LANGUAGE:C>,-g,-g1;-Wshadow>")
 link_libraries(-pthread ${CMAKE_DL_LIBS})
-include_directories("${root}/include" cpp)
+include_directories("${GOSSIP_HEADER_DIR}" cpp)
 
 # Of the installed suppressions, only the release build needs those that aren't for leaks. They could hide a bug here.
 file(READ "${root}/cmake/checkers/valgrind.supp" suppressions)
@@ -48,9 +49,9 @@ function(read_marks source)
     file(READ "${source}" text)
     string(REGEX MATCHALL "ctest: [a-z_]+(\\([^)]*\\))?" marks "${text}")
     foreach(mark IN LISTS marks)
-        if(mark MATCHES "^ctest: (apart|leaks|portable|root|will_fail)$")
+        if(mark MATCHES "^ctest: (apart|leaks|portable|root)$")
             set(mark_${CMAKE_MATCH_1} ON PARENT_SCOPE)
-        elseif(mark MATCHES "^ctest: (error|flags|needs|not_with|standard)\\((.+)\\)$")
+        elseif(mark MATCHES "^ctest: (defect|error|flags|needs|not_with|standard)\\((.+)\\)$")
             string(REPLACE " " ";" words "${CMAKE_MATCH_2}")
             set(mark_${CMAKE_MATCH_1} ${mark_${CMAKE_MATCH_1}} ${words})
             set(mark_${CMAKE_MATCH_1} ${mark_${CMAKE_MATCH_1}} PARENT_SCOPE)
@@ -79,7 +80,15 @@ function(add_run name)
         list(APPEND options VALGRIND_OPTS=--leak-check=full)
     endif()
     set_tests_properties(${name} PROPERTIES ENVIRONMENT "${options}" ENVIRONMENT_MODIFICATION "${environment}"
-        FAIL_REGULAR_EXPRESSION "lost in loss record" WILL_FAIL "${mark_will_fail}")
+        FAIL_REGULAR_EXPRESSION "lost in loss record")
+    # A defect must fail an ordinary test, and the checker's report must be the reason.
+    if(mark_defect)
+        set_tests_properties(${name} PROPERTIES WILL_FAIL ON)
+        add_test(NAME ${name}-report COMMAND ${ARGN})
+        list(JOIN mark_defect " " text)
+        set_tests_properties(${name}-report PROPERTIES ENVIRONMENT "${options}" ENVIRONMENT_MODIFICATION "${environment}"
+            PASS_REGULAR_EXPRESSION "${text}")
+    endif()
 endfunction()
 
 # Compiles the program `file`. It lacks the prefix of its target, by which the tests recognise the library's threads.
@@ -137,7 +146,7 @@ function(add_source source)
         add_skipped(${name} root)
     elseif(mark_error)
         add_test(NAME ${name} COMMAND "${CMAKE_CXX_COMPILER}" -std=c++${CMAKE_CXX_STANDARD} -fsyntax-only ${mark_flags}
-            "-I${root}/include" "${PROJECT_SOURCE_DIR}/${source}")
+            "-I${GOSSIP_HEADER_DIR}" "${PROJECT_SOURCE_DIR}/${source}")
         list(JOIN mark_error " " text)
         set_tests_properties(${name} PROPERTIES PASS_REGULAR_EXPRESSION "error: [^\n]*${text}")
     elseif(name MATCHES "^cpp/[^/]+$" AND NOT (mark_apart OR mark_flags OR mark_needs OR mark_standard))
@@ -187,7 +196,7 @@ foreach(compiler IN LISTS GOSSIP_TEST_HEADER_COMPILERS)
         continue()
     endif()
     foreach(dialect c++17 c++20 c++2b)
-        set(check ${compiler} -std=${dialect} -fsyntax-only ${warnings} -Wshadow -Wundef -Werror "-I${root}/include"
+        set(check ${compiler} -std=${dialect} -fsyntax-only ${warnings} -Wshadow -Wundef -Werror "-I${GOSSIP_HEADER_DIR}"
             "${PROJECT_SOURCE_DIR}/cpp/header/twice.cpp")
         add_test(NAME cpp/header/${compiler}/${dialect} COMMAND ${check})
         add_test(NAME cpp/header/${compiler}/${dialect}-plain COMMAND ${check} -fno-exceptions -fno-rtti)

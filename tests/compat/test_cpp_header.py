@@ -53,7 +53,7 @@ def test_types_have_one_layout_in_all_dialects() -> None:
 def test_files_in_two_dialects_run_in_one_program(tmp_path: Path) -> None:
     def compiled(standard: int) -> Path:
         flags = [f"-std=c++{standard}", f"-I{ROOT}/include", f"-I{ROOT}/tests/cpp", "-c"]
-        return compile_c(ROOT / f"tests/cpp/dialects/in_cpp{standard}.cpp", tmp_path / f"{standard}.o", *flags)
+        return compile_c(ROOT / f"tests/compat/dialects/in_cpp{standard}.cpp", tmp_path / f"{standard}.o", *flags)
 
     older, newer = compiled(17), compiled(23)
     for objects in ((older, newer), (newer, older)):

@@ -15,7 +15,7 @@ fi
 strip -o "$work/stripped" "$tree/lib/libgossip.so"
 echo "libgossip.so has $(wc -c <"$work/stripped") bytes when stripped"
 
-cmake -S tests --preset quick -B "$work/build" -DGOSSIP_LIBRARY_DIR="$tree/lib"
+cmake -S tests --preset quick -B "$work/build" -DGOSSIP_LIBRARY_DIR="$tree/lib" -DGOSSIP_HEADER_DIR="$tree/include"
 cmake --build "$work/build" --parallel "$(nproc)"
 # Only a debug build can run the code for other systems.
 ctest --test-dir "$work/build" --output-on-failure --parallel "$(nproc)" --exclude-regex portable

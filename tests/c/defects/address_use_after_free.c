@@ -1,4 +1,4 @@
-// ctest: will_fail
+// ctest: defect(heap-use-after-free)
 // ctest: flags(-w)
 #include <stdlib.h>
 

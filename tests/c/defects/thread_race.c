@@ -1,4 +1,4 @@
-// ctest: will_fail
+// ctest: defect(data race)
 #include <pthread.h>
 
 static int shared;

@@ -1,4 +1,4 @@
-// ctest: will_fail
+// ctest: defect(Invalid)
 #include <gossip/gossip.h>
 
 int main(void)

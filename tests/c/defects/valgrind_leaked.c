@@ -1,4 +1,5 @@
-// ctest: will_fail, unless the suppressions hide a handle that the program has lost.
+// ctest: defect(lost in loss record)
+// The suppressions must not hide a handle that the program has lost.
 #include <gossip/gossip.h>
 
 int main(void)

@@ -1,4 +1,4 @@
-// ctest: will_fail
+// ctest: defect(out of bounds)
 int main(int argc, char **)
 {
     volatile int one[1] = {argc};
