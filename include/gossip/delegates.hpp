@@ -134,7 +134,7 @@ private:
     const gossip_message_t *message_;
     /// If it is set, `message_` may have been freed.
     const fields *copy_ = nullptr;
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
 };
 
 /// The node that sent a state.

@@ -93,7 +93,7 @@ private:
     const gossip_entry_t *entry_ = nullptr;
     /// If it is set, `entry_` may have been freed.
     const fields *copy_ = nullptr;
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
 };
 
 /// An immutable list of entries, sorted by key and then by member.

@@ -114,7 +114,7 @@ private:
     const gossip_record_t *record_;
     /// If it is set, `record_` may have been freed.
     const contents *copy_ = nullptr;
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
 };
 
 /// An address that a join tried.
@@ -169,7 +169,7 @@ public:
 
 private:
     const gossip_joined_t *joined_ = nullptr;
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
 };
 
 /// The types of events. gossip_event_type_t lists the getters for each.

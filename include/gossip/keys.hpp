@@ -98,7 +98,7 @@ public:
 
 private:
     const gossip_pool_t *pool_;
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
 };
 
 } // namespace GOSSIP_HPP_NAMESPACE

@@ -69,7 +69,7 @@ private:
     std::string_view borrowed_name() const noexcept { return detail::text_of(gossip_member_name, member_); }
 
     const gossip_member_t *member_ = nullptr;
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
 };
 
 /// The members of an event or a callback, sorted by name.
@@ -122,7 +122,7 @@ public:
 private:
     const gossip_members_t *members_ = nullptr;
     const std::vector<member> *copies_ = nullptr;
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
 };
 
 /// An immutable snapshot of a pool's members, sorted by name: `for (gossip::member who : pool.members())`.

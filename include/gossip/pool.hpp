@@ -1050,7 +1050,7 @@ private:
     /// In C, 0 means that the entry never expires.
     static std::optional<std::int64_t> c_ttl(time_limit ttl, on_error &fail)
     {
-        if (ttl.value() == no_limit || ttl.value() == milliseconds::max())
+        if (ttl.value() >= detail::century)
             return 0;
         if (ttl.value().count() > 0)
             return ttl.value().count();

@@ -8,6 +8,18 @@
 namespace gossip {
 inline namespace GOSSIP_HPP_NAMESPACE {
 
+namespace detail {
+
+/// Keeps the data of a value alive. A move copies it, because the source still points to that data afterwards.
+struct data_owner : std::shared_ptr<const void> {
+    data_owner() noexcept = default;
+    explicit data_owner(std::shared_ptr<const void> owner) noexcept : std::shared_ptr<const void>(std::move(owner)) {}
+    data_owner(const data_owner &) noexcept = default;
+    data_owner &operator=(const data_owner &) noexcept = default;
+};
+
+} // namespace detail
+
 /// A `std::string_view` that keeps its characters alive. The library returns names, keys and other strings in
 /// this form, so you can collect them and store them.
 ///
@@ -26,15 +38,8 @@ public:
     {
     }
 
-    /// Borrows a string of your own, as `std::string_view` does: `event.header("id").value_or("none")`.
-    template <class Text, class = if_plain<Text>> shared_text(const Text &text) : std::string_view(text) {}
-
-    /// Borrows `text`. The former characters stay alive, because `text` may be a part of them.
-    template <class Text, class = if_plain<Text>> shared_text &operator=(const Text &text)
-    {
-        std::string_view::operator=(text);
-        return *this;
-    }
+    /// Copies a string of your own: `event.header("id").value_or("none")`.
+    template <class Text, class = if_plain<Text>> shared_text(const Text &text) : shared_text(copy_of(text)) {}
 
     /// Copies the characters of `text`.
     static shared_text copy_of(std::string_view text)
@@ -50,10 +55,13 @@ public:
         return {std::string_view::substr(first, count), owner_};
     }
 
+    /// Exchanges the characters together with their owners.
+    void swap(shared_text &other) noexcept { std::swap(*this, other); }
+
 private:
     friend class bytes;
 
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
 };
 
 } // namespace GOSSIP_HPP_NAMESPACE

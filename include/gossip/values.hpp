@@ -137,7 +137,7 @@ private:
 
     const std::uint8_t *data_ = nullptr;
     std::size_t size_ = 0;
-    std::shared_ptr<const void> owner_;
+    detail::data_owner owner_;
     bool is_null_ = false;
 };
 

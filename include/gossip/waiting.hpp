@@ -8,13 +8,16 @@
 namespace gossip {
 inline namespace GOSSIP_HPP_NAMESPACE {
 
-/// A timeout that never expires. Subtracting two times can't produce this value. Converted to `int` it is
+/// A timeout that never expires. It is about 139 years, so it also fits into nanoseconds. Converted to `int` it is
 /// -1, as poll(2) expects.
-inline constexpr milliseconds no_limit{~(std::int64_t{1} << 62)};
+inline constexpr milliseconds no_limit{(std::int64_t{1} << 42) - 1};
 /// The same as `no_limit`.
 inline constexpr milliseconds forever = no_limit;
 
 namespace detail {
+
+/// A timeout or a time to live of this length or more never expires.
+inline constexpr milliseconds century{std::chrono::hours(100 * 365 * 24)};
 
 inline milliseconds whole_milliseconds(milliseconds time) noexcept
 {
@@ -25,9 +28,6 @@ inline milliseconds whole_milliseconds(milliseconds time) noexcept
 template <class Rep, class Period> milliseconds whole_milliseconds(std::chrono::duration<Rep, Period> time) noexcept
 {
     const long double exact = std::chrono::duration<long double, std::milli>(time).count();
-    constexpr auto unlimited = static_cast<long double>(no_limit.count());
-    if (exact > unlimited * 1.000001L && exact < unlimited * 0.999999L)
-        return no_limit; // The program has converted `no_limit` to another unit.
     if (!(exact >= 0))
         return milliseconds(-1); // This includes NaN.
     if (exact >= static_cast<long double>(milliseconds::max().count()))
@@ -196,9 +196,9 @@ namespace detail {
 /// Converts a timeout for C. Negative timeouts become 0, and those like `hours::max()` never expire.
 inline std::int32_t c_timeout(time_limit timeout) noexcept
 {
-    constexpr milliseconds none{0}, longest{std::numeric_limits<std::int32_t>::max()}, century{std::chrono::hours(100 * 365 * 24)};
+    constexpr milliseconds none{0}, longest{std::numeric_limits<std::int32_t>::max()};
     const milliseconds time = timeout.value();
-    return time == no_limit || time >= century ? -1 : static_cast<std::int32_t>(std::clamp(time, none, longest).count());
+    return time >= century ? -1 : static_cast<std::int32_t>(std::clamp(time, none, longest).count());
 }
 
 /// Lets a stop end a C function that obeys interrupts. As in `call(stoppable(timeout).ms())`, it must outlive the call.

@@ -201,6 +201,39 @@ void a_text_can_be_used_as_a_string_view()
     CHECK(gossip::event().header("id").value_or("none") == "none");
 }
 
+void a_text_never_borrows()
+{
+    std::vector<gossip::shared_text> texts;
+    texts.emplace_back(std::string(long_text));
+    texts.emplace_back() = std::string(long_text);
+    gossip::shared_text swapped;
+    gossip::shared_text::copy_of(long_text).swap(swapped);
+    CHECK(texts[0] == long_text && texts[1] == long_text && swapped == long_text);
+}
+
+// Moves the value into a temporary, which ends at once.
+template <class Value> Value &moved_from(Value &value)
+{
+    (void)Value(std::move(value));
+    return value;
+}
+
+void a_value_stays_valid_after_a_move()
+{
+    gossip::node node = open_node("ada");
+    gossip::pool pool = node.register_pool(fast_pool(1).set("map_size", 1 << 20).set_meta(long_text));
+    node.start();
+    pool.put("colour", long_text);
+    gossip::member who = pool.members()[0];
+    gossip::bytes meta = pool.members()[0].meta();
+    gossip::map_entry entry = pool.entries()[0];
+    gossip::shared_text text = gossip::shared_text::copy_of(long_text);
+    pool.reset();
+    node.reset();
+    CHECK(moved_from(who).name() == "ada" && moved_from(meta) == long_text);
+    CHECK(moved_from(entry).value() == long_text && moved_from(text) == long_text);
+}
+
 } // namespace
 
 int main()
@@ -211,4 +244,6 @@ int main()
     values_do_not_keep_a_question_open();
     arguments_outlive_their_callback();
     a_text_can_be_used_as_a_string_view();
+    a_text_never_borrows();
+    a_value_stays_valid_after_a_move();
 }

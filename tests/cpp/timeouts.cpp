@@ -23,7 +23,7 @@ void durations_are_rounded_up_and_never_overflow()
     CHECK(c_timeout(hours::max()) == -1 && c_timeout(std::chrono::seconds::max()) == -1);
     CHECK(c_timeout(std::chrono::milliseconds::max()) == -1 && c_timeout(std::chrono::nanoseconds::max()) == -1);
     CHECK(c_timeout(std::chrono::duration<std::uint64_t>::max()) == -1 && c_timeout(seconds_in_double(infinity)) == -1);
-    CHECK(c_timeout(seconds_in_double(gossip::forever)) == -1);
+    CHECK(c_timeout(seconds_in_double(gossip::forever)) == -1 && c_timeout(std::chrono::nanoseconds(gossip::forever)) == -1);
     static_assert(!std::is_convertible_v<int, gossip::time_limit> && !std::is_convertible_v<int, gossip::wait_limit>);
 }
 
@@ -46,6 +46,8 @@ void calls_accept_them()
     pool.put("lasting", "", gossip::entry_kind::shared, hours::max());
     pool.put_many({{"passing", ""}}, gossip::entry_kind::shared, 1.5h);
     CHECK(!pool.entries("lasting")[0].expires() && pool.entries("passing")[0].expires() >= 90min);
+    pool.put("lasting", "", gossip::entry_kind::shared, std::chrono::nanoseconds(gossip::forever));
+    CHECK(!pool.entries("lasting")[0].expires());
     pool.put("brief", "", gossip::entry_kind::shared, 1ns);
     EVENTUALLY(!pool.get("brief"));
     THROWS(gossip::errc::invalid_arg, pool.put("never", "", gossip::entry_kind::shared, -1ns));
