@@ -59,7 +59,7 @@ class TestCommands:
         """Makes a clone with a space in its path, which borrows the build. Some systems run no programs from /tmp."""
         with tempfile.TemporaryDirectory(prefix="ada's clone ", dir=TARGET) as folder, supervised():
             self.clone = Path(folder)
-            for name in ("Makefile", "Cargo.toml", "bindings", "include", "tests"):
+            for name in ("Makefile", "Cargo.toml", "bindings", "include", "packaging"):
                 (self.clone / name).symlink_to(ROOT / name)
             (self.clone / "target/debug").mkdir(parents=True)
             for name in ("libgossip.so", soname()):
