@@ -57,7 +57,7 @@ def start() -> Iterator[Any]:
 
 @pytest.mark.slow
 def test_two_demonstration_nodes_use_everything(start: Any) -> None:
-    a, b, c = (start(str(ROOT / "tests" / "demo" / "demo_node.py"), name) for name in "abc")
+    a, b, c = (start(str(ROOT / "examples/demo/demo_node.py"), name) for name in "abc")
     address = a.event(event="ready", name="a", lang="Python")["addr"]
 
     for name, other in (("b", b), ("c", c)):
