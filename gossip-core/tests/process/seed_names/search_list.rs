@@ -107,7 +107,10 @@ fn found(seed: &str) -> Option<String> {
 }
 
 fn check(servers: &[Staging], expected: Option<&str>) {
-    serve(servers, "search staging.test production.test\noptions ndots:5 timeout:4 attempts:1\n");
+    // In seconds. A late response must arrive in time even on a busy machine.
+    let timeout = if matches!(servers[0], Staging::KnownLate) { 20 } else { 4 };
+    let options = format!("options ndots:5 timeout:{timeout} attempts:1");
+    serve(servers, &format!("search staging.test production.test\n{options}\n"));
     if cfg!(target_env = "gnu") {
         let by_system = ("web", 7001).to_socket_addrs().ok().and_then(|mut addrs| addrs.next());
         assert_eq!(by_system.map(|addr| addr.ip().to_string()).as_deref(), expected, "glibc, {servers:?}");
