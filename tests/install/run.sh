@@ -7,12 +7,13 @@ cd "$(dirname "$0")/../.."
 unset MAKEFLAGS MAKELEVEL
 target=${CARGO_TARGET_DIR:-$PWD/target}
 
-# The other packages only so that cargo takes the library that other tests have built (see packaging/scripts/build.sh).
-cmake -S . -B "$target/cmake" -DGOSSIP_TARGET_DIR="$target" -DGOSSIP_PROFILE=dev -DGOSSIP_TESTS=ON -DCMAKE_INSTALL_LIBDIR=lib \
-    "-DGOSSIP_CARGO_FLAGS=-p;gossip-python;-p;gossip-examples" -DGOSSIP_PYTHON="$target/venv/bin/python" >/dev/null
 # tests/ctest.sh runs the test programs. One of them shows that they also work in this build.
-cmake --build "$target/cmake" --target gossip-shared gossip-static gossip-examples gossip-c-loading
+# The other packages only so that cargo takes the library that other tests have built (see packaging/scripts/build.sh).
+cmake -S . -B "$target/cmake" -DGOSSIP_TARGET_DIR="$target" -DGOSSIP_PROFILE=dev -DCMAKE_INSTALL_LIBDIR=lib \
+    -DGOSSIP_TESTS=ON -DGOSSIP_TEST_SOURCES=c/loading.c \
+    "-DGOSSIP_CARGO_FLAGS=-p;gossip-python;-p;gossip-examples" -DGOSSIP_PYTHON="$target/venv/bin/python" >/dev/null
+cmake --build "$target/cmake"
 cd "$target/cmake"
-ctest --output-on-failure --tests-regex '^gossip-|^c/loading$'
+ctest --output-on-failure
 # ctest shows nothing of a test that passed.
 grep -E 'SKIPPED|^[0-9]+ passed' Testing/Temporary/LastTest.log || true
