@@ -1,4 +1,4 @@
-"""A process that the workers refuse is told the likeliest cause first."""
+"""If the workers refuse a process, its error names the likeliest cause first."""
 
 import base64
 import os

@@ -1,8 +1,8 @@
 //! Compares a key file with the keys of its running pool, because a tool may have put an old version of the file back.
 //!
 //! The pool keeps its keys, and leaves the file alone: the operator may have changed it for the next start. But after a
-//! rotation, the keys in use may now be on no disk, and nobody could join the pool again. So they go into a *rescue copy*
-//! beside the file, until the file matches again.
+//! rotation, the keys in use may exist only in memory, so that no new node could join. The pool therefore writes a *rescue copy*
+//! of them beside the file, and deletes that copy when the file matches again.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;

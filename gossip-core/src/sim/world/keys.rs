@@ -88,7 +88,7 @@ impl World {
         })
     }
 
-    /// Nobody in a simulation guesses keys, so the key only has to differ from the earlier ones.
+    /// A simulated key needn't be secret. It only has to differ from the earlier keys.
     fn new_key(&self, worker: HostId) -> Key {
         Key::new(&(worker.index() as u128).to_be_bytes())
             .unwrap_or_else(|error| self.fail(&error.to_string()))

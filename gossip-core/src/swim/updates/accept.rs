@@ -112,7 +112,7 @@ impl Swim {
         self.emit(Effect::Joined, &alive.node);
     }
 
-    /// Writes the announcement into the record with its name. `None` if there is no such record.
+    /// Updates the member's record from the announcement. Returns `None` if the name is unknown.
     fn update_record(&mut self, now: Time, alive: &Alive<'_>, addr: NodeAddr) -> Option<RecordUpdate> {
         let record = self.roster.get_mut(&alive.node)?;
         let announced = Node {
