@@ -4,6 +4,7 @@ use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::net::IpAddr;
 
 use crate::base::short_bytes::ShortBytes;
 
@@ -15,6 +16,13 @@ impl NodeName {
     /// The bytes of the name.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
+    }
+
+    /// Reads the name as an IP address, which may be in brackets.
+    pub(crate) fn as_host(&self) -> Option<IpAddr> {
+        let text = str::from_utf8(self.as_bytes()).ok()?;
+        let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+        bare.parse().ok().map(|host: IpAddr| host.to_canonical())
     }
 
     /// Pings with an empty name are for any node.

@@ -1,5 +1,9 @@
 //! Seeds as users write them: an endpoint, whose host may have one of the prefixes of Thanos, Loki and Mimir.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use crate::base::compact;
 use crate::base::endpoint::{Endpoint, has_port, trimmed};
 
 /// A seed before its lookup.
@@ -40,6 +44,20 @@ impl Seed {
         }
         Ok(Self { endpoint, service })
     }
+}
+
+/// The host in a seed, in a form that is the same for all ways to write it.
+pub(crate) fn host_of(seed: &str) -> String {
+    let Ok(Seed { endpoint, .. }) = Seed::read(seed, 1) else { return seed.to_owned() };
+    match endpoint.host.parse::<IpAddr>() {
+        Ok(ip) => ip.to_canonical().to_string(),
+        Err(_) => endpoint.host.trim_end_matches('.').to_lowercase(),
+    }
+}
+
+/// The different hosts in these seeds.
+pub(crate) fn hosts_of(seeds: &[String]) -> BTreeSet<String> {
+    compact::collect(seeds.iter().map(|seed| host_of(seed)))
 }
 
 #[cfg(test)]

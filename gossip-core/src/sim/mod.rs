@@ -98,3 +98,4 @@ pub use node::turn::TURN_TIME_MAX;
 pub use seed::for_each_seed;
 pub use world::World;
 pub use world::delegate::HostHandle;
+pub use world::workers::DiskImage;

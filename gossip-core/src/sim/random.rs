@@ -13,6 +13,7 @@ pub(crate) enum SeedPurpose {
     Scenario = 5,
     Lateness = 6,
     Turns = 7,
+    Disk = 8,
 }
 
 /// Derives a child seed from a purpose and two numbers: a node and its start count, or both ends of a link.

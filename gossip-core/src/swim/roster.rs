@@ -87,6 +87,16 @@ impl Record {
         self.features & feature::MAP != 0
     }
 
+    /// Whether it is known to exchange rolls.
+    pub(crate) fn keeps_rolls(&self) -> bool {
+        self.features & feature::ROLL != 0
+    }
+
+    /// Whether it is known to have a map file, and so belongs on the roll. A command never does.
+    pub(crate) fn has_file(&self) -> bool {
+        self.features & (feature::FILE | feature::COMMAND) == feature::FILE
+    }
+
     /// Whether it is known to be a command with `--app`.
     pub(crate) fn is_command(&self) -> bool {
         self.features & feature::COMMAND != 0

@@ -27,6 +27,8 @@ pub struct Tuning {
     pub relay: bool,
     /// This node takes part in the shared map. Needs `relay`.
     pub map: bool,
+    /// Whether it also saves that in a file.
+    pub map_file: bool,
     /// Zero turns probes off.
     pub probe_interval: Duration,
     /// How long a probe waits for a direct ack.
@@ -84,10 +86,11 @@ impl Tuning {
 
     /// The [`feature`] bits that this node announces.
     pub(super) fn features(&self) -> u8 {
+        let file = if self.map_file { feature::FILE } else { 0 };
         match (self.relay, self.map) {
             (false, _) => 0,
             (true, false) => feature::RELAY | feature::BROADCAST_SYNC,
-            (true, true) => feature::RELAY | feature::BROADCAST_SYNC | feature::MAP,
+            (true, true) => feature::RELAY | feature::BROADCAST_SYNC | feature::MAP | feature::ROLL | file,
         }
     }
 }

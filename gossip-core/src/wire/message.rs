@@ -180,6 +180,10 @@ pub mod feature {
     pub const TOPICS: u8 = 8;
     /// The node is a command with `--app`, which has the settings of a worker, but doesn't run the application.
     pub(crate) const COMMAND: u8 = 16;
+    /// The node has a map, and exchanges rolls.
+    pub(crate) const ROLL: u8 = 32;
+    /// The node has a map file. It is set only together with `ROLL`.
+    pub(crate) const FILE: u8 = 128;
     /// Only in the dead record of a lost host's worker: its crash has been proved.
     pub(crate) const CRASHED: u8 = 64;
 

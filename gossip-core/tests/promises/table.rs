@@ -87,7 +87,8 @@ promises! {
     RetiredKeyStaysRetired: Safety, "key-rotation.md", "a worker never returns to a key that it has retired", "after an old key file was restored";
     LastHostReloads: Eventually, "rule 24", "the last running host can replace all its workers", "after its reload";
     MajorityServesInTime: Timeliness, "lifecycle.md", "beside a healthy majority, a worker is ready within ready_timeout and 2 s", "after a reload beside troubled hosts";
-    ReadyHostIsCurrent: Safety, "rule 23", "no ready worker lacks a confirmed write, unless crashes have left an outdated majority", "when it becomes ready";
+    ReadyHostIsCurrent: Safety, "rule 23", "no ready worker lacks a saved write, unless the promise in ROLL.md excepts it", "when it becomes ready";
+    OneActionEndsWaits: Timeliness, "outages.md", "gossip forget on one host ends the wait of all hosts", "at the end of an incident";
 
     AcknowledgedHasArrived: Safety, "messages.md", "an acknowledged message has been accepted", "when the call returns";
     RefusedNeverArrives: Safety, "messages.md", "after not taken or no connection, nothing is delivered", "at return and delivery";

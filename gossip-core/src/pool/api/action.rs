@@ -22,6 +22,7 @@ pub use crate::pool::api::message::{Origin, UserMessage};
 use crate::pool::api::migration::{Migrated, MigrationProgress, MigrationReport};
 use crate::pool::api::report_format::ReportKind;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
+use crate::pool::api::roll::RollChange;
 use crate::pool::exchange::link::LinkInput;
 use crate::pool::exchange::own_state::OwnState;
 use crate::pool::exchange::{ExchangeError, ExchangeInput, Opening, Verdict};
@@ -198,6 +199,8 @@ pub enum MapFileAction {
     Reread,
     /// A neighbour has failed. Compare the journals with `Machine::map_snapshot`, and answer with `JournalsRead`.
     ReadJournals,
+    /// Replace `NAME.hosts` with what `RollChange::apply` returns, sync it, and answer with `RollStored`.
+    StoreRoll(Box<RollChange>),
     /// Change the notes beside the file. `None` leaves one as it is.
     ChangeNotes {
         /// The mark of the last running host.

@@ -113,6 +113,7 @@ impl PoolConfig {
             versions: self.versions(),
             relay: self.broadcast_mode != BroadcastMode::Plain,
             map: self.map_size > 0,
+            map_file: !self.map_file.is_empty(),
             probe_interval: self.probe_interval,
             probe_timeout: self.probe_timeout,
             indirect_checks: self.indirect_checks,

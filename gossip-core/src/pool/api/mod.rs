@@ -22,6 +22,7 @@ pub mod readiness;
 pub mod rendezvous;
 pub mod report_format;
 pub mod request;
+pub mod roll;
 pub mod selection;
 pub mod settings;
 pub mod stats;

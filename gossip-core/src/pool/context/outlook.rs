@@ -25,11 +25,14 @@ pub(crate) struct Outlook {
     pub(crate) awaits_neighbours: bool,
     /// The map isn't complete even if a ready member has supplied it: `min_hosts` isn't met, or a neighbour refuses.
     pub(crate) withholds_map: bool,
+    /// Missing hosts are the only lasting cause of its doubts.
+    pub(crate) lacks_only_hosts: bool,
     /// The node isn't ready, and that may depend on whose maps it has merged.
     pub(crate) needs_witnesses: bool,
 }
 
-/// What a new node knows about the files whose entries it has. Merging two maps gives the greater value.
+/// What a new node knows about the files whose entries it has. It decides only where there is no roll, as beside 0.2.0.
+/// Merging two maps gives the greater value.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Freshness {
     #[default]

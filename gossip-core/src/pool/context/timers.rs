@@ -19,6 +19,10 @@ pub(crate) enum Timer {
     Migration,
     Map,
     LastHost,
+    Roll,
+    /// A start, or a leave, stops waiting for the roll on the disk of another host.
+    Enlisted,
+    SignOff,
     Crashes,
     Links,
     /// A leave without a time limit waits for handlers.

@@ -82,6 +82,32 @@ impl Context {
         self.is_in_worker_range(addr.port()) && self.is_own_host(addr.ip())
     }
 
+    /// The ports of the nodes on this host that use the same map file as this one.
+    pub(crate) fn ports_of_own_file(&self) -> RangeInclusive<u16> {
+        match &self.worker {
+            Some(worker) if worker.ports.contains(&0) => 0..=u16::MAX,
+            Some(worker) => worker.ports.clone(),
+            None => self.swim.addr().port..=self.swim.addr().port,
+        }
+    }
+
+    pub(crate) fn shares_file_with(&self, addr: SocketAddr) -> bool {
+        self.is_worker() && self.is_own_host(addr.ip()) && self.ports_of_own_file().contains(&addr.port())
+    }
+
+    /// The beginning of the command with which an operator forgets a member of this pool.
+    pub(crate) fn forget_command(&self) -> String {
+        let label = String::from_utf8_lossy(&self.config.label);
+        let app = label.strip_suffix(&format!("/{}", self.config.id.0)).unwrap_or(&label);
+        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+        match app {
+            _ if !self.is_worker() => "gossip forget".to_owned(),
+            // An operator may paste the text into a shell.
+            _ if app.is_empty() || !app.chars().all(is_plain) => "gossip forget --app NAME".to_owned(),
+            _ => format!("gossip forget --app {app}"),
+        }
+    }
+
     /// Whether the sender of a state has left. The leave of a neighbour may have overtaken its state.
     pub(crate) fn has_sender_left(&self, sender: &NodeRecord<'_>) -> bool {
         let is_overtaken = self.swim.roster().last_known(&sender.name).is_some_and(|known| {

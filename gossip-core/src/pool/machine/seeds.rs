@@ -1,11 +1,12 @@
 //! Passes the seeds and their addresses to `parts/rejoin`, and begins the joins that it asks for.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use tracing::debug;
 
 use crate::base::addr::Target;
+use crate::base::seed::host_of;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Notice};
 use crate::pool::api::joined::Joined;
@@ -57,6 +58,7 @@ impl Machine {
     pub fn set_seeds(&mut self, now: Time, targets: Vec<Target>, unresolved: usize) {
         self.at(now);
         self.rejoin.on_seeds(&self.context, targets, unresolved);
+        self.wake_roll();
         self.serve_rejoin();
     }
 
@@ -76,6 +78,11 @@ impl Machine {
     #[doc(hidden)]
     pub fn note_dual_stack(&mut self, addresses: Vec<SocketAddr>) {
         self.rejoin.on_dual_stack(addresses);
+    }
+
+    /// Notes the addresses of each seed, before they are set.
+    pub(crate) fn note_seed_names(&mut self, seeds: Vec<(String, Vec<IpAddr>)>) {
+        self.rejoin.on_seed_names(seeds.into_iter().map(|(seed, ips)| (host_of(&seed), ips)).collect());
     }
 
     /// Notes which of the `seeds` of a join have no address, or none yet. They may be other nodes, which have the map.

@@ -1,12 +1,13 @@
 //! Everything that a machine must be told before its first input.
 
 use std::net::IpAddr;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use crate::pool::api::action::Asks;
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::config::Identity;
 use crate::pool::context::Worker;
+use crate::pool::parts::map::RollFile;
 use crate::pool::parts::map::file::RestoredMap;
 use crate::wire::budget::Budget;
 use crate::wire::keyring::Key;
@@ -50,6 +51,8 @@ pub struct Setup {
     pub map_file: Option<Box<StoredMap>>,
     /// `None` unless the node has `worker_ports`.
     pub worker: Option<Worker>,
+    /// The pool comes from `further_pool`. It then isn't ready before the driver has called `Machine::follow_release`.
+    pub follows_first_pool: bool,
 }
 
 /// The key with which the workers of one user keep other users out. The program can neither see nor change it.
@@ -66,7 +69,11 @@ pub struct GeneratedKey {
 pub struct StoredMap {
     /// The entries.
     pub restored: RestoredMap,
-    /// The file is new, or its host stopped while another host kept running.
+    /// The roll beside the file.
+    pub roll: RollFile,
+    /// The time of day.
+    pub clock: SystemTime,
+    /// A note says that the file's host stopped while another host kept running.
     pub is_behind: bool,
     /// The age of the mark of the last running host, if there is one from this boot.
     pub mark_age: Option<Duration>,
@@ -95,6 +102,7 @@ impl Setup {
             generated_key: None,
             map_file: None,
             worker: None,
+            follows_first_pool: false,
         }
     }
 }

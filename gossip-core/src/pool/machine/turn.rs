@@ -134,8 +134,11 @@ impl Machine {
         self.route_effects();
         self.serve_rejoin();
         self.serve_map();
+        self.serve_roll();
         self.check_readiness();
+        self.note_served();
         self.end_leaves();
+        self.serve_roll();
         self.announce_topics();
         self.route_effects();
         self.notify_of_servers();

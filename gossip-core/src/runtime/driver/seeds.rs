@@ -51,6 +51,9 @@ impl Driver {
 
     pub(super) fn handle_seeds(&mut self, now: Time, resolved: Resolved) {
         self.address.choose_for_seeds(now, &mut self.machine, resolved.targets.iter().map(|seed| seed.addr));
+        if !resolved.is_partial {
+            self.machine.note_seed_names(resolved.by_seed(&self.machine.config().seeds));
+        }
         self.machine.note_dual_stack(resolved.dual_stack);
         if resolved.is_partial {
             return self.machine.try_seeds(now, resolved.targets);

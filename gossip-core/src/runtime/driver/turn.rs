@@ -10,6 +10,7 @@ use crate::pool::machine::DriverTables;
 use crate::pool::machine::crashes::{WatchTable, Watcher};
 use crate::runtime::buffers;
 use crate::runtime::driver::Driver;
+use crate::runtime::driver::input::Input;
 use crate::runtime::driver::publication_queues::PublicationQueues;
 use crate::runtime::node::watches::PoolWatches;
 
@@ -58,6 +59,18 @@ impl Driver {
             self.update_view(now);
         }
         self.deliver();
+        if !self.followers.is_empty() {
+            self.release_followers();
+        }
+    }
+
+    fn release_followers(&mut self) {
+        let Some(release) = self.machine.release() else { return };
+        for (inputs, told) in &mut self.followers {
+            if told.replace(release) != Some(release) {
+                let _ = inputs.send(Input::Release(release));
+            }
+        }
     }
 
     /// Tells the machine what has changed outside it without a message to the driver.

@@ -8,7 +8,8 @@ use tokio::sync::oneshot;
 
 use crate::pool::api::report_format::{decode_lost, decode_metrics};
 use crate::pool::api::request::RequestToAll;
-use crate::pool::machine::Machine;
+use crate::pool::machine::{AwaitedHost, Machine};
+use crate::runtime::clock::Clock;
 use crate::runtime::driver::input::Command;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool};
@@ -52,6 +53,26 @@ brief!(
     #[doc(hidden)]
     pub async fn absent(&self) -> Result<(Vec<IpAddr>, Vec<Member>), Error> {
         self.0.with_machine(|machine, _| Ok((machine.missing_hosts(), machine.lost_members()))).await
+    }
+);
+
+brief!(
+    /// For commands: the absent hosts for which this node's start waits, if it waits for any hosts.
+    #[doc(hidden)]
+    pub async fn awaited_hosts(&self) -> Result<Option<Vec<AwaitedHost>>, Error> {
+        self.0.with_machine(|machine, _| Ok(machine.awaited_hosts())).await
+    }
+
+    /// For commands: lets all nodes that wait for absent hosts start without them.
+    #[doc(hidden)]
+    pub async fn accept_loss(&self) -> Result<(), Error> {
+        self.0.with_machine(|machine, now| machine.accept_loss(now, Clock::wall())).await
+    }
+
+    /// For commands: whether the result of `forget` or `accept_loss` has yet to reach a member, or the disk.
+    #[doc(hidden)]
+    pub async fn is_spreading_roll(&self) -> Result<bool, Error> {
+        self.0.with_machine(|machine, _| Ok(machine.is_spreading_roll())).await
     }
 );
 

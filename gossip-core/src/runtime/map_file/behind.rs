@@ -9,12 +9,8 @@ use super::disk::{self, LockedFile};
 
 const SUFFIX: &str = ".behind";
 
-/// Call it before a missing file is created. A folder that can't be read fails the start elsewhere.
-pub(super) fn find(map: &LockedFile, has_seeds: bool) -> bool {
-    if has_seeds && map.has(&map.name).is_ok_and(|exists| !exists) {
-        let _ = change(map, true);
-        return true;
-    }
+/// A folder that can't be read fails the start elsewhere.
+pub(super) fn find(map: &LockedFile) -> bool {
     map.has(&disk::with_suffix(&map.name, SUFFIX)).unwrap_or(true)
 }
 

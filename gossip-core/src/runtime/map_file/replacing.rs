@@ -8,7 +8,7 @@ use gossip_os::Own;
 use rustix::fs::{AtFlags, renameat, unlinkat};
 
 use super::disk::{LockedFile, SaveMark, TEMPORARY, sync_folder, with_suffix};
-use super::rescue;
+use super::{rescue, roll};
 
 impl LockedFile {
     /// Replaces or creates the file, and waits until it is on the disk. Returns its length.
@@ -48,6 +48,7 @@ impl LockedFile {
         file.sync_all()?;
         let mark = *self.attempted.insert(SaveMark::of(&file)?);
         drop(file);
+        roll::before_save(self, mark.time())?;
         // A worker may be killed just after the rename.
         self.write_note(0, &mark.header);
         let had_file = self.has(&self.name)?;

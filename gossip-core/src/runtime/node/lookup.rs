@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::mem;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -191,6 +191,8 @@ pub(crate) struct Resolved {
     pub(crate) failed: Vec<SeedError>,
     /// The addresses of the names that have both families.
     pub(crate) dual_stack: Vec<SocketAddr>,
+    /// The index of each seed that has addresses, and those.
+    pub(crate) addresses: Vec<(usize, Vec<IpAddr>)>,
     /// Addresses beyond [`ADDRS_PER_SEED`].
     untried: usize,
     /// Other lookups are still running, so these addresses don't replace the known seeds.
@@ -203,6 +205,13 @@ impl Resolved {
         let failed =
             |seed: &String| SeedError { seed: seed.clone(), reason: error.to_string(), exchange: None };
         Self { failed: seeds.iter().map(failed).collect(), ..Self::default() }
+    }
+
+    /// Each of the `seeds` that were looked up, and its addresses.
+    pub(crate) fn by_seed(&self, seeds: &[String]) -> Vec<(String, Vec<IpAddr>)> {
+        let found =
+            self.addresses.iter().filter_map(|(index, ips)| Some((seeds.get(*index)?.clone(), ips.clone())));
+        found.chain(self.failed.iter().map(|error| (error.seed.clone(), Vec::new()))).collect()
     }
 
     /// The addresses so far, while others are looked up.
@@ -222,7 +231,7 @@ impl Resolved {
         let known = self.targets.len();
         let mut seen: BTreeSet<_> =
             compact::collect(self.targets.iter().map(|it| (it.name.clone(), it.addr)));
-        for (_, find) in results {
+        for (index, find) in results {
             match find {
                 Ok(mut targets) => {
                     if targets.len() > ADDRS_PER_SEED {
@@ -235,6 +244,7 @@ impl Resolved {
                     if targets.windows(2).any(|pair| pair[0].addr.is_ipv6() != pair[1].addr.is_ipv6()) {
                         self.dual_stack.extend(targets.iter().map(|target| target.addr));
                     }
+                    self.addresses.push((index, targets.iter().map(|target| target.addr.ip()).collect()));
                     targets.retain(|target| seen.insert((target.name.clone(), target.addr)));
                     self.targets.append(&mut targets);
                 }

@@ -16,7 +16,7 @@ use crate::runtime::error::Error;
 use crate::runtime::node::NodeInner;
 use crate::runtime::node::launch::{launch, new_machine};
 use crate::runtime::node::pool::PoolInner;
-use crate::runtime::worker::further_pools::{first_pool_before, link_to_first_pool};
+use crate::runtime::worker::further_pools::{first_pool_before, follow_origin, link_to_first_pool};
 use crate::runtime::worker::ports;
 use crate::runtime::worker::user_key::{self, Applicant, UserKey};
 use crate::wire::nonce::Nonces;
@@ -65,7 +65,7 @@ impl NodeInner {
 
     pub(super) fn start_pool(&self, pool: &Arc<PoolInner>, start: PreparedStart, runtime: &Handle) {
         link_to_first_pool(&self.config, &self.pools, pool);
-        launch(pool, start.setup, runtime);
+        launch(pool, Setup { follows_first_pool: follow_origin(&self.pools, pool), ..start.setup }, runtime);
         if let Some(key) = start.user_key {
             key.share(pool, runtime);
         }
@@ -87,6 +87,8 @@ impl NodeInner {
             // `prepare_start` fills in these two.
             generated_key: None,
             worker: None,
+            // `start_pool` fills in this one.
+            follows_first_pool: false,
             // `launch` fills in these three.
             saves_keys: false,
             own_addresses: None,

@@ -15,6 +15,21 @@ pub(crate) fn first_pool_before(node: &Config, pools: &Pools, id: PoolId) -> Opt
     pools.values().filter(|pool| rank(pool.id()) < rank(id)).min_by_key(|pool| rank(pool.id())).cloned()
 }
 
+/// Makes `pool` wait for the pool from whose `further_pool` it comes, which its label shows. Returns false if there is none
+/// that can have to wait.
+pub(crate) fn follow_origin(pools: &Pools, pool: &PoolInner) -> bool {
+    let own = pool.config.config();
+    let is_origin = |other: &&Arc<PoolInner>| {
+        let config = other.config.config();
+        let may_wait = !config.seeds.is_empty() || config.min_members > 1;
+        may_wait && other.id() != own.id && config.further_pool(own.id.0).label == own.label
+    };
+    let origin = pools.lock().values().find(is_origin).cloned();
+    origin.is_some_and(|origin| {
+        origin.resources.inputs.send(Input::Follower(pool.resources.inputs.clone())).is_ok()
+    })
+}
+
 pub(crate) fn link_to_first_pool(node: &Config, pools: &Pools, pool: &PoolInner) {
     let Some(first) = first_pool_before(node, pools, pool.id()) else { return };
     let _ = pool.first_pool.set(Arc::downgrade(&first));

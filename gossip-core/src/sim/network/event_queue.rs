@@ -1,7 +1,7 @@
 //! The queue of future events.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use crate::base::addr::Target;
 use crate::base::ids::{AskId, ExchangeId};
@@ -49,7 +49,7 @@ pub(crate) enum NodeReply {
     /// The addresses of the configured seeds, and the number of seeds without one.
     Seeds {
         targets: Vec<Target>,
-        unresolved: usize,
+        by_seed: Vec<(String, Vec<IpAddr>)>,
     },
     /// The addresses of added seeds.
     AddedSeeds(Box<SeedAttempt>, Vec<Target>),
@@ -62,6 +62,7 @@ pub(crate) enum NodeReply {
     Watch(WatchSignal),
     /// The time for a save of the map has passed.
     MapSaved,
+    RollStored,
     KeysSaved,
     /// The content of the key file.
     KeysRead(Box<Keyring>),

@@ -1,16 +1,20 @@
 //! The disk of a simulated node, which holds its `map_file` across restarts.
 
 use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
+use crate::base::lock::lock;
 use crate::base::time::Time;
 use crate::pool::api::action::{MapFileAction, MarkChange};
+use crate::pool::api::roll::{RollChange, StoredRoll};
 use crate::pool::machine::StoredMap;
-use crate::pool::machine::map_file::{MapFileAnswer, MapSnapshot, RestoredMap, SaveEnd};
+use crate::pool::machine::map_file::{MapFileAnswer, MapSnapshot, RestoredMap, RollFile, SaveEnd};
 use crate::sim::log;
 use crate::sim::network::event_queue::NodeReply;
 use crate::sim::network::fabric::Fabric;
 use crate::sim::node::SimNode;
+use crate::sim::random::SeedPurpose;
 
 /// From 1970 to the beginning of every world: 1 January 2026.
 const BEGINNING: Duration = Duration::from_secs(1_767_225_600);
@@ -31,6 +35,9 @@ pub enum Disk {
     Hanging,
 }
 
+/// `NAME.hosts` and the id of its folder, which all workers of a host share. `None` before the first start.
+pub(crate) type SharedRoll = Arc<Mutex<(Option<StoredRoll>, Option<u64>)>>;
+
 #[derive(Debug, Default)]
 pub(crate) struct NodeDisk {
     state: Disk,
@@ -38,6 +45,9 @@ pub(crate) struct NodeDisk {
     pub(crate) saved_at: Option<Time>,
     /// Whether the file is behind, and since when. `None` before the first start.
     pub(crate) behind: Option<(Time, bool)>,
+    pub(crate) roll: SharedRoll,
+    /// The roll that is being stored.
+    storing: Option<Box<RollChange>>,
     /// The save that is running.
     writing: Option<MapSnapshot>,
     /// It would have ended if the disk didn't hang.
@@ -46,7 +56,15 @@ pub(crate) struct NodeDisk {
 
 impl NodeDisk {
     pub(super) fn on_crash(&mut self) {
-        (self.writing, self.is_stuck) = (None, false);
+        (self.writing, self.storing, self.is_stuck) = (None, None, false);
+    }
+
+    fn store(&self, change: &RollChange) -> Result<Box<StoredRoll>, String> {
+        if self.state != Disk::Working {
+            return Err("the simulated disk is full".to_owned());
+        }
+        let (stored, _) = &mut *lock(&self.roll);
+        Ok(Box::new(stored.insert(change.apply(stored.as_ref())).clone()))
     }
 
     fn write(&mut self, now: Time, snapshot: &MapSnapshot) -> Result<u64, String> {
@@ -82,10 +100,15 @@ impl SimNode {
                 return None;
             }
         };
-        let is_new = self.disk.file.is_none() && !config.seeds.is_empty();
-        let (_, is_behind) = *self.disk.behind.get_or_insert((now, is_new));
+        let is_behind = self.disk.behind.is_some_and(|(_, is_behind)| is_behind);
+        let (stored, folder) = &mut *lock(&self.disk.roll);
+        let new = || StoredRoll { disk: self.child(SeedPurpose::Disk, 0), roll: Default::default() };
+        let roll = RollFile {
+            stored: stored.get_or_insert_with(new).clone(),
+            folder: *folder.get_or_insert_with(|| self.child(SeedPurpose::Disk, 1)),
+        };
         let mark_age = fabric.last_host_marks.get(&self.disk_address()).map(|marked| now.since(*marked));
-        Some(StoredMap { restored, is_behind, mark_age, is_shared: false })
+        Some(StoredMap { restored, roll, clock: self.clock(now), is_behind, mark_age, is_shared: false })
     }
 
     /// The address of the computer that has this node's disk.
@@ -96,6 +119,10 @@ impl SimNode {
     pub(super) fn work_on_map_file(&mut self, fabric: &mut Fabric, action: MapFileAction) {
         match action {
             MapFileAction::Save => self.begin_save(fabric),
+            MapFileAction::StoreRoll(change) => {
+                self.disk.storing = Some(change);
+                self.answer(fabric, SAVE_TIME, NodeReply::RollStored);
+            }
             MapFileAction::ChangeNotes { mark, is_behind } => {
                 if let Some(is_behind) = is_behind {
                     self.disk.behind = Some((fabric.now, is_behind));
@@ -136,17 +163,30 @@ impl SimNode {
         }
     }
 
+    pub(super) fn end_store(&mut self, now: Time) {
+        let Some(change) = self.disk.storing.take_if(|_| self.disk.state != Disk::Hanging) else { return };
+        let stored = self.disk.store(&change);
+        if let Some(machine) = self.machine_mut() {
+            machine.handle_map_file(now, MapFileAnswer::RollStored(stored));
+        }
+    }
+
     /// The one attempt of a shutdown.
     pub(crate) fn save_at_end(&mut self, now: Time) {
         let _log = log::print(&self.identity.name, now);
         let clock = self.clock(now);
+        if let Some(change) = self.disk.storing.take() {
+            let _ = self.disk.store(&change);
+        }
         if let Some(snapshot) = self.machine_mut().and_then(|machine| machine.last_map_save(now, clock)) {
             let _ = self.disk.write(now, &snapshot);
         }
     }
 
     pub(crate) fn set_disk(&mut self, fabric: &mut Fabric, state: Disk) {
-        self.disk.state = state;
+        if std::mem::replace(&mut self.disk.state, state) == Disk::Hanging && self.disk.storing.is_some() {
+            self.answer(fabric, SAVE_TIME, NodeReply::RollStored);
+        }
         if std::mem::take(&mut self.disk.is_stuck) {
             self.answer(fabric, SAVE_TIME, NodeReply::MapSaved);
         }

@@ -45,6 +45,7 @@ use crate::sim::network::ports::HostId;
 use crate::sim::network::stream::{Piece, Side, StreamId};
 pub use crate::sim::node::disk::Disk;
 use crate::sim::node::disk::NodeDisk;
+pub(crate) use crate::sim::node::disk::SharedRoll;
 use crate::sim::node::publications::SimQueues;
 use crate::sim::node::turn::Turn;
 use crate::sim::random::{self, SeedPurpose};
@@ -251,6 +252,7 @@ impl SimNode {
             generated_key: self.generated_key.clone(),
             map_file: self.stored_map(fabric).map(Box::new),
             worker: self.worker.clone(),
+            follows_first_pool: false,
         }
     }
 
@@ -426,7 +428,12 @@ impl SimNode {
     fn handle_answer(&mut self, now: Time, answer: NodeReply) {
         let Some(machine) = &mut self.machine else { return };
         match answer {
-            NodeReply::Seeds { targets, unresolved } => machine.set_seeds(now, targets, unresolved),
+            NodeReply::Seeds { targets, by_seed } => {
+                let unresolved = by_seed.iter().filter(|(_, ips)| ips.is_empty()).count();
+                machine.note_seed_names(by_seed);
+                machine.set_seeds(now, targets, unresolved);
+            }
+            NodeReply::RollStored => self.end_store(now),
             NodeReply::AddedSeeds(attempt, targets) => self.begin_attempt(now, *attempt, targets),
             NodeReply::MapSaved => self.end_save(now),
             NodeReply::KeysSaved => machine.handle_keys_saved(now, true),

@@ -19,8 +19,13 @@ impl SimNode {
     /// Resolves the seeds. The result arrives after a short delay.
     pub(super) fn look_up_seeds(&mut self, fabric: &mut Fabric) {
         let Some(machine) = self.machine() else { return };
-        let (targets, unresolved) = dns::resolve(fabric, &machine.config().seeds, self.seed_port());
-        self.answer(fabric, LOOKUP, NodeReply::Seeds { targets, unresolved: unresolved.len() });
+        let (mut targets, mut by_seed) = (Vec::new(), Vec::new());
+        for seed in &machine.config().seeds {
+            let (found, _) = dns::resolve(fabric, std::slice::from_ref(seed), self.seed_port());
+            by_seed.push((seed.clone(), found.iter().map(|target| target.addr.ip()).collect()));
+            targets.extend(found);
+        }
+        self.answer(fabric, LOOKUP, NodeReply::Seeds { targets, by_seed });
     }
 
     pub(crate) fn look_up_added_seeds(&mut self, fabric: &mut Fabric, seeds: Vec<String>, leaves: usize) {

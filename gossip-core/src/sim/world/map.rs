@@ -51,7 +51,11 @@ impl World {
 
     /// Replaces or deletes the node's `map_file`. If the node can't start with it, the scenario fails.
     pub fn set_map_file(&mut self, node: HostId, content: Option<Vec<u8>>) {
-        self.nodes[node.index()].disk.file = content;
+        let disk = &mut self.nodes[node.index()].disk;
+        if content.is_none() {
+            disk.roll = Default::default();
+        }
+        disk.file = content;
     }
 
     /// Makes the saves of the node's map fail, hang or work again.

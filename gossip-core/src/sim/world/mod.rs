@@ -8,7 +8,7 @@ mod map;
 mod publications;
 mod queries;
 mod requests;
-mod workers;
+pub(super) mod workers;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -5,13 +5,17 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
+use std::sync::Mutex;
 use std::time::Duration;
 
+use crate::base::lock::lock;
+use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
+use crate::pool::api::roll::{Roll, StoredRoll};
 use crate::pool::machine::Worker;
 use crate::sim::app::Script;
 use crate::sim::network::ports::HostId;
-use crate::sim::node::SimNode;
+use crate::sim::node::{SharedRoll, SimNode};
 use crate::sim::world::World;
 
 const SEED_PORT: u16 = 7946;
@@ -19,6 +23,32 @@ const WORKER_PORTS: RangeInclusive<u16> = 7947..=7999;
 
 /// The seed port stays closed for this long after its holder has ended.
 const VACANCY: Duration = Duration::from_millis(200);
+
+/// The files of a host at one moment.
+#[derive(Debug, Clone, Default)]
+pub struct DiskImage {
+    file: Option<Vec<u8>>,
+    behind: Option<(Time, bool)>,
+    roll: Option<StoredRoll>,
+}
+
+impl DiskImage {
+    /// The id of the map file, and the roll beside it.
+    pub fn roll(&self) -> Option<(u64, &Roll)> {
+        self.roll.as_ref().map(|stored| (stored.disk, &stored.roll))
+    }
+
+    /// The content of the map file.
+    pub fn map_file(&self) -> Option<&[u8]> {
+        self.file.as_deref()
+    }
+
+    /// The same files as 0.2.0 leaves them, which keeps no roll.
+    #[must_use]
+    pub fn without_roll(self) -> Self {
+        Self { roll: None, ..self }
+    }
+}
 
 impl World {
     /// Starts `count` workers at `ip`, on the lowest free ports from 7947. One worker there also answers on port 7946. All
@@ -34,9 +64,26 @@ impl World {
 
     /// Gives the stopped workers' host at `ip` an empty disk.
     pub fn replace_disk(&mut self, ip: IpAddr) {
+        self.restore_disk(ip, &DiskImage::default());
+    }
+
+    /// A snapshot of the files of the workers at `ip`.
+    pub fn disk_image(&self, ip: IpAddr) -> DiskImage {
+        let workers = || self.nodes_at(ip).filter(|node| node.worker.is_some());
+        DiskImage {
+            file: workers().max_by_key(|node| node.disk.saved_at).and_then(|node| node.disk.file.clone()),
+            behind: workers().filter_map(|node| node.disk.behind).max(),
+            roll: workers().next().and_then(|node| lock(&node.disk.roll).0.clone()),
+        }
+    }
+
+    /// Gives the stopped workers' host at `ip` a disk with these files, which may be those of another host.
+    pub fn restore_disk(&mut self, ip: IpAddr, image: &DiskImage) {
         self.fabric.last_host_marks.remove(&ip);
+        let roll = SharedRoll::new(Mutex::new((image.roll.clone(), None)));
         for node in self.nodes.iter_mut().filter(|node| node.worker_host == Some(ip)) {
-            (node.disk.file, node.disk.behind) = (None, None);
+            (node.disk.file, node.disk.behind) = (image.file.clone(), image.behind);
+            node.disk.roll = SharedRoll::clone(&roll);
         }
     }
 
@@ -85,11 +132,9 @@ impl World {
             self.fail(&format!("{ip} has only {} free ports for workers", free.len()));
         }
         bound.extend(&free);
-        let saver =
-            self.nodes_at(ip).filter(|node| node.worker.is_some()).max_by_key(|node| node.disk.saved_at);
-        let file = saver.and_then(|node| node.disk.file.clone());
-        let behind =
-            self.nodes_at(ip).filter(|node| node.worker.is_some()).filter_map(|node| node.disk.behind).max();
+        let DiskImage { file, behind, .. } = self.disk_image(ip);
+        let neighbour = self.nodes_at(ip).find(|node| node.worker.is_some());
+        let roll = neighbour.map(|node| SharedRoll::clone(&node.disk.roll)).unwrap_or_default();
 
         let mut workers = Vec::new();
         for addr in free {
@@ -107,6 +152,7 @@ impl World {
             node.identity.addr = addr.into();
             node.disk.file.clone_from(&file);
             node.disk.behind = behind;
+            node.disk.roll = SharedRoll::clone(&roll);
             self.also_reach_at(id, SocketAddr::new(ip, addr.port()));
             self.also_reach_at(id, addr);
             workers.push(id);

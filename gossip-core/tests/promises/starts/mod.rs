@@ -4,10 +4,12 @@
 //! The other checks identify a process by its host, so each seed plays these in worlds of their own.
 
 mod balancer;
+mod incidents;
 mod keyless;
 mod lockout;
 mod outages;
 mod shapes;
+mod sudden_losses;
 mod troubled_hosts;
 mod workers;
 
@@ -41,6 +43,8 @@ pub fn play_workers(findings: &mut Findings, is_replay: bool) {
     play_script(workers::play, findings, is_replay);
     play_script(troubled_hosts::play, findings, is_replay);
     play_script(outages::play, findings, is_replay);
+    play_script(incidents::play, findings, is_replay);
+    play_script(sudden_losses::play, findings, is_replay);
 }
 
 /// With `min_hosts` 1, a timer makes a worker ready.
@@ -58,7 +62,7 @@ fn the_checks_notice_workers_that_wait_for_no_other_host() {
     assert!(noticed >= 5);
 }
 
-fn play_script(script: fn(&mut Stage<'_>), findings: &mut Findings, is_replay: bool) {
+fn play_script(script: impl FnOnce(&mut Stage<'_>), findings: &mut Findings, is_replay: bool) {
     let mut world = World::new(findings.seed).quiet();
     world.set_long_turns(true);
     let mut stage =

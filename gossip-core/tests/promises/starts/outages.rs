@@ -1,7 +1,6 @@
 //! Hosts stop one by one while the others keep writing, lose their disks, and start in any order or cut off.
 //!
-//! Each ready worker must have every confirmed write, with one exception. A crash leaves no note that a file is behind,
-//! so after a crash only the writes of a majority are demanded.
+//! Each ready worker must have every confirmed write, unless most of the running hosts have crashed within a moment.
 
 use std::net::IpAddr;
 
@@ -21,7 +20,9 @@ struct Deployment<'a, 'b> {
     written: u32,
     /// The version of the map that each new worker must have.
     demanded: u32,
-    has_crashed: bool,
+    /// Several hosts have crashed with no write in between, so the others may not have had the time to note it.
+    has_lost_several: bool,
+    has_just_crashed: bool,
 }
 
 fn ip(host: usize) -> IpAddr {
@@ -49,7 +50,15 @@ pub(super) fn play_with(stage: &mut Stage<'_>, min_hosts: usize) {
         ..PoolConfig::lan(1)
     };
     let hosts = vec![Vec::new(); count];
-    let mut deployment = Deployment { stage, config, hosts, written: 0, demanded: 0, has_crashed: false };
+    let mut deployment = Deployment {
+        stage,
+        config,
+        hosts,
+        written: 0,
+        demanded: 0,
+        has_lost_several: false,
+        has_just_crashed: false,
+    };
     (0..count).for_each(|host| deployment.start(host));
     deployment.stage.expect_one_ready_pool(Promise::WorkersFormOnePool, secs(90));
     deployment.write();
@@ -107,7 +116,7 @@ impl Deployment<'_, '_> {
 
     fn crash(&mut self, host: usize) {
         self.stage.step(&format!("host {host} crashes"));
-        self.has_crashed = true;
+        self.has_lost_several |= std::mem::replace(&mut self.has_just_crashed, true);
         std::mem::take(&mut self.hosts[host]).iter().for_each(|&node| self.stage.world.kill(node));
     }
 
@@ -120,7 +129,8 @@ impl Deployment<'_, '_> {
             workers.iter().all(|&node| has_version(&stage.world, node, version))
         });
         self.stage.pass(self.config.map_save_interval * 2);
-        if !self.has_crashed || self.running() >= self.majority() {
+        self.has_just_crashed = false;
+        if !self.has_lost_several || self.running() >= self.majority() {
             self.demanded = version;
         }
     }
@@ -140,7 +150,7 @@ impl Deployment<'_, '_> {
             }
         }
         self.stop(*last);
-        if !self.has_crashed && self.stage.world.rng().chance(0.3) {
+        if !self.has_lost_several && self.stage.world.rng().chance(0.3) {
             let host = pick(earlier, self.stage.world.rng());
             self.stage.step(&format!("host {host} gets a new disk"));
             self.stage.world.replace_disk(ip(host));

@@ -14,11 +14,12 @@ use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::pool::api::descriptors::USUAL_DESCRIPTORS;
 use gossip_core::internal::pool::api::publication::SubscriptionId;
 use gossip_core::internal::pool::api::request::RequestId;
+use gossip_core::internal::pool::api::roll::StoredRoll;
 use gossip_core::internal::pool::api::selection::Progress;
 use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::internal::pool::exchange::{Exchange, ExchangeError, Opening, Refusal};
 use gossip_core::internal::pool::machine::crashes::{WatchTable, Watcher};
-use gossip_core::internal::pool::machine::map_file::{MapFileAnswer, RestoredMap, SaveEnd};
+use gossip_core::internal::pool::machine::map_file::{MapFileAnswer, RestoredMap, RollFile, SaveEnd};
 use gossip_core::internal::pool::machine::{CALL_MEMORY, DriverTables, Identity, Machine, Setup, StoredMap};
 use gossip_core::internal::wire::budget::Budget;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
@@ -129,6 +130,8 @@ impl Host {
         let identity = Identity { name: "n0".into(), addr: peer(1).into() };
         let map_file = (!pool.map_file.is_empty()).then(|| StoredMap {
             restored: RestoredMap::empty(&pool),
+            roll: RollFile { stored: StoredRoll { disk: 1, ..StoredRoll::default() }, folder: 1 },
+            clock: SystemTime::UNIX_EPOCH,
             is_behind: false,
             mark_age: None,
             is_shared: false,
@@ -151,6 +154,7 @@ impl Host {
             generated_key: None,
             map_file: map_file.map(Box::new),
             worker: None,
+            follows_first_pool: false,
         };
         let machine = Machine::new(setup, Time::ZERO).unwrap();
         let mut host = Self {
@@ -365,6 +369,11 @@ impl Host {
                 debug_assert!(snapshot.is_some(), "no save is due");
                 let saved = if self.admits { Ok(SaveEnd::written(1)) } else { Err("full".to_owned()) };
                 self.machine.handle_map_file(now, MapFileAnswer::Saved(saved));
+            }
+            Action::MapFile(MapFileAction::StoreRoll(change)) => {
+                let stored =
+                    if self.admits { Ok(Box::new(change.apply(None))) } else { Err("full".to_owned()) };
+                self.machine.handle_map_file(now, MapFileAnswer::RollStored(stored));
             }
             Action::Tell(_)
             | Action::Progress { .. }

@@ -163,8 +163,23 @@ def explain(arguments: argparse.Namespace) -> int:
 
 def forget(arguments: argparse.Namespace) -> int:
     """`gossip forget`"""
-    answer = agent_of(arguments).command("forget", pool=arguments.pool, to=arguments.to)
-    return done(arguments, answer, f"pool {answer['pool']} will forget {clean(answer['to'])}, unless it still responds")
+    if not arguments.accept_loss:
+        if arguments.to is None:
+            raise Failure("name the member or the host to forget, or pass --accept-loss to end a wait for hosts", USAGE)
+        answer = agent_of(arguments).command("forget", pool=arguments.pool, to=arguments.to)
+        text = f"pool {answer['pool']} will forget {clean(answer['to'])}, unless it still responds"
+        return done(arguments, answer, text)
+    answer = agent_of(arguments).command("forget", pool=arguments.pool, to=arguments.to, accept_loss=True)
+    if "without" not in answer:
+        raise Failure("the agent runs an older version; restart it once with min_hosts = 1 instead")
+    if answer["still_waits"]:
+        raise Failure(f"the absent hosts are forgotten, but the start still waits: {clean(answer['still_waits'])}")
+    if not answer["has_reached_all"]:
+        complain("warning: some members, or the map file, could not be told; if a host still waits, repeat the command")
+    if not answer["without"]:
+        return done(arguments, answer, f"pool {answer['pool']} waits for no absent host, and no further pool will")
+    hosts = clean(", ".join(answer["without"]))
+    return done(arguments, answer, f"pool {answer['pool']} starts without {hosts}, and lacks their last writes")
 
 
 def lines_of(text: str) -> str:

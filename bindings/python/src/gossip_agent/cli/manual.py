@@ -125,7 +125,8 @@ HTTP = {
     "subscribed, then those of gossip subscribe --json without text. An empty line follows each second without an "
     "event. The subscription lasts until the client disconnects, even if it reads nothing. At most 16 run at a time",
     "POST /control/broadcast, /control/meta": "data",
-    "POST /control/ping, /control/explain, /control/forget": "to",
+    "POST /control/ping, /control/explain": "to",
+    "POST /control/forget": "to; accept_loss (true or false), which ends the wait of a start for all absent hosts",
     "POST /control/doctor": "to, timeout (default 5 s, at most 15)",
     "POST /control/join": "seeds, a list",
     "POST /control/get": "key of the map; member for an own entry. The response has data, or the status 404",

@@ -346,7 +346,14 @@ def _add_messages(commands: Any) -> None:
     explain = _command(commands, "explain", handlers.explain, "explain why a member is alive, suspect or dead")
     explain.add_argument("to", metavar="NAME", help="the member; dead members are remembered for a while")
     forget = _command(commands, "forget", handlers.forget, "make all members stop reconnecting to a dead member")
-    forget.add_argument("to", metavar="NAME", help="the member, or the IP address of a host; those that respond stay")
+    forget.add_argument(
+        "to", metavar="NAME", nargs="?", help="the member, or the IP address of a host; those that respond stay"
+    )
+    forget.add_argument(
+        "--accept-loss",
+        action="store_true",
+        help="let a start do without the absent hosts for which it waits, and without their last writes",
+    )
     join = _command(commands, "join", handlers.join, "make the agent join a cluster")
     join.add_argument("seeds", metavar="ADDR", nargs="+", help="members of the pool to join")
     meta = _command(commands, "meta", handlers.meta, "announce new metadata")

@@ -5,8 +5,8 @@ a lock.
 """
 
 from .bus import BACKLOG, QUIET
-from .formats import Event, describe, endpoint, is_meant, now
+from .formats import Event, describe, endpoint, host_in, is_meant, now
 from .pool import GONE
 from .view import View
 
-__all__ = ["BACKLOG", "GONE", "QUIET", "Event", "View", "describe", "endpoint", "is_meant", "now"]
+__all__ = ["BACKLOG", "GONE", "QUIET", "Event", "View", "describe", "endpoint", "host_in", "is_meant", "now"]

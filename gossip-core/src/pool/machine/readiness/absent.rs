@@ -1,11 +1,13 @@
 //! Lost members and missing hosts, as operators see and forget them.
 
 use std::net::IpAddr;
+use std::time::SystemTime;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::error::CommandError;
 use crate::pool::machine::Machine;
+use crate::pool::parts::map::{since_1970, stamp_of};
 use crate::swim::node::Member;
 
 impl Machine {
@@ -15,8 +17,26 @@ impl Machine {
         self.at(now);
         let context = &mut self.context;
         let is_known = self.rejoin.forget(context, name)
-            || host_in(name).is_some_and(|host| self.rejoin.forget_host(context, host));
-        if is_known { Ok(()) } else { Err(CommandError::UnknownMember(name.clone())) }
+            || name.as_host().is_some_and(|host| self.rejoin.forget_host(context, host));
+        let is_source = self.map.as_mut().is_some_and(|map| map.forget_source(context, name, is_known));
+        if is_known || is_source { Ok(()) } else { Err(CommandError::UnknownMember(name.clone())) }
+    }
+
+    /// Lets all nodes that wait for absent hosts start without them, and without the writes that only those have. `clock` is
+    /// the time of day.
+    #[doc(hidden)]
+    pub fn accept_loss(&mut self, now: Time, clock: SystemTime) -> Result<(), CommandError> {
+        let now = self.at(now);
+        let roll = self.map.as_mut().ok_or(CommandError::NoMap)?.roll_mut();
+        roll.set_clock(now, stamp_of(since_1970(clock)));
+        roll.waive(&self.context);
+        Ok(())
+    }
+
+    /// Whether the result of [`forget`](Self::forget) or `accept_loss` has yet to reach the roll of a member, or the disk.
+    #[doc(hidden)]
+    pub fn is_spreading_roll(&self) -> bool {
+        self.map.as_ref().is_some_and(|map| map.is_spreading_roll(&self.context))
     }
 
     /// A worker's seed hosts on which no member runs.
@@ -37,13 +57,7 @@ impl Machine {
     /// The worker's first pool has had an `Action::Forget`.
     pub(crate) fn follow_forget(&mut self, now: Time, name: &NodeName) {
         self.at(now);
+        self.with_map(|map, context| _ = map.forget_source(context, name, false));
         self.rejoin.follow_first_pool(&mut self.context, name);
     }
-}
-
-/// Reads an IP address, which may be in brackets.
-fn host_in(name: &NodeName) -> Option<IpAddr> {
-    let text = str::from_utf8(name.as_bytes()).ok()?;
-    let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
-    bare.parse().ok().map(|host: IpAddr| host.to_canonical())
 }

@@ -93,12 +93,13 @@ impl Machine {
         self.live_peers().any(|record| self.is_on_other_host(record))
     }
 
-    /// A script elsewhere doesn't count, because it couldn't end the wait of the next workers either.
-    pub(super) fn is_on_other_host(&self, record: &Record) -> bool {
-        let context = &self.context;
-        !context.is_own_host(record.node.addr.socket_addr().ip())
-            && (self.rejoin.speaks_for_seed(context, &record.node)
-                || self.rejoin.listed_hosts(context).is_none())
+    /// Each member with another file counts. A script elsewhere doesn't, because it couldn't end the wait of the next workers.
+    fn is_on_other_host(&self, record: &Record) -> bool {
+        let (context, addr) = (&self.context, record.node.addr.socket_addr());
+        record.has_file() && !context.shares_file_with(addr)
+            || !context.is_own_host(addr.ip())
+                && (self.rejoin.speaks_for_seed(context, &record.node)
+                    || self.rejoin.listed_hosts(context).is_none())
     }
 
     /// A leave begins.

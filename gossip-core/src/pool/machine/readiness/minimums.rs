@@ -7,10 +7,11 @@
 //! `min_hosts` above 1, one on another host doesn't, because it may have become ready alone.
 //!
 //! If `min_hosts` is zero, the node needs more than half of the seed hosts. No seed host can then become ready alone, so each
-//! of them may vouch. A host whose seed has no map counts when it responds. Without map files, a host whose seed port is
+//! of them may vouch, and so may any other host that has met the roll. A host whose seed has no map counts when it responds. Without map files, a host whose seed port is
 //! closed counts too: it has no process, and so no entries.
 //!
-//! If all merged files are [behind](super::behind), and have entries, the node needs all seed hosts.
+//! The [roll](super::roll) adds its own condition. Where there is none, and all merged files are [behind](super::behind) and have
+//! entries, the node needs all seed hosts.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -19,9 +20,10 @@ use std::time::Duration;
 
 use tracing::info;
 
+use crate::pool::api::roll::Listing;
 use crate::pool::context::{Doubts, Freshness, Timer};
 use crate::pool::machine::Machine;
-use crate::pool::parts::map::SharedMap;
+use crate::pool::parts::map::{RollKeeper, SharedMap};
 use crate::pool::parts::rejoin::{Census, Finding};
 use crate::swim::roster::Record;
 
@@ -80,9 +82,10 @@ impl Machine {
         let mut needed = Vec::new();
         let mut polled = Vec::new();
         for record in self.live_peers().filter(|record| record.has_map()) {
-            let may_add_host = self.rejoin.lacks_hosts() && self.may_add_host(&hosts, record);
+            let may_add_host = self.rejoin.lacks_seed_hosts() && self.may_add_host(&hosts, record);
             let may_complete = if outlook.withholds_map {
                 self.may_vouch(record)
+                    || record.has_file()
                     || census.as_ref().is_some_and(|census| self.speaks_for_files(census, record))
             } else {
                 needs_ready_member
@@ -125,7 +128,22 @@ impl Machine {
             return self.rejoin.joined_neighbours().take(1).map(|_| self.context.own_host()).collect();
         };
         let ready = map.merged_members(&self.context).filter(|it| map.has_complete_map_of(&it.node.name));
-        ready.filter(|record| self.may_vouch(record)).map(host_of).collect()
+        ready.filter(|record| self.does_vouch(map.roll(), record)).map(host_of).collect()
+    }
+
+    /// Whether this ready member ends the wait for hosts. If there is a roll, a member that hasn't met it doesn't.
+    fn does_vouch(&self, roll: &RollKeeper, record: &Record) -> bool {
+        let is_current = roll.is_voucher(&record.node.name);
+        is_current && record.has_file() && self.context.derives_min_hosts
+            || self.may_vouch(record)
+                && (is_current || !roll.has_hosts() || self.vouches_without_roll(roll, record))
+    }
+
+    /// A member of 0.2.0 has no roll. A seed with a fixed port and a file may have no seeds itself, and then begins the pool
+    /// whatever its roll says. Any other may have exited before it has sent its roll.
+    fn vouches_without_roll(&self, roll: &RollKeeper, record: &Record) -> bool {
+        let is_first_node = record.has_file() && !self.context.may_be_worker(record.node.addr.port);
+        !record.keeps_rolls() && !record.is_command() || is_first_node || roll.is_vouched_for()
     }
 
     /// A command or script has settings of its own, and may have become ready without `min_hosts`.
@@ -154,12 +172,15 @@ impl Machine {
         if vouching.contains(&self.context.own_host()) {
             self.rejoin.on_vouched_for();
         }
-        if self.rejoin.lacks_hosts() || self.context.derives_min_hosts {
+        if let Some(map) = self.map.as_mut().filter(|map| !vouching.is_empty() && map.roll().has_hosts()) {
+            map.roll_mut().on_vouched(self.context.now());
+        }
+        if self.rejoin.lacks_seed_hosts() || self.context.derives_min_hosts {
             self.add_merged_hosts();
-            let census = self.rejoin.census(&self.context);
+            let census = self.census();
             self.add_merged_freshness(&census);
             let is_vouched_for = !vouching.is_empty() && self.map.is_some();
-            if self.rejoin.lacks_hosts() && (is_vouched_for || self.hosts_missing(&census) == 0) {
+            if self.rejoin.lacks_seed_hosts() && (is_vouched_for || self.hosts_missing(&census) == 0) {
                 self.rejoin.on_enough_hosts();
             }
             if self.has_majority_of_maps(&census) {
@@ -169,6 +190,7 @@ impl Machine {
         if self.rejoin.may_resume(self.context.now()) && !self.awaits_running_host() {
             self.rejoin.resume();
         }
+        self.check_roll();
     }
 
     fn add_merged_hosts(&mut self) {
@@ -204,12 +226,34 @@ impl Machine {
     /// Whether this node has entries, but only from files that are behind.
     pub(super) fn is_behind(&self) -> bool {
         self.map.as_ref().is_some_and(|map| map.freshness() == Freshness::Behind && map.has_shared_entries())
+            && !self.has_roll()
+            && !self.does_without_roll()
+    }
+
+    pub(super) fn is_among_seeds(&self) -> bool {
+        self.context.swim.local().is_some_and(|own| self.rejoin.speaks_for_seed(&self.context, &own.node))
+    }
+
+    /// Whether this host is missing from its own list of seeds, although the other hosts have it in theirs.
+    fn is_seed_of_others_only(&self) -> bool {
+        let own = self.roll().and_then(|roll| roll.roll().host(roll.disk_id()?));
+        own.is_some_and(|own| own.listing == Listing::Listed)
+            && !self.is_among_seeds()
+            && self.rejoin.lists_hosts_one_by_one(&self.context)
+    }
+
+    pub(super) fn census(&self) -> Census {
+        let mut census = self.rejoin.census(&self.context);
+        if self.is_seed_of_others_only() && !census.is_only_own {
+            census.count += 1;
+        }
+        census
     }
 
     /// Other nodes than workers may have different seeds, and so know of a pool that this one hasn't met.
     fn has_majority_of_maps(&self, census: &Census) -> bool {
         let context = &self.context;
-        let is_seed = context.swim.local().is_some_and(|own| self.rejoin.speaks_for_seed(context, &own.node));
+        let is_seed = self.is_among_seeds() || self.is_seed_of_others_only();
         if !context.derives_min_hosts || !context.is_worker() || !is_seed || census.count < 2 {
             return false;
         }
@@ -232,6 +276,7 @@ impl Machine {
         }
         hosts.extend(census.hosts_with(Finding::HasNoMap));
         let may_have_files = !context.config.map_file.is_empty()
+            || self.has_roll()
             || self.map.as_deref().map(SharedMap::freshness) == Some(Freshness::Behind);
         // A script that has reached no seed host must not begin a pool. But a single seed may be a load balancer.
         if !may_have_files && (!hosts.is_empty() || census.count == 1) {
@@ -241,7 +286,11 @@ impl Machine {
     }
 
     pub(super) fn hosts(&self) -> BTreeSet<IpAddr> {
-        self.startup.counted_hosts.all(&self.context, &self.rejoin)
+        let mut hosts = self.startup.counted_hosts.all(&self.context, &self.rejoin);
+        hosts.extend(
+            self.is_seed_of_others_only().then(|| self.context.own_host()).filter(|own| !own.is_loopback()),
+        );
+        hosts
     }
 
     fn may_add_host(&self, hosts: &BTreeSet<IpAddr>, record: &Record) -> bool {

@@ -5,6 +5,8 @@
 //! | `verdict` | decides, as a pure function of the facts |
 //! | `waits` | gathers the facts, and acts on the verdict |
 //! | `minimums`, `counted_hosts` | count the members and hosts that a start needs |
+//! | `roll` | holds a start until the hosts that ran last are there, and passes what the seeds show to the roll |
+//! | `further_pools` | holds a pool until the one from which it comes is ready |
 //! | `last_host`, `behind` | keep the two notes beside the map file, which the next start reads |
 //! | `worker` | the inputs that concern only a worker |
 //! | `obstacles`, `missing_hosts`, `absent` | tell operators why a node waits, and let them forget a host |
@@ -13,10 +15,12 @@
 mod absent;
 mod behind;
 mod counted_hosts;
+pub(super) mod further_pools;
 mod last_host;
 mod minimums;
-mod missing_hosts;
+pub(super) mod missing_hosts;
 mod obstacles;
+mod roll;
 pub(super) mod state;
 mod verdict;
 mod waits;

@@ -111,9 +111,9 @@ impl Machine {
         }
         let ready_timeout = self.context.config.ready_timeout;
         let grace = if ready_timeout.is_zero() { HOSTS_GRACE } else { ready_timeout.min(HOSTS_GRACE) };
-        let is_early = self.context.derives_min_hosts && now < self.rejoin.started() + grace;
+        let is_early = self.context.config.min_hosts <= 1 && now < self.rejoin.started() + grace;
         // With a wrong key, the advice to lower `min_hosts` would split the pool.
-        if self.rejoin.lacks_hosts() && !is_early && !self.is_key_refused() {
+        if self.rejoin.lacks_hosts() && !is_early && !self.is_key_refused() && !self.awaits_first_pool() {
             let why = self.describe_missing_hosts();
             warn_limited!(
                 self.context.limiter, now, "this node is not ready, because it waits for the maps of other hosts",

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::readiness::counted_hosts::CountedHosts;
+use crate::pool::machine::readiness::further_pools::Release;
 use crate::swim::node::Node;
 
 #[derive(Debug, Default)]
@@ -23,6 +24,12 @@ pub(in crate::pool::machine) struct Startup {
     pub(super) refusing_application: Option<RefusingWorker>,
     pub(super) counted_hosts: CountedHosts,
     pub(super) behind: Behind,
+    /// The node has been ready, or has had a complete map. From then on, the roll doesn't hold it.
+    pub(super) has_served: bool,
+    /// The roll could have held it until then.
+    pub(super) has_passed_roll: bool,
+    /// What the pool that this one follows has said.
+    pub(super) release: Option<Release>,
 }
 
 impl Startup {
@@ -62,7 +69,6 @@ pub(super) struct WatchedLeave {
 pub(super) struct Behind {
     pub(super) ready_since: Option<Time>,
     pub(super) has_removed_note: bool,
-    pub(super) leave_begun: Option<Time>,
 }
 
 /// A worker of this host that keeps refusing this one.

@@ -102,7 +102,7 @@ impl Machine {
     pub(in crate::pool::machine) fn end_wait(&mut self, id: TaskId) {
         if self.rejoin.is_ready_for_good() {
             // The first worker joins no other; they join it.
-            let is_complete = self.map.as_ref().is_none_or(|map| map.view().is_complete());
+            let is_complete = self.map.as_ref().is_none_or(|map| map.is_whole());
             let member = self
                 .rejoin
                 .joined()

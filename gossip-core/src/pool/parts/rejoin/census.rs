@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::seeds::{Seed, SeedContact, SeedOrigin, Seeds};
+use crate::base::seed::hosts_of;
 use crate::pool::context::Context;
 
 #[derive(Debug)]
 pub(crate) struct Census {
-    /// The number of seed hosts. An entry of a list counts as one host at most, even if it doesn't resolve.
+    /// The number of seed hosts. Each address counts as one until a response shows more, and so does a name without any.
     pub(crate) count: usize,
     /// The only seed is a name without an address, so it may stand for any number of hosts.
     pub(crate) is_unknown: bool,
@@ -37,11 +38,12 @@ impl Census {
             let known = hosts.entry(host).or_insert(finding);
             *known = finding.max(*known);
         }
-        let entries = context.config.seeds.len();
-        let unresolved = seeds.unresolved.unwrap_or(entries);
-        let found = hosts.len() + unresolved;
-        // A name in a list may have further addresses that never respond.
-        let count = if entries > 1 { found.min(entries) } else { found };
+        let entries = hosts_of(&context.config.seeds).len();
+        let unresolved = match seeds.unresolved_names().len() {
+            0 => seeds.unresolved.unwrap_or(entries).min(entries),
+            names => names,
+        };
+        let count = hosts.len() + unresolved;
         Self {
             count,
             is_unknown: entries == 1 && unresolved > 0,

@@ -1,0 +1,42 @@
+//! A pool from `further_pool` *follows* the pool from which it comes, and isn't ready before that one.
+//!
+//! It doesn't count the seed hosts itself, because in a rolling update most of them may lack it. With a file, it has its own roll.
+
+use crate::base::time::Time;
+use crate::pool::machine::Machine;
+use crate::pool::parts::map::Waiver;
+
+/// What a pool that is ready tells those that follow it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Release {
+    Ready,
+    /// It has done without absent hosts, so the others do that too.
+    WithoutAbsentHosts,
+}
+
+impl Machine {
+    pub(in crate::pool::machine) fn follow_first_pool(&mut self) {
+        self.context.follows_first_pool = true;
+        self.rejoin.hold(true);
+    }
+
+    /// `None` while the pools that follow this one must wait. A node that nothing waits for stops waiting for its seeds
+    /// without ever becoming ready.
+    pub(crate) fn release(&self) -> Option<Release> {
+        let is_waived = self.map.as_ref().is_some_and(|map| map.roll().waiver() != Waiver::None);
+        let is_alone = self.context.config.min_hosts == 1 || self.rejoin.has_resumed() || is_waived;
+        let is_ready = self.may_serve() || self.rejoin.outlook().is_founder;
+        is_ready.then_some(if is_alone { Release::WithoutAbsentHosts } else { Release::Ready })
+    }
+
+    /// The [`release`](Self::release) of the first pool has changed.
+    pub(crate) fn follow_release(&mut self, now: Time, release: Release) {
+        self.at(now);
+        (self.startup.release, self.startup.counted_version) = (Some(release), None);
+        self.wake_roll();
+    }
+
+    pub(super) fn awaits_first_pool(&self) -> bool {
+        self.context.follows_first_pool && self.startup.release.is_none()
+    }
+}
