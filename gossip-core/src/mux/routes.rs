@@ -256,6 +256,14 @@ impl Routes {
         }
     }
 
+    /// The pool that refuses a connection without an owner, if that begins like gossip. Also returns whether it is the
+    /// port's only pool.
+    pub(crate) fn refuser_of(&self, seen: &[u8]) -> Option<(PoolId, bool)> {
+        let request = if let [PoolId::MAGIC, _, request @ ..] = seen { request } else { seen };
+        let first = self.pools.keys().next().filter(|_| opening::is_stream(request))?;
+        Some((*first, self.pools.len() == 1))
+    }
+
     /// The owner of a datagram: rows U0 to U7 in `WIRE.md`. Never undecided.
     pub fn judge_datagram(&self, datagram: &[u8]) -> Routing {
         if let &[PoolId::MAGIC, id, ..] = datagram {

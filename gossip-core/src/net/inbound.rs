@@ -45,4 +45,13 @@ pub struct InboundStream {
     pub stream: tokio::net::TcpStream,
     /// The peer's address.
     pub peer: SocketAddr,
+    /// Set if it is meant for a pool that the port doesn't have. It then still has its prefix.
+    pub(crate) stray: Option<StrayStream>,
+}
+
+/// A connection that a pool only has to refuse.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct StrayStream {
+    /// The port has no other pool.
+    pub(crate) is_only_pool: bool,
 }

@@ -25,6 +25,7 @@ pub(crate) mod forward;
 pub mod inbound;
 pub mod inherited;
 mod loops;
+mod met;
 pub mod port;
 pub mod port_routes;
 pub mod scope;

@@ -22,6 +22,7 @@ use crate::net::error::NetError;
 use crate::net::inbound::InboundStream;
 use crate::net::inherited::Sockets;
 use crate::net::loops::Loops;
+use crate::net::met::MetNodes;
 use crate::net::port_routes::{PoolInbox, PortRoutes};
 use crate::net::scope::Scope;
 use crate::net::stats::{Counters, PoolCounters, PoolPortStats, PortStats};
@@ -88,6 +89,7 @@ pub const POOL_STREAMS: usize = 1024;
 pub struct Port {
     config: PortConfig,
     port_routes: Arc<PortRoutes>,
+    pub(crate) met_nodes: MetNodes,
     buffers: Arc<Buffers>,
     sniffing: Arc<ConnectionLimit>,
     counters: Arc<Counters>,
@@ -190,6 +192,7 @@ impl Port {
             config,
             sniffing,
             port_routes: PortRoutes::new(bound.addrs.clone()),
+            met_nodes: MetNodes::default(),
             buffers: Buffers::new(),
             counters,
             sender,

@@ -198,6 +198,7 @@ records! {
         b"UserStateLen": user_state_len = int,
         b"Join": join = boolean,
         ; b"Relay": relay = text,
+        b"Waiting": is_waiting = boolean,
     }
     decode_node_record -> NodeRecord<'a> {
         b"Name": name = text,

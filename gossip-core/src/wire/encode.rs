@@ -151,11 +151,12 @@ pub fn encode_welcome(seq: u32, welcome: &Welcome, boot_id: u64, out: &mut Vec<u
 /// Without a type byte.
 pub fn encode_push_pull_header(header: &PushPullHeader<'_>, out: &mut Vec<u8>) {
     let has_relay = !header.relay.is_empty();
-    Writer::record(out, 3 + u8::from(has_relay))
+    Writer::record(out, 3 + u8::from(has_relay) + u8::from(header.is_waiting))
         .boolean("Join", header.join)
         .int("Nodes", header.nodes)
         .only_if(has_relay, |record| record.text("Relay", &header.relay))
-        .int("UserStateLen", header.user_state_len);
+        .int("UserStateLen", header.user_state_len)
+        .only_if(header.is_waiting, |record| record.boolean("Waiting", true));
 }
 
 /// Without a type byte.

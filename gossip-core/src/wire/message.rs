@@ -256,6 +256,8 @@ pub struct PushPullHeader<'a> {
     pub join: bool,
     /// About relayed broadcasts; left out if empty. memberlist ignores it.
     pub relay: Text<'a>,
+    /// The sender isn't ready; left out if false. memberlist ignores it.
+    pub is_waiting: bool,
 }
 
 /// A node in a push/pull. Fields as in [`Alive`].

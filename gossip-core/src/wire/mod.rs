@@ -69,6 +69,7 @@ mod lzw;
 pub mod message;
 mod msgpack;
 pub mod nonce;
+pub(crate) mod notice;
 #[cfg_attr(doc, doc(hidden))]
 pub mod packet;
 #[cfg_attr(doc, doc(hidden))]

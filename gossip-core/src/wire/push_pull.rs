@@ -22,10 +22,15 @@ use crate::base::name::NodeName;
 /// Appends the type byte and the header. `nodes` records and the state of the application follow. `relay`
 /// is about relayed broadcasts, which memberlist does not have.
 pub fn begin_state(join: bool, nodes: u32, user_state_len: usize, relay: &[u8], out: &mut Vec<u8>) {
-    out.push(MessageType::PushPull as u8);
     let user_state_len = user_state_len as i64;
     let relay = Cow::Borrowed(relay);
-    encode_push_pull_header(&PushPullHeader { nodes: nodes.into(), user_state_len, join, relay }, out);
+    begin_with(&PushPullHeader { nodes: nodes.into(), user_state_len, join, relay, is_waiting: false }, out);
+}
+
+/// The same for any header.
+pub(crate) fn begin_with(header: &PushPullHeader<'_>, out: &mut Vec<u8>) {
+    out.push(MessageType::PushPull as u8);
+    encode_push_pull_header(header, out);
 }
 
 /// The state that a peer sent. All its records can be decoded.
@@ -33,6 +38,8 @@ pub fn begin_state(join: bool, nodes: u32, user_state_len: usize, relay: &[u8], 
 pub struct RemoteState {
     /// Whether the push/pull is part of a join.
     pub join: bool,
+    /// The peer has said that it isn't ready.
+    pub is_waiting: bool,
     /// The state of the peer's application.
     pub user_state: Bytes,
     /// The peer and its name, once the machine has identified them. It does so only if there is a `user_state`.
@@ -136,9 +143,10 @@ impl StateReader {
     pub(super) fn advance(&mut self, bytes: &[u8]) -> Result<bool, Refused> {
         if self.records_start.is_none() {
             let Some(record) = self.scan.advance(bytes, STREAM_RECORD_MAX)? else { return Ok(false) };
-            let PushPullHeader { nodes, user_state_len, join, relay } = decode_push_pull_header(record)?;
+            let PushPullHeader { nodes, user_state_len, join, relay, is_waiting } =
+                decode_push_pull_header(record)?;
             let relay = Cow::Owned(relay.into_owned());
-            self.header = PushPullHeader { nodes, user_state_len, join, relay };
+            self.header = PushPullHeader { nodes, user_state_len, join, relay, is_waiting };
             self.records_start = Some(self.scan.end());
             self.scan = Scan::of_record(self.scan.end());
         }
@@ -162,7 +170,7 @@ impl StateReader {
 
     /// The state, once [`advance`](Self::advance) has said that `bytes` holds all of it.
     pub(super) fn finish(&mut self, body: Bytes, share: Reservation, is_encrypted: bool) -> RemoteState {
-        let PushPullHeader { join, user_state_len, relay, .. } = std::mem::take(&mut self.header);
+        let PushPullHeader { join, user_state_len, relay, is_waiting, .. } = std::mem::take(&mut self.header);
         let start = self.scan.end().min(body.len());
         let len = checked(user_state_len, body.len() - start).unwrap_or_default();
         let mut user_state = body.slice(start..start + len);
@@ -173,7 +181,17 @@ impl StateReader {
         let starts = std::mem::take(&mut self.starts);
         let kinds = std::mem::take(&mut self.kinds);
         let relay = RelaySection { bytes: relay.into_owned().into(), is_encrypted };
-        RemoteState { join, user_state, from: None, relay, body, starts, kinds, _share: Arc::new(share) }
+        RemoteState {
+            join,
+            is_waiting,
+            user_state,
+            from: None,
+            relay,
+            body,
+            starts,
+            kinds,
+            _share: Arc::new(share),
+        }
     }
 
     fn take_record(&mut self, bytes: &[u8]) -> Result<bool, Refused> {

@@ -339,6 +339,11 @@ impl FrameReader {
         self.key.as_ref()
     }
 
+    /// Whether a request that was refused for its label is encrypted. `None` if too little of it has arrived.
+    pub(crate) fn looks_encrypted(&self) -> Option<bool> {
+        super::notice::is_encrypted(&self.bytes)
+    }
+
     /// Whether a part of a message has arrived.
     pub fn has_begun(&self) -> bool {
         !self.bytes.is_empty() || self.kind.is_some()

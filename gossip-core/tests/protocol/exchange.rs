@@ -449,6 +449,7 @@ fn told(news: ExchangeNews) -> String {
         ExchangeNews::Link(_) => "link".into(),
         ExchangeNews::Acked => "acked".into(),
         ExchangeNews::Padding(news) => format!("{news:?}"),
+        ExchangeNews::Refusal(news) => format!("{news:?}"),
         ExchangeNews::Finished => "finished".into(),
         ExchangeNews::Failed(error) => failed(&error),
     }

@@ -43,7 +43,7 @@ proptest! {
     #[test]
     fn node_records_and_headers_are_read_as_they_were_written(node in node(), join: bool, nodes: i64, len: i64, relay in text()) {
         let (mut record, mut opening) = (Vec::new(), Vec::new());
-        let header = PushPullHeader { nodes, user_state_len: len, join, relay };
+        let header = PushPullHeader { nodes, user_state_len: len, join, relay, is_waiting: join && len % 2 == 0 };
         encode_node_record(&node, &mut record);
         encode_push_pull_header(&header, &mut opening);
 

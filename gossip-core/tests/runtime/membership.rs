@@ -226,7 +226,7 @@ fn a_join_of_a_port_without_the_pool_names_the_settings_to_compare() {
     let error = pool_b.join(&[a.local_addr().to_string()], PATIENCE).unwrap_err();
 
     let text = error.to_string();
-    assert!(text.ends_with("; is there a pool of this id, framing and label?"), "{text}");
+    assert!(text.ends_with("the seed has no pool of this id, framing and label"), "{text}");
 }
 
 #[test]

@@ -4,11 +4,13 @@ mod balancers;
 mod evidence;
 mod names;
 mod parts;
+mod refusals;
 mod rolling;
 mod seeds;
 
 use std::time::Duration;
 
+use gossip_core::internal::base::ids::PoolId;
 use gossip_core::internal::pool::machine::Task;
 use gossip_core::sim::HostId;
 use gossip_core::sim::link::Quality;

@@ -129,7 +129,8 @@ def test_a_mistaken_update_of_every_copy_loses_no_entry(members: Members) -> Non
     running = members.cluster()
     for name in "abc":
         running.pop(name).stop()
-        running[name] = members.start(name, *running.values(), label=f"wrong-{name}")
+        # Seeds that refuse the copy would halt the update.
+        running[name] = members.start(name, label=f"wrong-{name}")
         running[name](f"pool.map.put('by {name}', b'1')")
     running["b"]("pool.map.pop('deleted')")
 

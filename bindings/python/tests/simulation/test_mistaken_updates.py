@@ -63,8 +63,13 @@ def test_a_healthy_update_completes(surge: int) -> None:
 
 @pytest.mark.parametrize("min_members", [0, 2])
 def test_the_number_must_exceed_the_surge(min_members: int) -> None:
-    assert update(0, "label", 2, min_members, min_hosts=1) == "loses the map"
+    assert update(0, "firewall", 2, min_members, min_hosts=1) == "loses the map"
+
+
+@pytest.mark.parametrize("mistake", ["label", "key"])
+def test_a_refusal_halts_an_update_without_any_minimum(mistake: str) -> None:
+    assert update(0, mistake, 2, min_members=0, min_hosts=1) == "halts after 0 copies"
 
 
 def test_by_default_the_new_copies_are_too_few_among_the_seeds() -> None:
-    assert update(0, "label", 2, min_members=0) == "halts after 0 copies"
+    assert update(0, "firewall", 2, min_members=0) == "halts after 0 copies"

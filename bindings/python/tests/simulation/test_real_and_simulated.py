@@ -127,7 +127,7 @@ def test_a_join_with_the_wrong_label_says_what_to_check(pools: Pools) -> None:
     async def scenario(a: aio.Pool, b: aio.Pool) -> None:
         for step in (a.accept_label, a.speak_label, a.require_label):
             step("blue")
-        with pytest.raises(gossip.JoinError, match="is there a pool of this id, framing and label"):
+        with pytest.raises(gossip.JoinError, match="the seed's pool has another label"):
             await a.join([address(b)], timeout=DEADLINE)
 
     pools.run(scenario)

@@ -27,7 +27,7 @@ use crate::mux::opening::is_false_prefix_stream;
 use crate::mux::prefix::MAX_LABEL;
 use crate::mux::proxy_protocol::after_header;
 use crate::mux::routes::{MoreBytes, Owner, Routing, Stray};
-use crate::net::inbound::{Accepted, InboundStream};
+use crate::net::inbound::{Accepted, InboundStream, StrayStream};
 use crate::net::port_routes::{PoolInbox, PortRoutes};
 use crate::net::stats::Counters;
 use crate::net::tcp::backlog;
@@ -265,7 +265,21 @@ impl Sniffer {
             _ if seen == 0 => self.counters.connections_silent.raise(),
             _ => self.counters.connections_no_listener.raise(),
         }
+        // The connection is counted, and closed either way.
+        let _ = self.hand_to_refuser(connection);
         Ok(())
+    }
+
+    /// Lets a pool tell the peer that its pool isn't here. Only a pool knows which sources it allows.
+    fn hand_to_refuser(&self, Accepted { stream, peer, .. }: Accepted) -> Option<()> {
+        let (table, mut first) = (self.port_routes.table(), [0; PEEK_MAX]);
+        let (id, is_only_pool) = table.routes.refuser_of(peek(&stream, &mut first).ok()??)?;
+        // The pool's own connections need the room.
+        let streams =
+            Some(&table.pools.get(&id)?.streams).filter(|it| it.capacity() > it.max_capacity() / 2)?;
+        stream.set_nonblocking(true).ok()?;
+        let stream = TcpStream::from_std(stream).ok()?;
+        streams.try_send(InboundStream { stream, peer, stray: Some(StrayStream { is_only_pool }) }).ok()
     }
 
     fn hand_over(&self, mut connection: Accepted, owner: Owner, skip: usize) -> io::Result<()> {
@@ -319,7 +333,7 @@ impl Sniffer {
         stream.set_nonblocking(true)?;
         // A new registration reports the peeked bytes as readable again.
         let stream = TcpStream::from_std(stream)?;
-        match inbox.streams.try_send(InboundStream { stream, peer }) {
+        match inbox.streams.try_send(InboundStream { stream, peer, stray: None }) {
             Ok(()) => {
                 inbox.counters.streams_received.raise();
                 self.explain_silent(peer);

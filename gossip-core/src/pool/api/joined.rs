@@ -36,7 +36,7 @@ impl Joined {
         let mut joined = Self { reached: reached.to_vec(), ..Self::default() };
         for (addr, error) in failed {
             let reason = match error {
-                // This is all that a node does with a connection for an unknown pool.
+                // This is all that a Go node does with a connection for an unknown pool.
                 ExchangeError::Closed | ExchangeError::Reset(_) => {
                     format!(
                         "{error}; check that the seed has a key or allow_unencrypted, and that no load balancer on the way \

@@ -2,6 +2,7 @@
 
 mod linking;
 mod receiving;
+mod refusals;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use bytes::Bytes;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::pool::exchange::conversation::refusals::Refusals;
 use crate::pool::exchange::error::{ExchangeError, Refusal, Verdict};
 use crate::pool::exchange::link::DISTANT;
 use crate::pool::exchange::news::{ExchangeInput, ExchangeNews, Opening, PaddingNews};
@@ -70,6 +72,7 @@ pub struct Exchange {
     allows_link: bool,
     /// The peer may regard this connection as a watch.
     is_watch: bool,
+    refusals: Refusals,
     traffic: Traffic,
 }
 
@@ -175,6 +178,9 @@ impl Exchange {
             Opening::PushPull { join, state } => {
                 let kind = if join { PushPullKind::Join } else { PushPullKind::Routine };
                 self.queue_state(Position::Opening, kind, &state);
+                if join {
+                    self.begin_join(state.is_waiting);
+                }
                 Expected::State
             }
             Opening::Ping { seq, node } => {
@@ -312,6 +318,7 @@ impl Exchange {
         self.traffic.received += chunk.len() as u64;
         let frame = match &self.stage {
             ExchangeStage::Asking(_) | ExchangeStage::Awaiting(_) | ExchangeStage::Reading => {
+                self.refusals.on_bytes(chunk);
                 self.reader.push(chunk)
             }
             ExchangeStage::Linked(_) => return self.handle_link_bytes(now, chunk),
@@ -544,6 +551,7 @@ impl Exchange {
             allows_watch: false,
             allows_link: false,
             is_watch: false,
+            refusals: Refusals::default(),
             traffic: Traffic::default(),
         }
     }
@@ -614,10 +622,11 @@ impl Exchange {
     fn end(&mut self, ending: Result<(), ExchangeError>) {
         self.stage = ExchangeStage::Over;
         self.outgoing = None;
-        self.news.push_back(match ending {
+        let news = match ending {
             Ok(()) => ExchangeNews::Finished,
-            Err(error) => ExchangeNews::Failed(error),
-        });
+            Err(error) => ExchangeNews::Failed(self.explain(error)),
+        };
+        self.news.push_back(news);
     }
 }
 

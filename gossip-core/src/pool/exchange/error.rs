@@ -76,6 +76,12 @@ pub enum ExchangeError {
         name = Line(.0)
     )]
     NameOfSubscriber(NodeName),
+    /// The seed of a join has refused this pool's label.
+    #[error("the seed's pool has another label")]
+    OtherLabel,
+    /// The seed of a join has no such pool.
+    #[error("the seed has no pool of this id, framing and label")]
+    OtherPool,
 }
 
 /// Formats a reason as the end of a message, unless it is empty.
@@ -293,6 +299,11 @@ impl ExchangeError {
         }
     }
 
+    /// Whether the peer has said that its label or its pools don't match. Go nodes only close the connection.
+    pub(in crate::pool) fn is_mismatch(&self) -> bool {
+        matches!(self, Self::OtherLabel | Self::OtherPool)
+    }
+
     /// Whether the two sides have different keys, or only one has any. The peer may have said so in a readable response.
     pub(in crate::pool) fn is_of_encryption(&self) -> bool {
         match self {
@@ -333,6 +344,7 @@ impl ExchangeError {
             Self::Closed => 2,
             Self::Reset(_) => 3,
             Self::Refused(_) | Self::Foreign(_) => 4,
+            Self::OtherLabel | Self::OtherPool => 5,
             // The last three are never counted, because the exchange itself succeeded.
             Self::RemoteError(_)
             | Self::Incompatible(_)

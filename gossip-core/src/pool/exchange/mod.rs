@@ -21,7 +21,7 @@
 //!                -> User, unticketed                                                       -> Finished
 //!                -> User with a ticket -> handle_verdict -> write -> idle, reads the next one ...
 //!                -> StepAsked ------> handle_reply --> write -> handle_written -> Finished
-//!                -> (refused) ...... an error message, where Go sends one ............. -> Failed
+//!                -> (refused) ...... an error message, or a notice .................... -> Failed
 //! ```
 //!
 //! Every user message is sent with a [ticket](crate::wire::message::Ticket). A node running this library acknowledges
@@ -41,5 +41,5 @@ pub mod traffic;
 
 pub use conversation::Exchange;
 pub use error::{Broken, ExchangeError, Refusal, Verdict};
-pub use news::{ExchangeInput, ExchangeNews, MapRequest, Opening, PaddingNews};
+pub use news::{ExchangeInput, ExchangeNews, MapRequest, Opening, PaddingNews, RefusalNews};
 pub use stage::IDLE_TIMEOUT;

@@ -128,6 +128,16 @@ pub enum PaddingNews {
     Acked(usize),
 }
 
+/// Why a refusal may not show that this node is cut off from a running pool.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RefusalNews {
+    /// The peer isn't ready itself.
+    PeerIsWaiting,
+    /// The peer lacks this pool, but shares another one with this node. Only the driver knows that.
+    SharesOtherPool,
+}
+
 /// What an exchange reports to its machine.
 #[derive(Debug, Clone)]
 pub enum ExchangeNews {
@@ -192,6 +202,9 @@ pub enum ExchangeNews {
     /// News of a padded ping.
     #[doc(hidden)]
     Padding(PaddingNews),
+    /// A fact about the peer of a refused connection. The exchange fails next.
+    #[doc(hidden)]
+    Refusal(RefusalNews),
     /// The exchange is complete.
     Finished,
     /// The exchange has failed.

@@ -14,8 +14,8 @@ use crate::swim::node::{Node, State};
 use crate::swim::roster::{GROUP, Record};
 use crate::swim::topics::TopicList;
 use crate::wire::encode::encode_node_record;
-use crate::wire::message::NodeRecord;
-use crate::wire::push_pull::begin_state;
+use crate::wire::message::{NodeRecord, PushPullHeader};
+use crate::wire::push_pull::begin_with;
 
 /// The estimated size of a record with a typical name and metadata, in bytes.
 const RECORD_LIKELY: usize = 128;
@@ -32,6 +32,8 @@ pub struct OwnState {
     pub user_state: Bytes,
     /// The state of relayed broadcasts. It is empty unless the peer runs this library.
     pub relay: Bytes,
+    /// This node tells the peer that it isn't ready.
+    pub is_waiting: bool,
 }
 
 /// One member in a push/pull.
@@ -68,10 +70,16 @@ impl OwnState {
     /// Encodes the message, beginning with its type byte, and passes it to `put` in pieces. In one piece it would need
     /// a megabyte of temporary memory for ten thousand members.
     pub fn write(&self, join: bool, put: &mut dyn FnMut(&[u8])) {
-        let nodes = u32::try_from(self.known.len()).unwrap_or(u32::MAX);
+        let header = PushPullHeader {
+            nodes: self.known.len() as i64,
+            user_state_len: self.user_state.len() as i64,
+            join,
+            relay: Cow::Borrowed(&self.relay),
+            is_waiting: self.is_waiting,
+        };
         let mut piece =
             Vec::with_capacity((PIECE + GROUP * RECORD_LIKELY).min(self.encoded_len() + RECORD_LIKELY));
-        begin_state(join, nodes, self.user_state.len(), &self.relay, &mut piece);
+        begin_with(&header, &mut piece);
         for group in self.known.chunks(GROUP) {
             // A prefetch: the processor loads the records of a group together, instead of waiting for each in turn.
             black_box(group.iter().filter_map(|known| known.node.meta.as_bytes().first()).max());

@@ -29,7 +29,7 @@ use crate::net::bind::{set_reset_on_close, set_stream_options};
 use crate::net::tcp::backlog::{is_at_limit, shed_enough, shed_surplus};
 use crate::net::tcp::dial::connect;
 use crate::pool::exchange::traffic::Traffic;
-use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeInput, ExchangeNews};
+use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeInput, ExchangeNews, RefusalNews};
 use crate::runtime::config::Config;
 use crate::runtime::driver::deadline::Deadline;
 use crate::runtime::driver::first_request::FirstRequest;
@@ -59,6 +59,8 @@ pub(super) struct ConnectionTask {
     id: ExchangeId,
     exchange: Exchange,
     request: FirstRequest,
+    /// `None` for an accepted connection.
+    dialled: Option<SocketAddr>,
     deadline: Deadline,
     /// Closed when the driver ends the exchange. Boxed, because the channel allocates 32 slots at once.
     instructions: UnboundedReceiver<Box<ExchangeInput>>,
@@ -136,10 +138,21 @@ impl ConnectionTask {
         resources: Arc<PoolResources>,
     ) -> Self {
         let deadline = Deadline::new(resources.clock);
-        Self { id, exchange, request, deadline, instructions, is_reported: false, link_reads, resources }
+        Self {
+            id,
+            exchange,
+            request,
+            dialled: None,
+            deadline,
+            instructions,
+            is_reported: false,
+            link_reads,
+            resources,
+        }
     }
 
     pub(super) async fn connect(&mut self, to: SocketAddr) {
+        self.dialled = Some(to);
         let mut is_large = self.exchange.encoded_len() >= BLOCKING_BYTES;
         while let Some((stream, rtt)) = self.try_connect(to).await {
             let now = self.resources.clock.now();
@@ -438,7 +451,21 @@ impl ConnectionTask {
     fn report(&mut self) {
         while let Some(news) = self.exchange.poll_news() {
             self.is_reported |= matches!(news, ExchangeNews::Finished | ExchangeNews::Failed(_));
+            if let Some(to) = self.dialled {
+                self.compare_with_other_pools(to, &news);
+            }
             self.send_news(news);
+        }
+    }
+
+    fn compare_with_other_pools(&self, to: SocketAddr, news: &ExchangeNews) {
+        let (met, pool) = (&self.resources.port.met_nodes, self.resources.id);
+        match news {
+            ExchangeNews::RemoteState(state) => met.add(to, pool, state.join),
+            ExchangeNews::Failed(ExchangeError::OtherPool) if met.has_other_pool(to, pool) => {
+                self.send_news(ExchangeNews::Refusal(RefusalNews::SharesOtherPool));
+            }
+            _ => {}
         }
     }
 

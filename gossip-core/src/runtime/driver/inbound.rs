@@ -1,10 +1,11 @@
 //! The part of the driver that serves inbound connections, up to a limit.
 
+use std::io::Write;
 use std::time::Duration;
 
 use crate::base::limit::warn_limited;
 use crate::base::time::Time;
-use crate::net::inbound::InboundStream;
+use crate::net::inbound::{InboundStream, StrayStream};
 use crate::runtime::driver::input::Input;
 use crate::runtime::driver::{Driver, nonces};
 use crate::runtime::node::address::AddressChoice;
@@ -22,6 +23,9 @@ const BACKLOG_MAX: usize = 32;
 /// How long a slow node waits before it closes connections anyway.
 const BACKLOG_WAIT: Duration = Duration::from_secs(10);
 
+/// How much of a stray connection is read. A new node's join is shorter, so the notice after it is seen too.
+const STRAY_PEEK: usize = 4096;
+
 impl Driver {
     /// The next inbound connection, unless one is already waiting for room.
     pub(super) fn next_stream(&mut self) -> Option<Input> {
@@ -37,6 +41,9 @@ impl Driver {
     /// its large stack frame off the path of datagrams.
     #[inline(never)]
     pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
+        if let Some(stray) = inbound.stray {
+            return self.refuse_stray(now, inbound, stray);
+        }
         if self.is_other_host(now, inbound.peer.ip()) {
             return self.machine.refuse_other_host(now, inbound.peer);
         }
@@ -80,5 +87,16 @@ impl Driver {
             exchange.set_on_this_host();
         }
         self.streams.serve(id, exchange, inbound.stream);
+    }
+
+    /// Needs no task, because a new connection has room for the notice. If that is lost, the peer's next attempt gets one.
+    #[cold]
+    fn refuse_stray(&mut self, now: Time, inbound: InboundStream, stray: StrayStream) {
+        let Ok(mut stream) = inbound.stream.into_std() else { return };
+        let mut first = [0; STRAY_PEEK];
+        let first = stream.peek(&mut first).ok().and_then(|len| first.get(..len)).unwrap_or_default();
+        if let Some(notice) = self.machine.refuse_stray(now, inbound.peer, first, stray.is_only_pool) {
+            let _ = stream.write(&notice);
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use crate::base::ids::PoolId;
-use crate::mux::routes::{MoreBytes, Owner, RouteError, Routes, Routing};
+use crate::mux::routes::{MoreBytes, Owner, RouteError, Routes, Routing, Stray};
 use crate::pool::api::check::CheckedPool;
 
 /// Identifies a simulated node in its world: one pool and its application. Most nodes have a host to themselves.
@@ -44,6 +44,11 @@ pub(crate) enum PortReceiver {
     SimNode {
         id: HostId,
         skip: usize,
+    },
+    /// This node only refuses the connection.
+    Refuser {
+        id: HostId,
+        is_only_pool: bool,
     },
     /// More bytes are needed.
     Undecided,
@@ -106,13 +111,21 @@ impl Ports {
     /// Which node gets a connection that begins with `first`.
     pub(crate) fn judge_stream(&self, addr: SocketAddr, first: &[u8]) -> PortReceiver {
         let port = self.ports.get(&addr);
-        port.map_or(PortReceiver::None, |port| {
-            port.receiver(&port.routes.judge_stream(first, MoreBytes::Possible))
+        port.map_or(PortReceiver::None, |port| match port.routes.judge_stream(first, MoreBytes::Possible) {
+            // A real node writes its request in one segment.
+            Routing::Stray(Stray::UnknownPool(_)) if first.len() == 2 => PortReceiver::Undecided,
+            Routing::Stray(_) => port.refuser(first).unwrap_or(PortReceiver::None),
+            routing => port.receiver(&routing),
         })
     }
 }
 
 impl SimPort {
+    fn refuser(&self, first: &[u8]) -> Option<PortReceiver> {
+        let (pool, is_only_pool) = self.routes.refuser_of(first)?;
+        Some(PortReceiver::Refuser { id: *self.pools.get(&pool)?, is_only_pool })
+    }
+
     fn receiver(&self, verdict: &Routing) -> PortReceiver {
         match verdict {
             Routing::Owned { owner: Owner::Pool(id), skip } => {

@@ -61,6 +61,8 @@ pub(crate) struct SimStream {
     pub(crate) port: SocketAddr,
     /// The bytes that have arrived before the port could tell which pool they are for.
     pub(crate) first: Vec<u8>,
+    /// Set if the port has no such pool, to whether the pool that refuses the stream is its only one.
+    pub(crate) stray: Option<bool>,
     /// A NAT has forgotten the connection, and drops all its segments.
     pub(crate) is_forgotten: bool,
 }

@@ -51,6 +51,7 @@ impl Fabric {
             dialer,
             port: to,
             first: Vec::new(),
+            stray: None,
             is_forgotten: false,
         };
         self.streams.insert(id, stream);
@@ -114,6 +115,10 @@ impl Fabric {
                 end.owned = true;
                 let first = Bytes::from(std::mem::take(&mut stream.first));
                 Some((id, Piece::Bytes(first.slice(skip..))))
+            }
+            PortReceiver::Refuser { id, is_only_pool } => {
+                (end.node, end.owned, stream.stray) = (id, true, Some(is_only_pool));
+                Some((id, Piece::Bytes(std::mem::take(&mut stream.first).into())))
             }
             PortReceiver::Undecided => None,
             PortReceiver::None => {

@@ -181,7 +181,13 @@ impl SimNode {
     /// Runs an inbound exchange on an accepted stream that belongs to the pool.
     fn serve_inbound(&mut self, fabric: &mut Fabric, stream: StreamId, first: &[u8]) {
         let Some(machine) = &mut self.machine else { return };
-        let Some(from) = fabric.streams.get(&stream).map(|stream| stream.dialer) else { return };
+        let Some((from, stray)) = fabric.streams.get(&stream).map(|it| (it.dialer, it.stray)) else { return };
+        if let Some(is_only_pool) = stray {
+            if let Some(notice) = machine.refuse_stray(fabric.now, from, first, is_only_pool) {
+                fabric.write(stream, Side::Acceptor, notice.to_vec().into());
+            }
+            return fabric.abort(stream, Side::Acceptor);
+        }
         let Some(id) = machine.accept(fabric.now, from) else {
             return fabric.abort(stream, Side::Acceptor);
         };

@@ -151,6 +151,7 @@ impl Run {
             | ExchangeNews::WatchAsked(_)
             | ExchangeNews::WatchAnswered(_)
             | ExchangeNews::Link(_)
+            | ExchangeNews::Refusal(_)
             | ExchangeNews::HungUp => {}
         }
     }

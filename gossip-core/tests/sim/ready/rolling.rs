@@ -25,6 +25,8 @@ enum Fault {
     None,
     WrongKey,
     NoKey,
+    WrongLabel,
+    WrongPoolId,
     SmallMap,
 }
 
@@ -43,6 +45,8 @@ impl Update {
             Fault::None => keyed(1),
             Fault::WrongKey => keyed(2),
             Fault::NoKey => pod(),
+            Fault::WrongLabel => PoolConfig { label: "prdo".into(), ..keyed(1) },
+            Fault::WrongPoolId => PoolConfig { id: PoolId(2), ..keyed(1) },
             Fault::SmallMap => PoolConfig { map_size: 2000, ..keyed(1) },
         };
         if place == 0 && self.seeds == SeedList::Founder {
@@ -172,6 +176,18 @@ fn an_update_with_a_wrong_key_halts() {
 #[ignore = "slow"]
 fn an_update_without_the_key_halts() {
     sweep(Fault::NoKey, &WITH_SEEDS);
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_update_with_a_wrong_label_halts() {
+    sweep(Fault::WrongLabel, &WITH_SEEDS);
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_update_with_a_wrong_pool_id_halts() {
+    sweep(Fault::WrongPoolId, &WITH_SEEDS);
 }
 
 #[test]

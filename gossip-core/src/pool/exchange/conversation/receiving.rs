@@ -12,7 +12,7 @@ use crate::pool::exchange::stage::{
 use crate::wire::encode::encode_error_reply;
 use crate::wire::message::{ErrorReply, MessageType, Ticket};
 use crate::wire::padding::padding;
-use crate::wire::stream::{Frame, StreamRefused};
+use crate::wire::stream::Frame;
 use crate::wire::watch::WatchResponse;
 
 impl Exchange {
@@ -102,7 +102,7 @@ impl Exchange {
 
     fn handle_response(&mut self, now: Time, expected: Expected, frame: Frame) {
         match (expected, frame) {
-            (_, Frame::Error(text)) => self.end(Err(ExchangeError::RemoteError(text))),
+            (_, Frame::Error(text)) => self.fail(ExchangeError::RemoteError(text)),
             (Expected::State, Frame::PushPull(state)) => {
                 self.news.push_back(ExchangeNews::RemoteState(state));
                 self.end(Ok(()));
@@ -150,14 +150,6 @@ impl Exchange {
 
     fn refuse_type(&mut self, expected: MessageType, frame: &Frame) {
         self.end(Err(ExchangeError::UnexpectedType { expected, found: frame.message_type() }));
-    }
-
-    /// Ends the exchange. If Go would respond with an error message, that is sent first.
-    pub(super) fn refuse(&mut self, StreamRefused { why, reply }: StreamRefused) {
-        match reply {
-            Some(text) => self.send_error(text.as_bytes(), Err(why.into())),
-            None => self.end(Err(why.into())),
-        }
     }
 
     /// Sends an error message, and then ends.

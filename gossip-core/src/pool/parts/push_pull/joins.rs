@@ -140,7 +140,8 @@ impl PushPull {
         addr: SocketAddr,
         error: ExchangeError,
     ) {
-        let silent = matches!(error, ExchangeError::Closed | ExchangeError::Reset(_));
+        // A seed that has just started may not have registered its pool yet.
+        let silent = matches!(error, ExchangeError::Closed | ExchangeError::Reset(_)) || error.is_mismatch();
         let next_label = silent && context.layers.try_next_label(addr);
         let Some(join) = self.joins.get_mut(&id).filter(|_| silent) else {
             return self.on_joined(context, id, addr, Err(error));

@@ -161,7 +161,7 @@ impl Rejoin {
     fn urgency(&self, context: &Context) -> Urgency {
         let is_alone = !context.swim.has_peers();
         let is_starting = !self.is_ready_for_good
-            && (context.now() < self.started + SILENT_SEED_WAIT || self.joined.is_none());
+            && (context.now() < self.started + SILENT_SEED_WAIT || self.joined().is_none());
         let is_awaited = context.tasks.has(TaskKind::Ready);
         // The rest of the interval is for the join. Nodes differ a little, so that they don't stay in step.
         let interval = context.config.reconnect_interval.mul_f64(self.pace);
@@ -302,7 +302,7 @@ impl Rejoin {
     /// ready. Returns when to call it again.
     pub(super) fn try_member(&mut self, context: &mut Context) -> Time {
         let is_awaited = || self.has_waiting_handler || context.tasks.has(TaskKind::Ready);
-        if self.joined.is_some() || !is_awaited() || !context.swim.has_peers() {
+        if self.joined().is_some() || !is_awaited() || !context.swim.has_peers() {
             return Time::FAR;
         }
         if self.any_member.due(EAGER_WAIT) <= context.now() {

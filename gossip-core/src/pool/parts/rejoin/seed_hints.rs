@@ -18,6 +18,7 @@ pub(super) fn seed_hint(error: &ExchangeError) -> &'static str {
         ExchangeError::Closed | ExchangeError::Reset(_) => {
             "compare the pool id, framing and label with the seed's, and check its cidrs_allowed, that it has a key or allow_unencrypted, and that no load balancer sends the PROXY protocol"
         }
+        _ if error.is_mismatch() => "compare the pool id, framing and label with the seed's",
         ExchangeError::Foreign(_) => {
             "check the seed's port, and that no load balancer sends the PROXY protocol"
         }
@@ -43,7 +44,12 @@ pub(super) fn worker_hint(
         ExchangeError::Connect(broken) if broken.is_refusal() => {
             "check that the seed is running, that its workers have the seeds too (GOSSIP_SEEDS), that this is their bind_port (GOSSIP_BIND), and that no firewall rejects it"
         }
-        ExchangeError::Closed | ExchangeError::Reset(_) if context.config.cidrs_allowed.is_empty() => {
+        ExchangeError::Closed
+        | ExchangeError::Reset(_)
+        | ExchangeError::OtherLabel
+        | ExchangeError::OtherPool
+            if error.is_mismatch() || context.config.cidrs_allowed.is_empty() =>
+        {
             "another program or application has that seed port; compare the application's name (the label) and bind_port (GOSSIP_BIND) with that host's, and read its log"
         }
         _ => return None,
