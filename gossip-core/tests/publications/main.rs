@@ -13,6 +13,7 @@
 #[path = "../campaign/mod.rs"]
 mod campaign;
 mod checks;
+mod endings;
 mod first_events;
 mod hints;
 mod process;

@@ -130,7 +130,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_publish_async(
 ///
 /// After this call has returned, the subscription receives every new publication. If it misses one,
 /// it receives GOSSIP_EVENT_PUBLICATIONS_LOST instead. There is one exception: a publisher that
-/// ends before it has reached this node over TCP or UDP can lose publications without that event. If several
+/// ends before it has reached any subscriber that survives can lose publications without that event. If several
 /// subscriptions share a queue, each publisher's publications are in order across all of them.
 ///
 /// The limits of `gossip_queue_new` don't apply to publications. Instead, each subscription holds

@@ -56,7 +56,7 @@ class Publisher:
         """Subscribes to the publications to `subject`, or with `prefix` to all whose subjects start with it.
 
         The empty prefix matches all subjects. Each publication that is made after the return arrives, or a later
-        `PublicationsLost` does, unless its publisher ends before it has reached this node over TCP or UDP.
+        `PublicationsLost` does, unless its publisher ends before it has reached any subscriber that survives.
 
         The first call waits up to 4 s, for the join and until the members know of it. Further subscriptions begin at
         once. Raises `NotStartedError` before the node has started.

@@ -39,6 +39,8 @@ pub(super) enum Purpose {
     /// Does the member still respond, although this batch is open?
     Holds(NodeName, TaskId),
     Hint,
+    /// Tells the member of the end of the publisher with this instance.
+    Ended(NodeName, u64),
 }
 
 #[derive(Debug, Default)]

@@ -10,6 +10,7 @@ use crate::pool::parts::publications::calls::Calls;
 use crate::pool::parts::publications::hints::HintAccount;
 use crate::pool::parts::publications::subject_index::SubjectIndex;
 use crate::swim::roster::Record;
+use crate::wire::publications::EndedPublisher;
 
 /// How many are remembered. One that has ended may be back after a partition or a leave, and repeat its log.
 const SOURCES_MAX: usize = 4096;
@@ -23,6 +24,8 @@ pub(super) struct Sources {
     by_instance: BTreeMap<u64, PublicationSource>,
     /// When they are compared with the member list next.
     pub(super) review_due: Time,
+    /// Those that have reached this node and then gone, until the other subscribers are to be told.
+    pub(super) ended: Vec<EndedPublisher>,
 }
 
 #[derive(Debug)]
@@ -35,6 +38,10 @@ pub(super) struct PublicationSource {
     pub(super) latest_made: Time,
     heard: Time,
     state: SourceState,
+    /// It has sent a batch or a log report. Otherwise only other members have named it.
+    has_reached: bool,
+    /// How many members have reported its end since its latest batch.
+    times_told: u8,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +80,8 @@ impl Sources {
             latest_made: Time::ZERO,
             heard: now,
             state: SourceState::Closed,
+            has_reached: false,
+            times_told: 0,
         };
         let source = self.by_instance.entry(instance).or_insert_with(new);
         source.heard = now;
@@ -100,6 +109,7 @@ impl Sources {
         let Some(source) = self.by_instance.get_mut(&instance) else { return end };
         source.next = source.next.max(end);
         source.latest_made = latest_made;
+        (source.has_reached, source.times_told) = (true, 0);
         if is_last {
             source.state = SourceState::Closed;
             source.hint = HintAccount::NEW;
@@ -107,6 +117,24 @@ impl Sources {
             (source.state, self.review_due) = (SourceState::Unlisted, Time::ZERO);
         }
         source.next
+    }
+
+    /// Another member has seen this publisher go. It may be wrong, so this node only begins to watch the publisher too.
+    pub(super) fn on_told(&mut self, now: Time, publisher: &EndedPublisher) {
+        let Some(source) = self.insert(now, publisher.instance, &publisher.name) else { return };
+        source.times_told = source.times_told.saturating_add(1);
+        let has_said_goodbye = source.has_reached && source.next >= publisher.next;
+        if source.state == SourceState::Closed && !has_said_goodbye {
+            (source.state, self.review_due) = (SourceState::Listed, Time::ZERO);
+        }
+    }
+
+    pub(super) fn times_told(&self, instance: u64) -> u8 {
+        self.by_instance.get(&instance).map_or(0, |source| source.times_told)
+    }
+
+    pub(super) fn is_gone(&self, instance: u64) -> bool {
+        self.by_instance.get(&instance).is_some_and(|source| source.state == SourceState::Gone)
     }
 
     /// Follows the member list. Returns the names of the sources that have gone without a goodbye, except those whose batch
@@ -148,6 +176,13 @@ impl Sources {
             } else {
                 source.state = SourceState::Gone;
                 gone.push(source.name.clone());
+                if source.has_reached {
+                    self.ended.push(EndedPublisher {
+                        instance,
+                        name: source.name.clone(),
+                        next: source.next,
+                    });
+                }
             }
         }
         gone
