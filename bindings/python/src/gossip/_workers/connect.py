@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Self, Unpack, cast
 
 from .. import _core
 from .._base.wait import deadline_of, seconds_until
+from .._node import Gossip
 from .._pools.base_pool import BasePool
 from .._pools.operations import BEFORE_READINESS
 from .._pools.pool import Pool
@@ -53,8 +54,8 @@ def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool"
 def connect_config(app: str, /, **settings: Unpack[ConnectSettings]) -> tuple[Config, PoolConfig]:
     """Returns the configurations that `connect` would use now, with its variables, checks and warnings.
 
-    A node that you build from them is a worker of `app`, and can have a delegate, listeners and further pools. It is an
-    ordinary `Gossip`, so configure logging, and call `wait_ready` before you read the map.
+    For listeners and further pools, `ConnectedPool.node` is enough. Build a node from these configurations if the first
+    pool needs a delegate. That node is a worker of `app`, and an ordinary `Gossip`, so configure its logging yourself.
 
         >>> import gossip
         >>> with gossip.testing.isolated():
@@ -116,6 +117,22 @@ class ConnectedPool(Pool):
         """The pool's settings, with the defaults and the environment variables."""
         worker = self._lazy.current()
         return worker.pool.config if worker else resolve(self._lazy.app, self._lazy.settings)[1]
+
+    @property
+    def node(self) -> Gossip:
+        """The running node, for listeners and further pools. It opens the node if necessary, and doesn't wait.
+
+        The pool owns it, so don't close it. When the pool's node ends, so does everything that you have registered. After a
+        fork or a leave, this is a new node, on which you must register it again.
+
+            >>> import gossip
+            >>> with gossip.testing.isolated(), gossip.connect("shop") as shop:
+            ...     shop.node.register_pool(shop.config.further_pool(2)).id
+            2
+        """
+        worker = self._worker()
+        worker.raise_failure()
+        return worker.node
 
     def start(self) -> None:
         """Opens the node without waiting, and keeps it until the process ends. Then you can call `serve`.
