@@ -1,6 +1,7 @@
 """Turns the keywords of a framework's backend into the settings of a worker."""
 
 import os
+from collections.abc import Callable
 from typing import Any
 
 from .._values.config import Config, PoolConfig
@@ -35,7 +36,9 @@ DEFAULTS: dict[str, Any] = {
 class WorkerSettings:
     """The settings of `connect`, and the pool's `id`. They are checked at once."""
 
-    def __init__(self, settings: dict[str, Any]) -> None:
+    def __init__(self, settings: dict[str, Any], site_label: Callable[[], str] = str) -> None:
+        """`site_label` returns a label that tells this site from others that have the same generated key."""
+        self._site_label = site_label
         for name in settings.keys() & {"hosts", "url"}:
             raise TypeError(f"{name} is a setting for Redis; remove it, and list the hosts of your servers in seeds")
         self._settings = DEFAULTS | as_given_now(settings)
@@ -48,7 +51,13 @@ class WorkerSettings:
 
     def configs(self) -> tuple[Config, PoolConfig]:
         """Returns the configurations, with the present variables for keys."""
-        return self._resolve(self._settings, [(name, os.environb[name]) for name in VARIABLES if name in os.environb])
+        variables = [(name, os.environb[name]) for name in VARIABLES if name in os.environb]
+        node, pool = self._resolve(self._settings, variables)
+        has_generated_key = not (pool.keys or pool.key_file or pool.allow_unencrypted)
+        # A seed may be an agent, which has no label.
+        if has_generated_key and not any(map(self._settings.get, ("label", "framing", "seeds"))):
+            pool = pool.replace(label=self._site_label())
+        return node, pool
 
     def _resolve(self, settings: dict[str, Any], variables: list[tuple[bytes, bytes]]) -> tuple[Config, PoolConfig]:
         node, pool = resolve_with(NAME, settings, variables)
