@@ -104,7 +104,7 @@ class Checks:
         host = worker.host
         started_with = self.observed(worker).disks.items()
         disks = {it: copy if original is it.disk else {} for it, (original, copy) in started_with}
-        self.require("ready without a write on its own disk", worker, disks.pop(host))
+        self.require("ready without a write on its own disk", worker, disks.pop(host, {}))
         self.require("ready without a confirmed write", worker, self._cluster.confirmed)
         if host.is_cold and disks:
             keys = set().union(*disks.values())

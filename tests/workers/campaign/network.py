@@ -9,6 +9,8 @@ from .timeline import LONG_AGO, now
 
 # More than any plan needs for its moves.
 ADDRESSES = 30
+# The name that lists the running hosts.
+PODS = "pods"
 # Per cent of the packets. A host that loses more isn't healthy.
 LIGHT_LOSS = 5
 # It comes before the stateful firewall, which would take the other side's datagrams for responses.
@@ -39,6 +41,18 @@ class Lan(Network):
         super().__init__()
         self.neighbours = [Host(self, number) for number in range(ADDRESSES)] if is_cloud else []
         self.interfaces = [Interface(self, f"web{number}", number) for number in range(count)]
+        self.job_interface = Interface(self, "job", ADDRESSES - 1)
+        self._pods: list[str] = []
+
+    def list_pods(self, running: list[Interface]) -> None:
+        addresses = [it.namespace.address for it in running]
+        if addresses != self._pods:
+            self._pods = addresses
+            self.register_names()
+
+    def register_names(self) -> None:
+        names = [(it.namespace.address, it.host_name) for it in self.interfaces]
+        register_names([("127.0.0.1", "localhost"), *names, *((address, PODS) for address in self._pods)])
 
     @property
     def blocks_udp(self) -> bool:
@@ -72,8 +86,7 @@ class Interface:
         return all(it.has_power and not it.is_cut and it.loss <= LIGHT_LOSS for it in (self, other))
 
     def boot(self) -> None:
-        names = [(it.namespace.address, it.host_name) for it in self.network.interfaces]
-        register_names([("127.0.0.1", "localhost"), *names])
+        self.network.register_names()
         self.namespace.boot(self.network.neighbours)
         self.namespace.run("nft", FIREWALL)
         self.has_power = True

@@ -73,6 +73,8 @@ class Deployment:
     is_mixed: bool = False
     # ARP never fails in a cloud, so a dead host causes no error there.
     is_cloud: bool = False
+    # The seed is one name, which lists only the running hosts.
+    is_pods: bool = False
     ballast: int = 0
     # The journals are deleted before the last start, so a check must fail.
     deletes_journals: bool = False
@@ -139,6 +141,22 @@ def _with_partial_faults(seed: int, hosts: int, steps: list[str]) -> list[str]:
     return steps[:place] + fault + steps[place:]
 
 
+def _with_other_disks(seed: int, hosts: int, steps: list[str], is_pods: bool) -> list[str]:
+    """Adds one-off containers, and in half of the seeds a snapshot that is restored later.
+
+    With pods, one new or restored disk may serve old values, and a rotation can't tell which pods are missing.
+    """
+    rng, steps = Random(f"disks {seed}"), list(steps)
+    for _ in range(rng.choice([0, 1, 3])):
+        steps.insert(rng.randrange(len(steps) + 1), f"job {rng.randrange(hosts)}")
+    if is_pods:
+        return [step for step in steps if not step.startswith(("wipe", "rotate"))]
+    if rng.random() < 0.5:
+        host, (begin, end) = rng.randrange(hosts), sorted(rng.choices(range(len(steps) + 1), k=2))
+        steps[begin:end] = [f"snapshot {host}", *steps[begin:end], f"restore {host}", "wait 3", f"repair {host}"]
+    return steps
+
+
 def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     """Odd seeds have coinciding steps. `hosts` overrides the seed's choice."""
     rng = Random(seed)
@@ -152,8 +170,12 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     make_steps = _bursts if seed % 2 else _ordinary_steps
     plan = list(make_steps(rng, hosts, steps))
     preparation, plan = _with_firewalls(seed, hosts, plan)
+    outages = Random(f"outages {seed}")
+    is_pods = steps > SHORT_PLAN and not is_mixed and outages.random() < 0.25
     if steps > SHORT_PLAN:
-        plan = [*_with_partial_faults(seed, hosts, plan), "outage 14"]
+        plan = _with_other_disks(seed, hosts, _with_partial_faults(seed, hosts, plan), is_pods)
+        # The notes of the last release cover only an orderly stop.
+        plan.append(f"outage 14 {0 if is_mixed else outages.randrange(3)}")
     is_explicit = Random(f"min_hosts {seed}").random() < 0.1
     return Deployment(
         name=str(seed),
@@ -166,6 +188,7 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
         released_hosts=released_hosts if is_mixed else 0,
         is_mixed=is_mixed,
         is_cloud=is_cloud,
+        is_pods=is_pods,
         # The tests' build of the last release is unoptimised, and would need seconds to encrypt a large map.
         ballast=0 if is_mixed else ballast,
     )
@@ -210,6 +233,8 @@ WRITTEN = [
         is_mixed=True,
     ),
     Deployment("orderly-outage", seed=0, plan="outage 14"),
+    Deployment("two-outages-of-pods", seed=0, plan="outage 14 2", is_pods=True),
+    Deployment("kills-between-stops", seed=1, plan="snapshot 0; job 1; wait 5; restore 0; outage 14 1"),
     Deployment("boot-without-network", seed=0, plan="power_cut 2; wait 10; boot_cut_off 2; wait 14"),
     Deployment(
         "rotations-during-reloads",

@@ -1,15 +1,18 @@
 """One run. After its plan, everything is repaired and must become calm. Then all processes are killed, and start again."""
 
 import os
+import subprocess
+import sys
 import time
 from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
+from random import Random
 
 from .checks import HEALS_WITHIN, REPORTED_WITHIN, Checks
 from .plans import Deployment
 from .rotations import Operator
-from .servers import Cluster, Programs, Worker
+from .servers import Cluster, Programs, Worker, kill
 from .steps import Steps
 from .summary import Result
 from .timeline import Timeline, now
@@ -71,7 +74,7 @@ class Play:
         while now() < end and not condition():
             begun = now()
             time.sleep(TICK)
-            for host in self._cluster.hosts:
+            for host in [*self._cluster.hosts, self._cluster.job_host]:
                 host.supervise()
             self.read_timeline()
             self._operator.tick()
@@ -87,19 +90,27 @@ class Play:
                 self.wait(1)
                 self.wait(float(first), self._have_all_started)
             elif name == "outage":
-                self._stop_and_start_in_order(float(first))
+                self._stop_and_start_in_order(float(first), *map(int, amounts))
             else:
                 self._timeline.note("STEP", step)
                 getattr(self._steps, name)(self._cluster.hosts[int(first)], *map(float, amounts))
                 self.read_timeline()
 
-    def _stop_and_start_in_order(self, seconds: float) -> None:
-        """The hosts of a calm pool stop one by one, while the others write. The last one returns so much later."""
+    def _stop_and_start_in_order(self, seconds: float, variant: int = 0) -> None:
+        """The hosts of a calm pool stop one by one, while the others write. The last one returns so much later.
+
+        In variant 1, some are killed instead. Variant 2 follows another full stop, after which the first host has stayed down.
+        """
         if not self._settle("before the outage"):
             return
         cluster = self._cluster
         *earlier, last = range(len(cluster.hosts))
-        self._execute("; ".join(f"stop {number}" for number in earlier))
+        if variant == 2 and len(earlier) > 1:
+            self._execute("; ".join(f"crash {number}" for number in [*earlier, last]))
+            self._execute("; ".join(f"repair {number}" for number in [*earlier[1:], last]) + "; rest 70; wait 3")
+        rng = Random(self._deployment.seed)
+        for number in earlier:
+            self._execute(f"crash {number}; wait 4" if variant == 1 and rng.random() < 0.6 else f"stop {number}")
         written = self._counts["wrote"]
         for worker in cluster.serving:
             self._traffic.put(worker)
@@ -120,6 +131,9 @@ class Play:
         cluster = self._cluster
         self._execute("; ".join(f"repair {number}" for number in range(len(cluster.hosts))))
         self.wait(60, lambda: self._operator.is_idle and not any(host.has_frozen_process for host in cluster.hosts))
+        self.wait(20, lambda: not cluster.job_host.processes)
+        kill(cluster.job_host.processes)
+        self._forget_absent_hosts()
         begun, disks = now(), [dict(host.disk) for host in cluster.hosts]
         size = self._deployment.hosts * self._deployment.workers
         wanted = {"members": size, "own": size, "lost": 0, "isolated": 0}
@@ -138,6 +152,20 @@ class Play:
             for disk in disks:
                 self._checks.require(f"a write is lost {when}", worker, disk)
         return has_settled
+
+    def _forget_absent_hosts(self) -> None:
+        """All hosts run. If their roll has only a container that has ended, or disks that are gone, they need the operator."""
+        self.wait(TICK)
+        host = self._cluster.hosts[0]
+        if self.wait(15, lambda: self._waits.has_majority(host)):
+            return
+        self._timeline.note("STEP", "gossip forget")
+        self._counts["forget"] += 1
+        command = host.interface.namespace.inside(sys.executable, "-m", "gossip", "forget", "--app", "shop", "--accept-loss")
+        variables = host.variables() | {"PYTHONPATH": str(self._cluster.programs.package)}
+        done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            self._timeline.fault("gossip forget has failed", done.stderr)
 
     def _add_ballast(self) -> bool:
         count, serving = self._deployment.ballast, self._cluster.serving

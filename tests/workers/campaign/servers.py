@@ -15,7 +15,7 @@ from lab import KEY
 from rig.namespaces import SCRATCH
 from rig.process import Process
 
-from .network import Interface, Lan
+from .network import PODS, Interface, Lan
 from .plans import Deployment
 from .timeline import EPOCH, LONG_AGO, Timeline, now
 
@@ -98,6 +98,8 @@ class Host:
         # The time of each key's latest write that must be on this host's disk.
         self.disk: dict[str, float] = {}
         self.has_ballast = False
+        # What `disk` and `has_ballast` were when the step `snapshot` copied the folder.
+        self.snapshot: tuple[dict[str, float], bool] | None = None
         # No worker has been ready since its boot.
         self.is_cold = True
         self.folder = SCRATCH / self.name
@@ -112,7 +114,7 @@ class Host:
             "PATH": os.environ["PATH"],
             "EPOCH": str(EPOCH),
             "LOG_LEVEL": str(cluster.programs.log_level),
-            "GOSSIP_SEEDS": ",".join(host.name for host in cluster.hosts),
+            "GOSSIP_SEEDS": PODS if cluster.deployment.is_pods else ",".join(host.name for host in cluster.hosts),
             "GOSSIP_KEY_FILE": str(self.key_file),
             "GOSSIP_MAP_FILE": str(self.folder / "shop.map"),
             **({"GOSSIP_MIN_HOSTS": str(explicit)} if (explicit := cluster.deployment.min_hosts) else {}),
@@ -133,7 +135,7 @@ class Host:
 
     @property
     def is_behind(self) -> bool:
-        return (self.folder / "shop.map.behind").exists() or not (self.folder / "shop.map").exists()
+        return (self.folder / "shop.map.behind").exists() or not self.disk
 
     def reaches(self, other: Host) -> bool:
         return self.interface.reaches(other.interface)
@@ -147,6 +149,8 @@ class Host:
         return [it for it in self.workers if str(it.pid) in pids]
 
     def supervise(self) -> None:
+        if self.cluster.deployment.is_pods:
+            self.cluster.network.list_pods([it.interface for it in self.cluster.hosts if it.wanted or it.processes])
         for worker in list(self.processes):
             status = worker.status()
             if status is not None:
@@ -173,6 +177,9 @@ class Cluster:
         interfaces = self.network.interfaces
         first_released = deployment.hosts - deployment.released_hosts
         self.hosts = [Host(self, it, number >= first_released) for number, it in enumerate(interfaces)]
+        # One-off containers run here, outside the seeds.
+        self.job_host = Host(self, self.network.job_interface, is_released=False)
+        self.job_host.is_cold = False
 
     @property
     def workers(self) -> list[Worker]:

@@ -106,6 +106,17 @@ class Steps:
             self._traffic.put(script)
             script.end()
 
+    def job(self, host: Host) -> None:
+        """A one-off container with an empty disk, and the key of this host, writes one entry."""
+        job_host = self._cluster.job_host
+        if job_host.processes:
+            return
+        if not job_host.interface.has_power:
+            job_host.interface.boot()
+        self._replace_folder(job_host)
+        job_host.key_file.write_text(host.key_file.read_text())
+        self.cron(job_host)
+
     def rotate(self, host: Host) -> None:
         if host.interface.has_power:
             self._operator.rotate(host, self._rng.randbytes(16).hex())
@@ -179,6 +190,27 @@ class Steps:
     def wipe(self, host: Host) -> None:
         """The host will boot with an empty disk."""
         self.power_cut(host)
+        self._replace_folder(host)
+
+    def snapshot(self, host: Host) -> None:
+        """Copies the disk of the running host at one moment."""
+        running = [it for it in host.processes if not it.is_frozen and it.status() is None]
+        for worker in running:
+            worker.freeze()
+        shutil.rmtree(host.folder.with_suffix(".snapshot"), ignore_errors=True)
+        shutil.copytree(host.folder, host.folder.with_suffix(".snapshot"), ignore=shutil.ignore_patterns("*.last"))
+        host.snapshot = dict(host.disk), host.has_ballast
+        for worker in running:
+            worker.resume()
+
+    def restore(self, host: Host) -> None:
+        """The host will boot with its latest snapshot."""
+        if host.snapshot:
+            self.wipe(host)
+            shutil.copytree(host.folder.with_suffix(".snapshot"), host.folder, dirs_exist_ok=True)
+            host.disk, host.has_ballast = dict(host.snapshot[0]), host.snapshot[1]
+
+    def _replace_folder(self, host: Host) -> None:
         shutil.rmtree(host.folder)
         host.folder.mkdir(0o700)
         host.disk, host.has_ballast = {}, False

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from .rolls import has_most_of_roll
 from .servers import Cluster, Host, Worker
 from .timeline import Line, now
 
@@ -33,17 +34,23 @@ class Waits:
     def has_majority(self, host: Host) -> bool:
         """Whether the host reaches a majority, including itself, on which workers run.
 
-        A majority whose files are all behind has to wait for the other hosts.
+        Without a ready worker, that majority also needs most of the hosts that ran last.
         """
 
         def is_healthy(other: Host) -> bool:
             return any(not it.is_frozen for it in other.workers)
 
-        hosts = self._cluster.hosts
-        reached = [it for it in hosts if it is host or host.reaches(it) and is_healthy(it)]
-        if all(it.is_behind and not it.has_ready_worker for it in reached):
-            return len(reached) == len(hosts)
-        return len(reached) >= self._cluster.deployment.majority
+        cluster = self._cluster
+        reached = [it for it in cluster.hosts if it is host or host.reaches(it) and is_healthy(it)]
+        are_all = len(reached) == len(cluster.hosts)
+        if not any(it.has_ready_worker for it in reached):
+            has_roll = has_most_of_roll((it.folder for it in reached), are_all and not cluster.deployment.is_pods)
+            if has_roll is None or any(it.is_released for it in reached):
+                # The notes of 0.2.0 take the place of the roll.
+                has_roll = are_all or not all(it.is_behind for it in reached)
+            if not has_roll:
+                return False
+        return len(reached) >= cluster.deployment.majority
 
     def _reaches_ready_worker(self, host: Host) -> bool:
         return any(host.reaches(it) and it.has_ready_worker for it in self._cluster.hosts)

@@ -98,8 +98,7 @@ pub fn expect_first_event(run: &mut Run, pid: Pid) {
                     return None;
                 }
                 // map.md: no node gets it while it waits for other hosts
-                let why = run.world.machine(process.host).why_not_ready();
-                let lacks_hosts = why.is_some_and(|why| why.starts_with("min_hosts needs"));
+                let lacks_hosts = run.world.machine(process.host).awaited_hosts().is_some();
                 (!lacks_hosts).then(|| run.writes.copies[&pid].has_first_event)
             },
             move |run| format!("{} has had no event", run.processes[pid]),

@@ -172,7 +172,8 @@ fn it_loads_the_map_of_hosts_that_have_returned_meanwhile() {
         stop(world, &b);
         world.run_for(SECOND);
         stop(world, &a);
-        let others = [2, 3].map(|host| world.spawn_workers(ip(host), 1, &config)).concat();
+        let released = PoolConfig { min_hosts: 1, ..config.clone() };
+        let others = [2, 3].map(|host| world.spawn_workers(ip(host), 1, &released)).concat();
         world.run_until(SECOND * 15, |world| are_ready(world, &others));
         put(world, others[0], "newer");
         // Their map takes longer than the moment that silent seeds get.

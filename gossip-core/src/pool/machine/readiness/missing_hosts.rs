@@ -39,7 +39,8 @@ fn list(items: impl IntoIterator<Item = impl Display>) -> Option<String> {
 
 impl Machine {
     /// The absent hosts for which this node waits. `None` if it waits for no hosts at all.
-    pub(crate) fn awaited_hosts(&self) -> Option<Vec<AwaitedHost>> {
+    #[doc(hidden)]
+    pub fn awaited_hosts(&self) -> Option<Vec<AwaitedHost>> {
         let mut hosts: Vec<_> =
             self.hosts_awaited_by_roll().into_iter().map(|host| self.as_awaited(host)).collect();
         if self.rejoin.lacks_seed_hosts() {

@@ -183,7 +183,8 @@ impl RollKeeper {
             let others = || members.iter().filter(|(disk, _)| Some(**disk) != own && self.roll.names(**disk));
             let has_responded =
                 |it: &&Record| it.state == State::Alive && it.last_heard().max(it.since) >= since;
-            if 2 * (1 + others().filter(|(_, all)| all.iter().any(has_responded)).count()) > count {
+            let responding = 1 + others().filter(|(_, all)| all.iter().any(has_responded)).count();
+            if 2 * responding > count {
                 removed.extend(silent.iter().map(|(disk, _)| disk));
             } else if 2 * (1 + others().count()) > count {
                 let due = now + context.config.probe_timeout;

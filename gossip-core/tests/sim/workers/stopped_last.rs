@@ -51,12 +51,32 @@ fn a_majority_waits_for_the_host_that_stopped_last() {
         world.run_for(LONG);
         for &node in &nodes[..4] {
             let why = why(world, node);
-            assert!(why.contains("stopped last") && why.contains("10.5.0.3:7946"), "{why}");
+            assert!(why.contains("(10.5.0.3), which kept running after this host had stopped"), "{why}");
         }
         assert!(!world.is_ready(nodes[4]));
 
         nodes.extend(spawn(world, &[3], config));
         assert_current(world, &nodes);
+    });
+}
+
+/// The files of 0.2.0 have only the note that they are behind.
+#[test]
+fn without_rolls_the_notes_make_a_majority_wait_for_the_host_that_stopped_last() {
+    with_each_setting(|world, config| {
+        stop_in_order(world, config);
+        for host in 1..=3 {
+            world.restore_disk(ip(host), &world.disk_image(ip(host)).without_roll());
+        }
+
+        let mut nodes = spawn(world, &[1, 2], config);
+        world.run_for(LONG);
+
+        assert!(nodes.iter().all(|&node| why(world, node).contains("the host that stopped last")));
+        nodes.extend(spawn(world, &[3], config));
+        assert_current(world, &nodes);
+        world.run_for(SECOND * 3);
+        assert_eq!(world.disk_image(ip(1)).roll().unwrap().1.hosts.len(), 3);
     });
 }
 
@@ -139,7 +159,7 @@ fn a_host_that_stops_while_the_others_are_still_starting_is_behind() {
         world.run_for(READY_TIMEOUT + SECOND * 2);
         if !are_ready(world, &[second, third]) {
             // Neither has learnt that the entry comes from a ready node, so both wait for its host.
-            assert!(why(world, second).contains("the host that stopped last"));
+            assert!(why(world, second).contains(&ip(first_host).to_string()));
             spawn(world, &[first_host], &config);
             world.run_until(LONG, |world| are_ready(world, &[second, third]));
             assert!(has(world, second, "early"));
