@@ -48,6 +48,8 @@ pub struct Setup {
     pub generated_key: Option<GeneratedKey>,
     /// Without it, the machine ignores the setting `map_file`.
     pub map_file: Option<Box<StoredMap>>,
+    /// The driver keeps a journal beside that file. The simulator doesn't, so each of its crashes is like a power cut.
+    pub has_journal: bool,
     /// `None` unless the node has `worker_ports`.
     pub worker: Option<Worker>,
 }
@@ -70,7 +72,7 @@ pub struct StoredMap {
     pub is_behind: bool,
     /// The age of the mark of the last running host, if there is one from this boot.
     pub mark_age: Option<Duration>,
-    /// Other workers save in the same file. The node then keeps a journal, and isn't ready before a second read.
+    /// Other workers save in the same file. The node then isn't ready before a second read.
     pub is_shared: bool,
 }
 
@@ -94,6 +96,7 @@ impl Setup {
             own_addresses: None,
             generated_key: None,
             map_file: None,
+            has_journal: false,
             worker: None,
         }
     }

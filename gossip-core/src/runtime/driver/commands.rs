@@ -40,7 +40,7 @@ impl Driver {
             }
             Command::Machine(command) => command(&mut self.machine, now),
             Command::Map(change) => {
-                let journal = self.map_saver.as_mut().and_then(|saver| saver.journal.as_mut());
+                let journal = self.map_saver.as_mut().map(|saver| &mut saver.journal);
                 change(&mut self.machine, now, journal);
             }
             Command::Relabel { step, label, reply } => {

@@ -23,13 +23,13 @@ const LABEL_AT: usize = size_of::<u16>();
 /// Fails if the file at `path` belongs to an application whose label the pool doesn't accept.
 pub(super) fn check(
     config: &PoolConfig,
-    is_worker: bool,
+    is_shared: bool,
     folder: &File,
     path: &Path,
 ) -> Result<(), ConfigError> {
     let Labels { own, next, former } = config.labels();
-    // An agent without a name can turn any file into a dump.
-    if !is_worker && own.is_empty() {
+    // An agent without a name can turn any file into a dump. Its lock shows that no worker is using the file.
+    if !is_shared && own.is_empty() {
         return Ok(());
     }
     let Some(owner) = read_label(folder, name_of(path)).map_err(|error| unreadable(path, &error))? else {
@@ -42,7 +42,7 @@ pub(super) fn check(
     let (owner, note) = (String::from_utf8_lossy(&owner), disk::with_suffix(path, SAVER));
     let flaw = format!(
         "belongs to another application, {owner:?}; give each application its own file. If you have renamed that \
-         application, stop its workers on this host and delete {note:?}, or set former_label to {:?}",
+         application, stop its processes on this host and delete {note:?}, or set former_label to {:?}",
         format!("label:{owner}")
     );
     Err(problem(path, &flaw))

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, OFlags, renameat, unlinkat};
 use tracing::warn;
 
-use super::disk::{self, DAMAGED, LockedFile, TEMPORARY};
+use super::disk::{self, DAMAGED, LockedFile};
 use super::turn;
 use crate::net::failure::file_answer;
 use crate::pool::machine::map_file::HEADER_LEN;
@@ -44,9 +44,7 @@ fn original_of(map: &LockedFile, copy: &Path) -> io::Result<Option<PathBuf>> {
         Ok((file.metadata()?.len(), header))
     };
     let Some((copied, start)) = file_answer(inspect(copy))? else { return Ok(None) };
-    let mut names = disk::numbered_files(&map.folder, &map.name, turn::INFIX)?;
-    names.push(disk::with_suffix(&map.name, TEMPORARY));
-    for name in names {
+    for name in disk::numbered_files(&map.folder, &map.name, turn::INFIX)? {
         if file_answer(inspect(&name))?
             .is_some_and(|(len, header)| len > copied && header.starts_with(&start))
         {

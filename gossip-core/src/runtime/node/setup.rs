@@ -84,6 +84,7 @@ impl NodeInner {
             descriptors: descriptor_limit(),
             has_links: true,
             has_tunnels: true,
+            has_journal: true,
             // `prepare_start` fills in these two.
             generated_key: None,
             worker: None,

@@ -250,6 +250,7 @@ impl SimNode {
             own_addresses: self.keeps_to_host(fabric).then(|| vec![self.disk_address()]),
             generated_key: self.generated_key.clone(),
             map_file: self.stored_map(fabric).map(Box::new),
+            has_journal: false,
             worker: self.worker.clone(),
         }
     }
