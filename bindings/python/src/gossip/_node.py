@@ -26,7 +26,7 @@ from ._values.address import Seconds, check_id, optional_seconds
 from ._values.config import Config, PoolConfig
 from ._values.events import Event, event
 from ._values.types import Buffer
-from .errors import GossipError, UnknownPoolError
+from .errors import GossipError, UnknownPoolError, WritesLostError
 
 if TYPE_CHECKING:
     import socket
@@ -48,7 +48,9 @@ class Gossip(BaseNode, EventSource):
     """A node: up to 256 gossip pools and your own protocols, on one port.
 
     The constructor binds the port, and `start` or a `with` block starts the node. The end of the block leaves all pools
-    and closes everything. You can call every method from any thread, hook or signal handler.
+    and closes everything. It raises `WritesLostError` if a pool with seeds or a `map_file` loses this node's shared
+    writes, unless the block has an exception of its own. You can call every method from any thread, hook or signal
+    handler.
 
         >>> import gossip
         >>> with gossip.Gossip(gossip.Config(name="a", bind_addr="127.0.0.1", bind_port=0)) as node:
@@ -242,18 +244,39 @@ class Gossip(BaseNode, EventSource):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
     ) -> None:
+        self._report(self._end(), error)
+
+    def _end(self) -> str | None:
+        """Leaves all pools and closes everything, if that is still necessary. Returns which writes may be lost."""
         if self._closed:
             # Finishes a shutdown that was interrupted.
-            return self.close()
+            self.close()
+            return None
         try:
-            self._leave_gracefully()
-        # A failed leave must not hide the block's own exception. Ctrl-C isn't caught, and cuts the leave short.
-        except Exception as failure:
-            from ._process.node_logs import warn_of_failed_leave
+            try:
+                self._leave_gracefully()
+            # A failed leave must not hide the block's own exception. Ctrl-C isn't caught, and cuts the leave short.
+            except Exception as failure:
+                from ._process.node_logs import warn_of_failed_leave
 
-            warn_of_failed_leave(self.node_name, failure)
+                warn_of_failed_leave(self.node_name, failure)
+            return self._lost_writes()
         finally:
             self.close()
+
+    def _lost_writes(self) -> str | None:
+        """Call it between the leave and the shutdown."""
+        return None if self.state == "forked" else self._core.lost_writes()
+
+    def _report(self, loss: str | None, error: BaseException | None) -> None:
+        """Raises the result of `_end` at the end of a block, or logs it if the block has its own `error`."""
+        if loss is None:
+            return
+        if lifecycle.has_succeeded(error):
+            raise WritesLostError(loss)
+        from ._process.node_logs import warn_of_lost_writes
+
+        warn_of_lost_writes(self.node_name, loss)
 
     def __del__(self) -> None:
         if not self._closed:

@@ -35,6 +35,11 @@ impl Machine {
         }
     }
 
+    /// Whether the node has been given any address to join by itself.
+    pub(crate) fn has_seeds(&self) -> bool {
+        self.rejoin.has_seeds(&self.context)
+    }
+
     /// The timeout of the first attempt to join added seeds.
     pub fn added_seeds_timeout(tcp_timeout: Duration) -> Duration {
         tcp_timeout.saturating_mul(3)

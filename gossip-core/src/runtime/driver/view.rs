@@ -55,6 +55,7 @@ impl Driver {
             self.shared.leave_confirmed.store(self.machine.leave_confirmed(), Relaxed);
             self.shared.leave_kept_map.store(self.machine.leave_kept_map(), Relaxed);
             self.shared.has_written_map.store(self.machine.has_written_map(), Relaxed);
+            self.shared.has_seeds.store(self.machine.has_seeds(), Relaxed);
             self.calls.send_outcomes();
         }
         if self.pending_notices.capacity() > PENDING_KEPT && count < self.pending_notices.capacity() / 4 {

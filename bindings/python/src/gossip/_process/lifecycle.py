@@ -21,6 +21,7 @@ __all__ = [
     "call_before_leave",
     "cancel_before_leave",
     "has_node",
+    "has_succeeded",
     "is_exiting",
     "opened",
     "register_exit",
@@ -61,6 +62,11 @@ def opened(node: OpenNode) -> None:
 def has_node(name: str | None) -> bool:
     """Whether a node of this process has this name."""
     return any(node.state != "forked" and node.node_name == name for node in _open)
+
+
+def has_succeeded(error: BaseException | None) -> bool:
+    """Whether a block that has ended with `error` would let its program report a success."""
+    return error is None or isinstance(error, SystemExit) and not error.code
 
 
 def begin_exit() -> None:

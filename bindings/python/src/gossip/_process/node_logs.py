@@ -19,7 +19,7 @@ from ..errors import ClosedError
 from .base_node import BaseNode
 from .signal_mask import with_signals_blocked
 
-__all__ = ["TRACE", "delegates", "flush", "follow", "log_safely", "nodes", "print_warnings", "warn_of_failed_leave"]
+__all__ = ["TRACE", "delegates", "flush", "follow", "log_safely", "nodes", "print_warnings", "warn_of_failed_leave", "warn_of_lost_writes",]
 
 nodes = get_logger("gossip")
 delegates = get_logger("gossip.delegate")
@@ -128,6 +128,11 @@ def warn_of_failed_leave(node: str, failure: Exception) -> None:
     """Logs that a node could not leave at the end of its `with` block."""
     text = f"{node} could not leave its pools: {failure}"
     log(nodes, logging.WARNING, "could not leave its pools", text, node=node, reason=str(failure))
+
+
+def warn_of_lost_writes(node: str, loss: str) -> None:
+    """Logs the loss that a block cannot raise."""
+    log(nodes, logging.WARNING, "writes may be lost", loss, node=node)
 
 
 def follow(node: BaseNode) -> None:

@@ -167,7 +167,7 @@ class Worker:
                     is_lonely = self.is_ready and not self.may_be_alone and self._has_met_nobody()
                 finally:
                     if stop is None:
-                        self.node.__exit__(None, None, None)
+                        self.node._end()
                     else:
                         stop()
             cause = self.pool._core.why_writes_may_be_lost()
@@ -190,8 +190,7 @@ class Worker:
 
     def report(self, loss: str | None, error: BaseException | None) -> None:
         """Raises the result of `close` at the end of a block, or logs it if the block has its own `error`."""
-        has_succeeded = error is None or isinstance(error, SystemExit) and not error.code
-        if loss and has_succeeded:
+        if loss and lifecycle.has_succeeded(error):
             raise WritesLostError(loss)
         self.warn(loss)
 

@@ -108,14 +108,18 @@ class ConnectedPool(Pool):
 
     @asynccontextmanager
     async def lifespan(self, app: object) -> AsyncIterator[None]:
-        """A block for FastAPI and Starlette, which only warns of lost writes. For Django, see `gossip.contrib.asgi`."""
+        """A block for FastAPI and Starlette, whose shutdown fails if writes are lost. For Django, see `gossip.contrib.asgi`."""
         await self.__aenter__()
         self._held[-1].may_be_alone = True
+        error = None
         try:
             yield
+        except BaseException as raised:
+            error = raised
+            raise
         finally:
             worker = self._held.pop()
-            worker.warn(await _end_block(worker, ends_program=True))
+            worker.report(await _end_block(worker, ends_program=True), error)
 
     async def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Closes the node, even within a block. Call `leave` first. The next use opens a new node."""

@@ -43,7 +43,8 @@ class Gossip(BaseNode, EventSource):
     """A node for asyncio: up to 256 gossip pools and your own protocols, on one port.
 
     The constructor binds the port, and `async with` starts the node. The end of the block leaves all pools and closes
-    everything, even if the block was cancelled.
+    everything, even if the block was cancelled. It raises `WritesLostError` if a pool with seeds or a `map_file` loses
+    this node's shared writes, unless the block has an exception of its own.
 
         async with aio.Gossip(gossip.Config(name="a")) as node:
             pool = node.register_pool(gossip.PoolConfig.lan(1))
@@ -233,17 +234,27 @@ class Gossip(BaseNode, EventSource):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
     ) -> None:
-        await shielded(self._end())
+        losses: list[str | None] = []
+        try:
+            await shielded(self._end(losses))
+        except asyncio.CancelledError as cancellation:
+            error = cancellation
+            raise
+        finally:
+            for loss in losses:
+                self._sync._report(loss, error)
 
-    async def _end(self) -> None:
-        """Leaves all pools and closes everything, if that is still necessary."""
+    async def _end(self, losses: list[str | None]) -> None:
+        """Leaves all pools and closes everything, if that is still necessary. Notes which writes may be lost."""
         try:
             if not self.closed:
-                self._sync._release_inherited_sockets()
-                await self.leave()
-        # A failed leave must not hide the block's own exception.
-        except Exception as failure:
-            warn_of_failed_leave(self.node_name, failure)
+                try:
+                    self._sync._release_inherited_sockets()
+                    await self.leave()
+                # A failed leave must not hide the block's own exception.
+                except Exception as failure:
+                    warn_of_failed_leave(self.node_name, failure)
+                losses.append(self._sync._lost_writes())
         finally:
             if self.state == "forked":
                 self._release()

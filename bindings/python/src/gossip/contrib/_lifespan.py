@@ -5,6 +5,7 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack
 from typing import Any
 
 from .._workers.app_settings import logger
+from ..errors import WritesLostError
 
 __all__ = ["Receive", "Send", "run_lifespan"]
 
@@ -64,7 +65,13 @@ class _Lifespan:
         if message["type"] != "lifespan.startup.complete":
             # The server may end the process as soon as it has this message.
             self._has_ended = True
-            await self._stack.aclose()
+            try:
+                await self._stack.aclose()
+            except WritesLostError as loss:
+                if message["type"] == "lifespan.shutdown.complete":
+                    message = {"type": "lifespan.shutdown.failed", "message": str(loss)}
+                else:
+                    logger.warning("%s", loss)
         await self._send(message)
 
     async def finish(self) -> None:

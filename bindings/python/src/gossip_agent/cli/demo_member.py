@@ -105,7 +105,9 @@ class MemberProcess:
 
 
 def _run(number: int, port: int, seed: str) -> None:
-    with Gossip(Config(name=NAMES[number], bind_addr="127.0.0.1", bind_port=port)) as node:
+    config = Config(name=NAMES[number], bind_addr="127.0.0.1", bind_port=port)
+    # The map of the demo is meant to end with it.
+    with suppress(WritesLostError), Gossip(config) as node:
         pool = node.register_pool(pool_of(number).replace(seeds=[seed]))
         register(pool, number, node.address)
         service, ended = Service(pool), threading.Event()

@@ -109,8 +109,8 @@ impl Handover {
     pub(super) fn begin(&mut self, context: &Context, holds_anything: bool, has_shared: bool) {
         self.has_shared = has_shared;
         let mut patience = context.config.probe_timeout.max(self.spreading(context));
-        // Such a worker reports a loss unless a member confirms the map, so it also waits for a slow one.
-        if has_shared && context.is_worker() && context.config.map_file.is_empty() {
+        // Such a node reports a loss unless a member confirms the map, so it also waits for a slow one.
+        if has_shared && context.config.map_file.is_empty() {
             patience = patience.max(context.config.tcp_timeout);
         }
         self.end = after(context, patience);

@@ -16,7 +16,7 @@ use crate::runtime::error::Error;
 use crate::runtime::handles::gossip::Gossip;
 use crate::runtime::handles::pool::Pool;
 pub use settings::{ConnectSettings, OWN_KEYS, clean};
-pub use stop::{StopRule, why_writes_may_be_lost};
+pub use stop::{StopRule, lost_writes, why_writes_may_be_lost};
 
 /// Makes this process a worker of the application `name`, and waits until it is ready. Any number of processes can do
 /// that with the same arguments. `docs/configuration.md` lists the defaults, and `docs/lifecycle.md` the environment

@@ -1,5 +1,6 @@
-//! Decides what the stop of a worker has lost, for all languages.
+//! Decides what the stop of a node has lost, for all languages.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -8,17 +9,37 @@ use tracing::warn;
 use crate::runtime::error::Error;
 use crate::runtime::handles::gossip::Gossip;
 use crate::runtime::handles::pool::Pool;
+use crate::runtime::node::pool::PoolInner;
 
 /// The limit on a leave that the program hasn't called. Python's `connect` has the same default.
 const IMPLICIT_TIMEOUT: Duration = Duration::from_millis(3500);
 
 /// After a leave, explains why the shared writes of this process may be lost. `None` if they are safe, or if there are none.
 pub fn why_writes_may_be_lost(pool: &Pool) -> Option<String> {
-    if !pool.0.0.has_written_map.load(Relaxed) || pool.leave_kept_map() {
+    cause_of_loss(&pool.0.0, "map_file or GOSSIP_MAP_FILE")
+}
+
+/// After the leave of a node that the program has created, describes the lost writes that must fail its stop.
+///
+/// A pool with neither seeds nor a file only warns. A further pool without a file is a cache, which is meant to end.
+pub fn lost_writes(node: &Gossip) -> Option<String> {
+    let expects_keeper = |pool: &&Arc<PoolInner>| {
+        !pool.config.config().map_file.is_empty() || pool.has_seeds.load(Relaxed) && pool.first_pool.get().is_none()
+    };
+    let describe = |pool: &Arc<PoolInner>| {
+        let cause = cause_of_loss(pool, "map_file")?;
+        Some(format!("writes to the map of pool {} may be lost: {cause}", pool.id()))
+    };
+    let losses: Vec<_> = node.node().all_pools().iter().filter(expects_keeper).filter_map(describe).collect();
+    (!losses.is_empty()).then(|| losses.join("; "))
+}
+
+fn cause_of_loss(pool: &PoolInner, setting: &str) -> Option<String> {
+    if !pool.has_written_map.load(Relaxed) || pool.leave_kept_map.load(Relaxed) {
         return None;
     }
-    let remedy = match pool.config().map_file.as_str() {
-        "" => "; set map_file or GOSSIP_MAP_FILE in all processes".to_owned(),
+    let remedy = match pool.config.config().map_file.as_str() {
+        "" => format!("; set {setting} in all processes"),
         path => format!(", and they were not saved; check {path}"),
     };
     Some(format!("no process that keeps running has confirmed them{remedy}"))
