@@ -93,7 +93,7 @@ class NotStartedError(GossipError, RuntimeError):
 
 
 class NotReadyError(GossipError, TimeoutError):
-    """This worker hasn't joined or loaded the map yet. Nothing was read or sent, so you can try again."""
+    """This node hasn't joined or loaded the map yet. Nothing was read or sent, so you can try again."""
 
     member: None = None
     """Other exceptions of a call name the member that was tried last."""
@@ -102,7 +102,8 @@ class NotReadyError(GossipError, TimeoutError):
 class WritesLostError(GossipError, RuntimeError):
     """Neither `map_file` nor a member that stays is known to have this node's shared writes.
 
-    The end of a `connect` block raises it. So does a write that the disk has refused, unless another host has the map.
+    The end of a `with` block or a `lifespan` raises it. So does a write that the disk has refused, unless another host
+    has the map.
     """
 
 

@@ -33,8 +33,8 @@ pub enum CommandError {
     /// The pool has no shared map, because `map_size` is 0.
     #[error("pool has no shared map; set map_size")]
     NoMap,
-    /// A worker that isn't ready refuses reads of the map, shared writes and publications.
-    #[error("this worker is not ready, so its map may be outdated; wait until it is ready, or try again")]
+    /// A node with a map that isn't ready refuses reads of the map, shared writes and publications.
+    #[error("this node is not ready, so its map may be outdated; wait until it is ready, or try again")]
     NotReady,
     /// The key of a map entry is empty or contains a zero byte.
     #[error("map key is empty or contains a zero byte")]

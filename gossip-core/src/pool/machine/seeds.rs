@@ -33,6 +33,10 @@ impl Machine {
         if !self.context.swim.has_peers() && !self.services.is_serving() {
             self.rejoin.expect_response(&self.context, seeds);
         }
+        // The first attempt can take half a minute.
+        if self.check_ready().is_err() {
+            self.begin_own_wait();
+        }
     }
 
     /// Whether the node has been given any address to join by itself.

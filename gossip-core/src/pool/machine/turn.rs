@@ -135,6 +135,7 @@ impl Machine {
         self.serve_rejoin();
         self.serve_map();
         self.check_readiness();
+        self.update_map_access();
         self.end_leaves();
         self.announce_topics();
         self.route_effects();

@@ -41,8 +41,9 @@ impl Driver {
         if self.shared.update_map_view(&self.machine) {
             self.machine.check_clocks(Clock::wall());
         }
-        if self.shared.withholds_map_events.load(Relaxed) {
-            self.withhold_map_events();
+        let is_withheld = self.shared.map_gate.is_closed();
+        if is_withheld || self.shared.withholds_map_events.load(Relaxed) {
+            self.withhold_map_events(is_withheld);
         }
         self.held_messages.sort(&mut self.pending_notices, &self.machine, &self.shared);
         let count = self.pending_notices.len();
@@ -63,14 +64,11 @@ impl Driver {
         }
     }
 
-    /// Drops the map's events until the worker is ready. One event then says that anything may have changed.
-    fn withhold_map_events(&mut self) {
+    /// Drops the map's events until the node is ready. One event then says that anything may have changed.
+    fn withhold_map_events(&mut self, is_withheld: bool) {
         self.pending_notices.retain(|pending| !matches!(pending.notice, Notice::Entry(_)));
-        if self.shared.is_starting.load(Relaxed) {
-            return;
-        }
-        self.shared.withholds_map_events.store(false, Relaxed);
-        if self.machine.map().is_ok_and(MapView::is_first_event_sent) {
+        self.shared.withholds_map_events.store(is_withheld, Relaxed);
+        if !is_withheld && self.machine.map().is_ok_and(MapView::is_first_event_sent) {
             self.emit(Notice::Entry(MapChange::Reload));
         }
     }

@@ -20,6 +20,7 @@ use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
+use crate::runtime::node::map_gate::Joiner;
 use crate::runtime::node::own_host;
 use crate::runtime::threads::callers::ShutdownWait;
 use crate::runtime::worker::refusal::refused_by;
@@ -32,7 +33,8 @@ interruptible!(
     /// Once another member has been reached, names that take more than two seconds to resolve fail. Nothing continues
     /// after `timeout`. The error is [`Error::Join`] if no seed was reached, or [`Error::Timeout`] if `timeout` is
     /// zero. [`add_seeds`](Self::add_seeds) joins without blocking. A pool that has neither a key nor
-    /// `allow_unencrypted` fails at once if a seed is the address of another host.
+    /// `allow_unencrypted` fails at once if a seed is the address of another host. During the first join of a node that has
+    /// had no members, its [`map`](Self::map) isn't ready.
     ///
     /// The call also waits, within `timeout`, until [`merge_remote_state`](crate::Delegate::merge_remote_state) has
     /// returned for the seeds' states, unless it is made from a callback of this pool. Event queues contain the states
@@ -141,9 +143,12 @@ immediate!(
         }
         let pool = self.clone();
         let leaves = self.0.leaves();
-        let added = seeds.clone();
+        let (added, joiner) = (seeds.clone(), Joiner::begin(&self.0));
         // Nothing waits for this command, so its number doesn't matter.
-        let expect_seeds = Command::Machine(Box::new(move |machine, now| machine.expect_seeds(now, &added)));
+        let expect_seeds = Command::Machine(Box::new(move |machine, now| {
+            machine.expect_seeds(now, &added);
+            joiner.hand_over(machine);
+        }));
         self.0.send(Input::Command(CallId(0), expect_seeds))?;
         self.0.runtime()?.spawn(self.0.resources.scope.clone().run_boxed(async move {
             let timeout = Machine::added_seeds_timeout(pool.config().tcp_timeout);
@@ -198,7 +203,9 @@ impl AsyncPool {
             let lookups = pool.0.lookup().seeds(seeds.clone(), timeout, true);
             pool.join_found(leaves, seeds, lookups, deadline).await
         };
+        let joiner = Joiner::begin(&self.0);
         let joined = self.0.on_node(join).await?;
+        drop(joiner);
         self.await_merges(deadline).await;
         Ok(joined)
     }

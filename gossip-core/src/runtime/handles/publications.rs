@@ -30,7 +30,7 @@ interruptible!(
     /// and in their publisher's order. A subscription that misses any gets [`Event::PublicationsLost`](crate::Event).
     ///
     /// The call returns when the node has accepted the publication, so [`leave`](Self::leave) before the process ends.
-    /// A worker with a map refuses it with [`CommandError::NotReady`](crate::CommandError::NotReady) until it is ready.
+    /// A node with a map refuses it with [`CommandError::NotReady`](crate::CommandError::NotReady) until it is ready.
     /// It waits only in two cases, and publishes nothing if `timeout` expires then:
     ///
     /// - The first call waits up to 2 s for the node's join, and up to 2 s for the subscribers. It fails with

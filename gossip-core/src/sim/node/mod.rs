@@ -65,6 +65,8 @@ pub(crate) struct SimNode {
     /// The user that runs it, if it follows the rules for pools without an encryption key.
     pub(crate) user: Option<u32>,
     pub(crate) generated_key: Option<GeneratedKey>,
+    /// The map was withheld at the end of the last turn.
+    withholds_map_events: bool,
     /// The keys with which it has encrypted since its start, and before a change of its key file.
     used_keys: Vec<Key>,
     /// The source and the destination of the datagram that a worker is handling.
@@ -166,6 +168,7 @@ impl SimNode {
             worker_host: None,
             user: None,
             generated_key: None,
+            withholds_map_events: false,
             used_keys: Vec::new(),
             reply_route: None,
             pool,
@@ -224,6 +227,7 @@ impl SimNode {
         self.turn = Turn::new(self.child(SeedPurpose::Turns, 0));
         self.calls = NodeCalls::default();
         self.used_keys.clear();
+        self.withholds_map_events = false;
         let asks =
             self.program.as_mut().map_or_else(|| self.script.asks(), |program| program.start(self.life));
         match Machine::new(self.setup(fabric, asks), fabric.now) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::base::ids::AskId;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Notice, Question};
+use crate::pool::api::map::{MapChange, MapView};
 use crate::pool::api::request::IncomingRequest;
 use crate::sim::app::GuestEvent;
 use crate::sim::network::event_queue::NodeReply;
@@ -69,7 +70,7 @@ impl SimNode {
                 if let Notice::SeedsTried(tried) = &notice {
                     self.calls.seeds_tried.push(tried.clone());
                 }
-                if let Some(program) = &self.program {
+                if let Some(program) = self.program.as_ref().filter(|_| !self.withholds(&notice)) {
                     program.tell(&notice);
                 }
                 self.record(fabric, notice);
@@ -160,14 +161,37 @@ impl SimNode {
             None if self.share(fabric, &notice) => return,
             None => {}
         }
-        if self.script.guest.is_some() && self.wants.want(&notice) {
+        if !self.withholds(&notice) {
+            self.tell_guest(fabric, &notice);
+        }
+        self.app.on_notice(fabric.now, notice);
+    }
+
+    /// As in the runtime, a program gets no events of a map that it can't read. The checks still get them.
+    fn withholds(&self, notice: &Notice) -> bool {
+        matches!(notice, Notice::Entry(_))
+            && (self.withholds_map_events || self.machine().is_some_and(|it| it.check_ready().is_err()))
+    }
+
+    /// When the node has become ready, one event says that anything may have changed.
+    pub(super) fn release_map_events(&mut self, fabric: &mut Fabric) {
+        let Some(machine) = &self.machine else { return };
+        let was_withheld = std::mem::replace(&mut self.withholds_map_events, machine.check_ready().is_err());
+        if was_withheld && !self.withholds_map_events && machine.map().is_ok_and(MapView::is_first_event_sent) {
+            let notice = Notice::Entry(MapChange::Reload);
+            self.program.iter().for_each(|program| program.tell(&notice));
+            self.tell_guest(fabric, &notice);
+        }
+    }
+
+    fn tell_guest(&self, fabric: &mut Fabric, notice: &Notice) {
+        if self.script.guest.is_some() && self.wants.want(notice) {
             fabric.guest_events.push_back(GuestEvent::Told {
                 host: self.id,
                 life: self.life,
                 notice: notice.clone(),
             });
         }
-        self.app.on_notice(fabric.now, notice);
     }
 
     /// Makes the machine share a member's record with the other nodes of a crowd. Returns whether the notice is about a

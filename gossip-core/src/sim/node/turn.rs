@@ -113,7 +113,9 @@ impl SimNode {
         self.turn.is_drained = true;
         loop {
             self.transmit(fabric);
-            let Some(action) = self.machine_mut().and_then(Machine::poll_action) else { return };
+            let Some(action) = self.machine_mut().and_then(Machine::poll_action) else {
+                return self.release_map_events(fabric);
+            };
             self.act(fabric, action);
         }
     }

@@ -68,7 +68,10 @@ impl Pending {
                     .map(Self::Broadcast)
                     .map_err(refused);
             }
-            Operation::Publish(publication) => Task::Publish(publication),
+            Operation::Publish(publication) => {
+                world.machine(host).check_ready().map_err(refused)?;
+                Task::Publish(publication)
+            }
             Operation::WaitReady => Task::Ready,
             Operation::Leave => Task::Leave,
             Operation::UpdateNode(meta) => Task::Update(meta),

@@ -177,8 +177,9 @@ impl SimulatedPool {
             sim.router.take_from(&mut sim.world);
             sim.router.subscribe(self.host, queue, self.id, kinds);
             let Ok(id) = sim.running(self.host) else { return };
-            for notice in sim.world.machine(id).first_events(snapshot) {
-                if kinds.want(&notice) {
+            let machine = sim.world.machine(id);
+            for notice in machine.first_events(snapshot) {
+                if kinds.want(&notice) && (machine.check_ready().is_ok() || !matches!(notice, Notice::Entry(_))) {
                     queue.tell(self.id, notice);
                 }
             }
@@ -250,15 +251,16 @@ impl SimulatedPool {
     }
 
     fn is_map_complete(&self) -> PyResult<bool> {
-        self.machine(|machine| machine.map().map(|map| map.is_complete()))?.map_err(refused)
+        self.machine(|machine| machine.map().map(|map| map.is_complete() && machine.check_ready().is_ok()))?.map_err(refused)
     }
 
     fn map(&self) -> PyResult<MapView> {
-        self.machine(|machine| machine.map().cloned())?.map(MapView).map_err(refused)
+        self.machine(|machine| machine.check_ready().and_then(|()| machine.map().cloned()))?.map(MapView).map_err(refused)
     }
 
     fn put(&self, key: &str, value: Payload<'_>, own: bool, ttl: Option<f64>) -> PyResult<()> {
         let value = value.copy(Limit::MAP_VALUE)?;
+        self.check_writable(own)?;
         self.world
             .on_running_host(self.host, |sim, id| sim.world.put(id, key, &value, map::options(own, ttl)))?
             .map_err(refused)
@@ -273,6 +275,7 @@ impl SimulatedPool {
     }
 
     fn remove(&self, key: &str, own: bool) -> PyResult<bool> {
+        self.check_writable(own)?;
         self.world.on_running_host(self.host, |sim, id| sim.world.remove(id, key, own))?.map_err(refused)
     }
 
@@ -416,6 +419,10 @@ impl SimulatedPool {
             stats.broadcasters_waiting = machine.broadcasters_waiting() as u64;
             Ok(stats)
         })?
+    }
+
+    fn check_writable(&self, own: bool) -> PyResult<()> {
+        if own { Ok(()) } else { self.machine(Machine::check_ready)?.map_err(refused) }
     }
 
     fn machine<T>(&self, read: impl FnOnce(&Machine) -> T) -> PyResult<T> {

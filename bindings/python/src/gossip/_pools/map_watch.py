@@ -12,7 +12,7 @@ from .._base.wakeups import Wakeups
 from .._process import loop_ending
 from .._process.signal_mask import with_signals_blocked
 from .._values.events import RawEvent
-from ..errors import ForkedError
+from ..errors import ForkedError, NotReadyError, NotStartedError
 
 __all__ = ["MapChanges", "MapWatch", "Watched"]
 
@@ -206,10 +206,12 @@ class MapWatch(Generic[T_co]):
         """Returns whether there is a new state."""
         count, before = wakeups.count, self._state
         if count != self._seen and changes.is_ready():
-            state = self._read(changes.pool, wakeups)
-            # The node may have left meanwhile.
-            if changes.is_ready():
-                self._state = state
+            # An event follows when the node has become ready.
+            with suppress(NotReadyError, NotStartedError):
+                state = self._read(changes.pool, wakeups)
+                # The node may have left meanwhile.
+                if changes.is_ready():
+                    self._state = state
         self._seen = count
         return self._state is not before and self._state != before
 

@@ -11,7 +11,7 @@ from .. import _core
 from .._base.record import record
 from .._values.address import Seconds, count, name_of, seconds
 from .._values.types import Buffer, mutable_twin
-from ..errors import ForkedError, GossipError, NotStartedError
+from ..errors import ForkedError, GossipError
 from .map_watch import MapChanges, MapWatch, Watched
 
 __all__ = ["MapEntry", "OwnMap", "SharedMap"]
@@ -197,13 +197,7 @@ class BaseMap(MutableMapping[str, bytes]):
         return dict, (self.copy(),)
 
     def _owner(self) -> bytes | None:
-        if not self._is_own:
-            return None
-        try:
-            return name_of(self._pool.local_node()[0])
-        except NotStartedError:
-            # The map is still empty.
-            return b""
+        return name_of(self._pool.local_node()[0]) if self._is_own else None
 
 
 @final
@@ -222,6 +216,7 @@ class SharedMap(BaseMap):
 
     No method waits for the network, so you can use it from threads, hooks and coroutines. The map is eventually
     consistent: of two concurrent writes to a key, one is lost. That includes `setdefault`, so it isn't a lock.
+    Reads and shared writes raise `NotReadyError` while a new node waits for its seeds or for its first join.
 
         >>> import gossip
         >>> with gossip.Gossip(gossip.Config(name="ada", bind_addr="127.0.0.1", bind_port=0)) as node:
@@ -269,7 +264,7 @@ class SharedMap(BaseMap):
         """Yields `get(key, default)` or `entries(prefix)` now, and again whenever that result has changed.
 
         Use `for` in a thread, and `async for` in a coroutine. A slow reader skips states, but always gets the newest.
-        A node that is still loading the map reports its changes when the map is complete.
+        On a node that isn't ready, the first state comes when it is.
 
             >>> import gossip
             >>> with gossip.Gossip(gossip.Config(name="ada", bind_addr="127.0.0.1", bind_port=0)) as node:

@@ -8,7 +8,7 @@ import threading
 import time
 from contextlib import suppress
 
-from gossip import Config, Gossip, GossipError, Message, Pool, PoolConfig
+from gossip import Config, Gossip, GossipError, Message, Pool, PoolConfig, WritesLostError
 
 __all__ = ["NAMES", "ROLES", "TOPIC", "MemberProcess", "Service", "pool_of", "register"]
 

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `verdict` | decides, as a pure function of the facts |
 //! | `waits` | gathers the facts, and acts on the verdict |
+//! | `map_access` | withholds the map from the program meanwhile |
 //! | `minimums`, `counted_hosts` | count the members and hosts that a start needs |
 //! | `last_host`, `behind` | keep the two notes beside the map file, which the next start reads |
 //! | `worker` | the inputs that concern only a worker |
@@ -14,6 +15,7 @@ mod absent;
 mod behind;
 mod counted_hosts;
 mod last_host;
+pub(super) mod map_access;
 mod minimums;
 mod missing_hosts;
 mod obstacles;

@@ -11,8 +11,9 @@
 //!
 //! Every other wait that ends reports *incomplete*. A worker's step also waits for the second read of its host's map file.
 //!
-//! A node with seeds or minimums has its *own wait*, which runs for `ready_timeout` unless that is zero. An obstacle prolongs
-//! it by a second at a time. While it runs, it is a worker's only deciding wait, because any request handler may wait briefly.
+//! A node with seeds or minimums has its *own wait*, which runs for `ready_timeout`. An obstacle prolongs it by a second at a
+//! time. While it runs, it is a worker's only deciding wait, because any request handler may wait briefly. If `ready_timeout`
+//! is zero, only a node that [withholds its map](super::map_access) has an own wait, and that yields to the program's waits.
 //!
 //! A wait with the timeout zero only asks: it never makes a node ready.
 //!
@@ -224,6 +225,12 @@ impl Facts {
             && self.has_peers
             && self.has_minimums_and_name()
             && self.has_map()
+    }
+
+    /// No join is running, and the latest one has brought the whole map or nothing.
+    pub(super) fn has_ended_join(&self) -> bool {
+        let has_failed = self.join == Join::None && self.map == MapProgress::Missing;
+        !self.runs_join && self.has_minimums_and_name() && (self.has_map() || has_failed)
     }
 
     fn has_map(&self) -> bool {

@@ -21,6 +21,11 @@ const WAITS_AGAIN_FOR: Duration = Duration::from_secs(1);
 /// How often a worker that has given up the other hosts looks whether its file has been read.
 const FILE_WAIT: Duration = Duration::from_millis(10);
 
+/// Without a `ready_timeout`, a node that withholds its map waits so long for silent seeds, as `connect` does. If it is its
+/// own only seed, it just gives a running pool the time to find it.
+const SEEDS_WAIT: Duration = Duration::from_secs(10);
+const SHORTEST_WAIT: Duration = Duration::from_secs(2);
+
 impl Machine {
     /// Waits until the node has joined another member and loaded the map, and tries the seeds meanwhile.
     /// [`Readiness::of`](crate::Readiness::of) reads the outcome. A leave cancels it.
@@ -59,9 +64,12 @@ impl Machine {
         self.rejoin.is_ready_for_good() || may_have_no_pool && self.facts().has_no_pool()
     }
 
-    /// Begins the wait that `ready_timeout` asks for.
+    /// Begins the wait that `ready_timeout` asks for. A node that withholds its map has one in any case.
     pub(in crate::pool::machine) fn begin_own_wait(&mut self) {
-        let timeout = self.context.config.ready_timeout;
+        let timeout = match self.context.config.ready_timeout {
+            Duration::ZERO if self.check_ready().is_err() => SHORTEST_WAIT,
+            timeout => timeout,
+        };
         let is_starting = !self.rejoin.is_ready_for_good() && !self.has_left();
         let expects_others = self.rejoin.has_seeds(&self.context)
             || self.startup.members_missing > 0
@@ -69,8 +77,23 @@ impl Machine {
         let needs_wait = !timeout.is_zero() && is_starting && expects_others;
         if needs_wait && self.context.own_wait.is_none() {
             self.context.own_wait = Some(self.context.begin(TaskKind::Ready, Some(timeout)));
+            self.seeds_awaited_until = self.context.now() + SEEDS_WAIT;
             self.rejoin.wake();
         }
+    }
+
+    /// An own wait without a `ready_timeout` also leaves the decision to a running wait of the program.
+    fn prolongs_own_wait(&self, facts: &Facts) -> bool {
+        let context = &self.context;
+        context.config.ready_timeout.is_zero()
+            && (facts.expects_others && context.now() < self.seeds_awaited_until
+                || context.tasks.of(|kind| kind == TaskKind::Ready).len() > 1)
+    }
+
+    /// Whether a node without seeds has come to the end of its join, and has either the whole map or nothing of it. The
+    /// program knows that result, and may use the map as soon as the call returns.
+    pub(super) fn has_ended_only_join(&self) -> bool {
+        self.services.is_settled && !self.has_seeds() && self.facts().has_ended_join()
     }
 
     #[inline]
@@ -114,17 +137,25 @@ impl Machine {
         }
         self.startup.next_count = self.context.now();
         self.count_minimums();
-        self.follow_verdict(self.facts(), Occasion::WaitEnds(id));
+        let facts = self.facts();
+        if self.context.own_wait == Some(id) && self.prolongs_own_wait(&facts) {
+            return self.context.timers.set(self.context.now() + WAITS_AGAIN_FOR, Timer::TaskEnd(id));
+        }
+        self.follow_verdict(facts, Occasion::WaitEnds(id));
     }
 
     fn follow_verdict(&mut self, facts: Facts, occasion: Occasion) {
         let now = self.context.now();
         let ends_own_wait = self.context.own_wait.map(Occasion::WaitEnds) == Some(occasion);
         let step = decide(&facts, occasion);
-        if ends_own_wait && matches!(step, Step::BeginPool | Step::Alone(_)) {
+        let waited = match self.context.config.ready_timeout {
+            Duration::ZERO => facts.expects_others.then_some(SEEDS_WAIT),
+            timeout => Some(timeout),
+        };
+        if let Some(waited) = waited.filter(|_| ends_own_wait && matches!(step, Step::BeginPool | Step::Alone(_))) {
             warn_limited!(
                 self.context.limiter, now, "this node counts as ready, although no other member has responded",
-                hint: "unless this is the first node, check its seeds", waited = ?self.context.config.ready_timeout
+                hint: "unless this is the first node, check its seeds", ?waited
             );
         }
         match step {
@@ -190,7 +221,7 @@ impl Machine {
             has_seeds: rejoin.has_seeds(context),
             runs_join: context.tasks.has(TaskKind::Join),
             is_awaited: context.tasks.has(TaskKind::Ready),
-            own_wait: context.own_wait,
+            own_wait: context.own_wait.filter(|_| !context.config.ready_timeout.is_zero()),
             expects_others: outlook.has_others || rejoin.is_trying_seeds(context),
             is_founder: outlook.is_founder,
             has_met_others: rejoin.has_met_others(),
