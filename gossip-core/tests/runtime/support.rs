@@ -74,6 +74,8 @@ pub(crate) fn quick(id: u8) -> PoolConfig {
         retransmit_mult: 10,
         suspicion_mult: 2,
         suspicion_max_timeout_mult: 1,
+        // Tests read and write its packets, and give it keys and labels while it runs.
+        allow_unencrypted: true,
         ..PoolConfig::local(id)
     }
 }

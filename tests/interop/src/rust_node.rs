@@ -36,6 +36,7 @@ pub fn pool(id: u8, framing: Framing) -> PoolConfig {
         push_pull_interval: Duration::from_secs(1),
         // 2 s, so that a busy machine doesn't get a member declared dead.
         suspicion_mult: 10,
+        allow_unencrypted: true,
         ..PoolConfig::local(id)
     }
 }

@@ -1,19 +1,23 @@
-//! The Unix socket on which the workers of one user pass their generated key to a new worker.
+//! The Unix socket on which the nodes of one user pass their generated key to a new node.
 //!
 //! The socket has an abstract name (unix(7)), so it needs no file. Whoever binds the name first chooses the key. Every other
-//! worker connects, and gets the key together with a copy of the listening socket. All of them accept on that socket. So the
+//! node connects, and gets the key together with a copy of the listening socket. All of them accept on that socket. So the
 //! name lasts while any of them lives, and a frozen one holds nobody up.
 //!
 //! Any user can bind such a name, or connect to it, so both sides check their peer's user.
 //!
 //! The name contains the user's id. A process in nested user namespaces can't know the id that it has on the host, so it uses
-//! another name. Therefore a worker also looks for its own user among the holders of the pool's other names.
+//! another name. Therefore a node also looks for its own user among the holders of the pool's other names.
+//!
+//! Only Linux has abstract names. Other systems use a file in a [private folder](super::key_folder) instead.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::io::{self, ErrorKind, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixDatagram;
+use std::path::Path;
 use std::time::Duration;
 
 use gossip_os::{Own, Pause, use_linux};
@@ -29,6 +33,7 @@ use zeroize::Zeroizing;
 
 use crate::net::failure::answer;
 use crate::net::wait::readable::readable;
+use crate::net::worker::key_folder::KeyFolder;
 use crate::net::worker::peer_user::PeerUser;
 use crate::net::worker::users::{abstract_names, describe, host_wide_id};
 
@@ -43,16 +48,16 @@ const REFUSAL: [u8; 1] = [0];
 /// The kernel lowers it to `somaxconn`.
 const BACKLOG: i32 = 1024;
 
-/// How long a worker rests after an error, such as the lack of a file descriptor.
+/// How long a node rests after an error, such as the lack of a file descriptor.
 const ERROR_PAUSE: Duration = Duration::from_millis(250);
 
-// Other systems never get as far as these calls.
+// On other systems, `socket2` turns SIGPIPE off for each socket.
 #[cfg(target_os = "linux")]
 const FLAGS: (SendFlags, RecvFlags) = (SendFlags::NOSIGNAL, RecvFlags::CMSG_CLOEXEC);
 #[cfg(not(target_os = "linux"))]
 const FLAGS: (SendFlags, RecvFlags) = (SendFlags::empty(), RecvFlags::empty());
 
-/// Where the workers of one user meet, for one pool.
+/// Where the nodes of one user meet, for one pool.
 #[derive(Debug, Clone)]
 pub(crate) struct KeyPlace {
     pub(crate) user: u32,
@@ -66,31 +71,53 @@ impl KeyPlace {
         Self { user, name: format!("{PREFIX}{}-{pool}", host_wide_id(user)), pool }
     }
 
-    /// Where the workers meet that have only a provisional key.
+    /// Where the nodes meet that have only a provisional key.
     pub(crate) fn provisional(&self) -> Self {
         Self::new(self.user, format!("{}-provisional", self.pool))
     }
 
-    /// Makes `secret` the key. `None` if there is a key already, or if the place is meant for the workers of another user.
+    /// Makes `secret` the key. `None` if there is a key already, or if the place is meant for the nodes of another user.
     pub(crate) fn claim(&self, secret: &Secret) -> io::Result<Option<KeySocket>> {
         if self.user != geteuid().as_raw() {
             return Ok(None);
         }
-        let (listener, name) = socket_for(&self.name)?;
-        match listener.bind(&name) {
+        if !use_linux() {
+            return self.claim_file(secret);
+        }
+        let listener = new_socket()?;
+        match listener.bind(&abstract_name(&self.name)?) {
             Err(error) if error.kind() == ErrorKind::AddrInUse => return Ok(None),
             bound => bound?,
         }
         listener.listen(BACKLOG)?;
-        // Each worker listens before it looks. So if two claim different names at once, at least one of them gives way.
+        // Each node listens before it looks. So if two claim different names at once, at least one of them gives way.
         if self.ask_at_other_names()?.is_some() {
             return Ok(None);
         }
         Ok(Some(KeySocket { listener, user: self.user, secret: secret.clone() }))
     }
 
+    fn claim_file(&self, secret: &Secret) -> io::Result<Option<KeySocket>> {
+        let folder = KeyFolder::create(self.user)?;
+        let (path, Some(_turn)) = (folder.socket(&self.pool), folder.take_turn()?) else { return Ok(None) };
+        match new_socket()?.connect(&SockAddr::unix(&path)?) {
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => fs::remove_file(&path)?,
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),
+            _ => return Ok(None),
+        }
+        let listener = new_socket()?;
+        listener.bind(&SockAddr::unix(&path)?)?;
+        listener.listen(BACKLOG)?;
+        Ok(Some(KeySocket { listener, user: self.user, secret: secret.clone() }))
+    }
+
     /// Asks for the key. `None` if nothing listens at the moment, or if the backlog is full.
     pub(crate) fn ask(&self) -> io::Result<Option<KeyRequest>> {
+        if !use_linux() {
+            let Some(folder) = KeyFolder::find(self.user)? else { return Ok(None) };
+            return KeyRequest::send_to_file(&folder.socket(&self.pool), self.user);
+        }
         let Some(request) = KeyRequest::send(&self.name)? else { return self.ask_at_other_names() };
         if request.holder.id != self.user {
             let text = format!("{} has taken the Unix socket @{}", describe(request.holder.id), self.name);
@@ -128,13 +155,23 @@ impl KeyPlace {
     }
 }
 
-fn socket_for(name: &str) -> io::Result<(Own<Socket>, SockAddr)> {
-    if !use_linux() {
-        return Err(io::Error::new(ErrorKind::Unsupported, "this needs Linux"));
-    }
+fn new_socket() -> io::Result<Own<Socket>> {
     let socket = Own::open(|| Socket::new(Domain::UNIX, Type::STREAM, None))?;
     socket.set_nonblocking(true)?;
-    Ok((socket, SockAddr::unix(format!("\0{name}"))?))
+    Ok(socket)
+}
+
+fn abstract_name(name: &str) -> io::Result<SockAddr> {
+    SockAddr::unix(format!("\0{name}"))
+}
+
+fn connect(name: &SockAddr) -> io::Result<Option<Own<Socket>>> {
+    use ErrorKind::{ConnectionRefused, NotFound, WouldBlock};
+    let socket = new_socket()?;
+    match socket.connect(name) {
+        Err(error) if matches!(error.kind(), ConnectionRefused | NotFound | WouldBlock) => Ok(None),
+        connected => connected.map(|()| Some(socket)),
+    }
 }
 
 /// A connection on which the key will arrive.
@@ -145,24 +182,24 @@ pub(crate) struct KeyRequest {
 
 pub(crate) enum KeyAnswer {
     Key(KeySocket),
-    /// A worker has answered, but the kernel can't confirm its user. That may succeed the next time; see `admit`.
+    /// A node has answered, but the kernel can't confirm its user. That may succeed the next time; see `admit`.
     Unverified,
-    /// The connection is still open, or the workers have ended.
+    /// The connection is still open, or the nodes have ended.
     Nothing,
 }
 
 impl KeyRequest {
     /// `None` if nothing listens at the moment, or if the backlog is full.
     fn send(name: &str) -> io::Result<Option<Self>> {
-        let (socket, name) = socket_for(name)?;
-        match socket.connect(&name) {
-            Err(error) if matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::WouldBlock) => {
-                return Ok(None);
-            }
-            connected => connected?,
-        }
+        let Some(socket) = connect(&abstract_name(name)?)? else { return Ok(None) };
         let holder = PeerUser::of(&socket)?;
         Ok(Some(Self { socket, holder }))
+    }
+
+    /// The same for a socket in the private folder of `user`.
+    fn send_to_file(path: &Path, user: u32) -> io::Result<Option<Self>> {
+        let holder = PeerUser { id: user, is_verified: true, is_trusted: true };
+        Ok(connect(&SockAddr::unix(path)?)?.map(|socket| Self { socket, holder }))
     }
 
     /// Blocks for up to `patience`.
@@ -203,11 +240,14 @@ impl KeyRequest {
         }
         // The kernel drops a file descriptor for which the process has no room (unix(7)).
         let listener = Own::opened(&pause, Socket::from(listener.ok_or(rustix::io::Errno::MFILE)?))?;
+        if !use_linux() {
+            listener.set_cloexec(true)?;
+        }
         Ok(KeyAnswer::Key(KeySocket { listener, user: self.holder.id, secret }))
     }
 }
 
-/// The key, and this worker's copy of the listening socket.
+/// The key, and this node's copy of the listening socket.
 pub(crate) struct KeySocket {
     listener: Own<Socket>,
     user: u32,
@@ -215,9 +255,9 @@ pub(crate) struct KeySocket {
 }
 
 impl KeySocket {
-    /// Answers new workers until the future is dropped.
+    /// Answers new nodes until the future is dropped.
     pub(crate) async fn serve(&self) {
-        // Clients may use up all file descriptors, and a new worker must still get the key.
+        // Clients may use up all file descriptors, and a new node must still get the key.
         PeerUser::prepare();
         let mut spare = Own::open(UnixDatagram::unbound);
         loop {
@@ -232,7 +272,7 @@ impl KeySocket {
 
     fn answer_next(&self) -> io::Result<()> {
         let socket = Own::open(|| Ok(self.listener.accept()?.0))?;
-        // A worker that gets no answer asks again.
+        // A node that gets no answer asks again.
         let _ = self.admit(&socket);
         Ok(())
     }
@@ -249,12 +289,12 @@ impl KeySocket {
     }
 
     fn admit(&self, socket: &Socket) -> io::Result<()> {
-        let peer = PeerUser::of(socket)?;
-        if !peer.is_verified || ![self.user, 0].contains(&peer.id) {
+        let is_stranger = |peer: PeerUser| !peer.is_verified || ![self.user, 0].contains(&peer.id);
+        if use_linux() && is_stranger(PeerUser::of(socket)?) {
             return Ok(rustix::net::send(socket, &REFUSAL, FLAGS.0).map(drop)?);
         }
         if self.user == geteuid().as_raw() {
-            // New workers see the process that has last called `listen`. To verify the user nobody, they need a live one.
+            // New nodes see the process that has last called `listen`. To verify the user nobody, they need a live one.
             self.listener.listen(BACKLOG)?;
         }
         let descriptors = [self.listener.as_fd()];

@@ -1,5 +1,6 @@
 //! The sockets with which the workers of one host cooperate: they share the seed port, and pass on a generated key.
 
+mod key_folder;
 pub(crate) mod key_socket;
 pub(super) mod own_listeners;
 mod peer_user;

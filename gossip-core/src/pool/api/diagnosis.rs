@@ -189,7 +189,9 @@ findings! {
     14 KeyMismatch "key_mismatch" "the peer's key differs from this pool's: compare the keyrings"
     15 KeysMissingHere "keys_missing_here"
         "the peer encrypts and this pool does not: give this pool the cluster's keys"
-    16 KeysMissingThere "keys_missing_there" "this pool encrypts and the peer does not: give the peer the cluster's keys"
+    16 KeysMissingThere "keys_missing_there"
+        "this pool encrypts and the peer does not: set allow_unencrypted if this pool has no key, or else give the peer the \
+         cluster's keys"
     17 NotMemberlist "not_memberlist"
         "something other than a memberlist node answers on that port, or a load balancer on the way sends the PROXY \
          protocol"

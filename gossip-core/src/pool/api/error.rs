@@ -73,8 +73,8 @@ pub enum CommandError {
     NotEncrypted,
     /// The pool is a worker without keys of its own, so its keys, encryption and label can't change while it runs.
     #[error(
-        "workers without an encryption key cannot change keys or labels while they run; stop them all, and start them \
-         with GOSSIP_KEY_FILE or the new settings"
+        "nodes without an encryption key cannot change keys or labels while they run, unless they have \
+         allow_unencrypted; stop them all, and start them with key_file (GOSSIP_KEY_FILE) or the new settings"
     )]
     GeneratedKey,
     /// The pool is already encrypted with another key.

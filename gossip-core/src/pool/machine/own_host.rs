@@ -1,4 +1,4 @@
-//! A pool without an encryption key talks only to its own host, unless it has `allow_unencrypted`. Such a worker also
+//! A pool without an encryption key talks only to its own host, unless it has `allow_unencrypted`. It also
 //! keeps other users out, with a key that `runtime/worker/user_key.rs` generates.
 //!
 //! The driver decides whether these rules apply, and tells the machine the host's addresses.
@@ -12,7 +12,9 @@ use crate::base::networks::OwnHost;
 use crate::base::time::Time;
 use crate::pool::api::error::CommandError;
 use crate::pool::context::UserKey;
+use crate::pool::exchange::ExchangeError;
 use crate::pool::machine::{GeneratedKey, Machine};
+use crate::wire::error::Refused;
 use crate::wire::keyring::Keyring;
 use crate::wire::layers::Wire;
 
@@ -37,7 +39,7 @@ impl Machine {
         self.context.swim.is_other_host(ip)
     }
 
-    /// Encrypts with this key from now on. A worker that has started with a provisional key gets the real one this way.
+    /// Encrypts with this key from now on. A node that has started with a provisional key gets the real one this way.
     pub fn use_generated_key(&mut self, generated: GeneratedKey) -> Result<(), CommandError> {
         let GeneratedKey { key, is_provisional } = generated;
         let wire = Wire {
@@ -54,6 +56,19 @@ impl Machine {
     /// Whether the pool has such a key.
     pub fn has_user_key(&self) -> bool {
         self.context.user_key.is_some()
+    }
+
+    /// What to do about a failed join, if the generated key is the cause.
+    pub(crate) fn keyless_advice(&self, error: &ExchangeError) -> Option<&'static str> {
+        match error {
+            _ if !self.has_user_key() || !error.is_of_encryption() => None,
+            ExchangeError::Refused(Refused::NotEncrypted) => Some(
+                "set allow_unencrypted to join a node that does not encrypt, such as a Go node without a key",
+            ),
+            _ => Some(
+                "a pool without a key admits only its own user; run both nodes as one user, or give both the same key",
+            ),
+        }
     }
 
     /// Counts a datagram or a connection that came from another host, or that was meant for one.

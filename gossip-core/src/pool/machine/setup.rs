@@ -44,7 +44,7 @@ pub struct Setup {
     pub saves_keys: bool,
     /// The addresses of the node's host, if the pool must keep to it because it has no encryption key.
     pub own_addresses: Option<Vec<IpAddr>>,
-    /// The key of a worker whose settings have none.
+    /// The key of a pool whose settings have none.
     pub generated_key: Option<GeneratedKey>,
     /// Without it, the machine ignores the setting `map_file`.
     pub map_file: Option<Box<StoredMap>>,
@@ -54,12 +54,12 @@ pub struct Setup {
     pub worker: Option<Worker>,
 }
 
-/// The key with which the workers of one user keep other users out. The program can neither see nor change it.
+/// The key with which the nodes of one user keep other users out. The program can neither see nor change it.
 #[derive(Debug, Clone)]
 pub struct GeneratedKey {
     /// The key itself.
     pub key: Key,
-    /// The workers that have the real key haven't answered yet, so their refusals prove nothing.
+    /// The nodes that have the real key haven't answered yet, so their refusals prove nothing.
     pub is_provisional: bool,
 }
 

@@ -210,6 +210,18 @@ impl AsyncPool {
         Ok(joined)
     }
 
+    /// The program has set no key, so the plain reason would puzzle it.
+    async fn add_keyless_advice(&self, failed: &mut [SeedError]) {
+        for SeedError { reason, exchange, .. } in failed {
+            if let Some(error) = exchange.clone().filter(|error| matches!(error, ExchangeError::Refused(_)))
+                && let Ok(Some(advice)) =
+                    self.0.with_machine(move |machine, _| Ok(machine.keyless_advice(&error))).await
+            {
+                *reason = format!("{advice}: {reason}");
+            }
+        }
+    }
+
     /// Waits until the delegate has merged the states that have arrived.
     async fn await_merges(&self, deadline: Time) {
         // A callback of this pool must not wait for the merge, which runs after it.
@@ -279,6 +291,7 @@ impl AsyncPool {
                 }
             }
         }
+        self.add_keyless_advice(&mut report.failed).await;
         let is_mistake =
             |error: &ExchangeError| matches!(error, ExchangeError::NameInUse(_)) || error.is_other_host();
         if report.failed.iter().any(|seed| seed.exchange.as_ref().is_some_and(is_mistake))

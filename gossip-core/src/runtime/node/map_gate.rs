@@ -58,7 +58,8 @@ impl Drop for Joiner {
         pool.map_gate.joiners.fetch_sub(1, Release);
         if pool.map_gate.access.load(Acquire) == MapAccess::Provisional as u8 {
             // The next turn releases the map's events. Nothing waits for this command, so its number doesn't matter.
-            let _ = pool.resources.inputs.send(Input::Command(CallId(0), Command::Machine(Box::new(|_, _| ()))));
+            let _ =
+                pool.resources.inputs.send(Input::Command(CallId(0), Command::Machine(Box::new(|_, _| ()))));
         }
     }
 }

@@ -36,13 +36,13 @@ impl NodeInner {
         identity: &Identity,
     ) -> Result<Box<Machine>, Error> {
         let mut setup = self.setup(pool, identity.clone(), Asks::default())?;
-        if self.config.worker_ports.is_some() && pool.config().is_keyless() {
+        if pool.config().is_keyless() {
             setup.generated_key = Some(user_key::for_trial()?);
         }
         Ok(new_machine(setup, self.clock)?)
     }
 
-    /// Does the steps of a start that can fail. A worker looks for its neighbours, and may wait for its generated key.
+    /// Does the steps of a start that can fail. A worker looks for its neighbours, and a pool without a key may wait for its generated one.
     pub(super) fn prepare_start(
         &self,
         pool: &CheckedPool,
@@ -50,12 +50,8 @@ impl NodeInner {
         asks: Asks,
     ) -> Result<PreparedStart, Error> {
         let worker = self.as_worker(pool.config(), &identity)?;
-        let user_key = match &worker {
-            Some(worker) if pool.config().is_keyless() => {
-                Some(self.applicant().user_key(pool.config(), worker)?)
-            }
-            _ => None,
-        };
+        let obtain_key = || self.applicant().user_key(pool.config(), worker.as_ref());
+        let user_key = pool.config().is_keyless().then(obtain_key).transpose()?;
         let generated_key = user_key.as_ref().map(UserKey::for_machine).transpose()?;
         Ok(PreparedStart {
             setup: Setup { worker, generated_key, ..self.setup(pool, identity, asks)? },
@@ -114,6 +110,11 @@ impl NodeInner {
 
     fn applicant(&self) -> Applicant {
         let is_tool = self.is_command.load(Relaxed) || self.port.seed_role().is_agent();
-        Applicant { clock: self.clock, bound: self.port.local_addr(), is_tool }
+        Applicant {
+            clock: self.clock,
+            bound: self.port.local_addr(),
+            is_tool,
+            patient: self.patient.get().copied(),
+        }
     }
 }

@@ -15,7 +15,7 @@ use crate::pool::machine::Worker;
 
 pub(super) const ROOT: u32 = 0;
 
-/// Where the workers of `user` pass on the key of this pool. Workers are updated one at a time, so the names must never
+/// Where the nodes of `user` pass on the key of this pool. Nodes are updated one at a time, so the names must never
 /// change.
 pub(super) fn place_of(pool: &PoolConfig, user: u32) -> KeyPlace {
     // Only the prefix has the pool's id. With another framing, members may have different ids.
@@ -47,6 +47,10 @@ impl OwnerSearch {
         let ports =
             on_host.chain(seed_addresses(pool, worker).flatten()).filter(|addr| *addr != own).collect();
         Self { ports, only_user: map_file_owner(pool) }
+    }
+
+    pub(super) fn at(node: SocketAddr) -> Self {
+        Self { ports: vec![node], only_user: None }
     }
 
     /// The user of the running workers, who may be root.

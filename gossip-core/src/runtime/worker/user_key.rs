@@ -1,11 +1,11 @@
-//! Workers without an encryption key generate one, which only the workers of the same user get. That keeps the other users
+//! A pool without an encryption key generates one, which only the nodes of the same user get. That keeps the other users
 //! of the host out. `net/worker/key_socket` passes the key on.
 //!
-//! All pools of a user with the same label and id have the same key, whatever their addresses and ports are. So the workers
+//! All pools of a user with the same label and id have the same key, whatever their addresses and ports are. So the nodes
 //! can find each other in any way. The key lasts until the last of them ends, and never changes.
 //!
-//! If all those workers are frozen, a new one must not block for long. It starts with a *provisional* key, which it shares
-//! with other new workers through a second socket, and changes to the real key when that arrives.
+//! If all those nodes are frozen, a new one must not block for long. It starts with a *provisional* key, which it shares
+//! with other new nodes through a second socket, and changes to the real key when that arrives.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -37,7 +37,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 /// The pause of a start that has found a socket which is just being opened or closed.
 const SHORT_PAUSE: Duration = Duration::from_millis(1);
 
-/// A worker with a provisional key asks again after this time, in case a worker has frozen in the middle of its answer.
+/// A node with a provisional key asks again after this time, in case another has frozen in the middle of its answer.
 const ASK_AGAIN: Duration = Duration::from_secs(5);
 
 /// Its pause after any other failed attempt.
@@ -53,7 +53,7 @@ pub(crate) enum UserKey {
     OfRoot(KeySocket, OwnerSearch),
     Provisional {
         secret: Secret,
-        /// `None` if the workers that have the provisional key are frozen too.
+        /// `None` if the nodes that have the provisional key are frozen too.
         socket: Option<KeySocket>,
         /// The socket of the real key.
         place: KeyPlace,
@@ -66,12 +66,14 @@ pub(crate) struct Applicant {
     pub(crate) bound: SocketAddr,
     /// It belongs to a command or to the agent.
     pub(crate) is_tool: bool,
+    /// The node that `gossip doctor --as` examines.
+    pub(crate) patient: Option<SocketAddr>,
 }
 
 impl Applicant {
-    /// Gets the key of a worker's pool that has none. Blocks for up to twice `PATIENCE`.
-    pub(crate) fn user_key(&self, pool: &PoolConfig, worker: &Worker) -> Result<UserKey, Error> {
-        if let Some(seed) = foreign_seed(pool, worker, geteuid().as_raw())
+    /// Gets the key of a pool that has none. Blocks for up to twice `PATIENCE`.
+    pub(crate) fn user_key(&self, pool: &PoolConfig, worker: Option<&Worker>) -> Result<UserKey, Error> {
+        if let Some(seed) = worker.and_then(|worker| foreign_seed(pool, worker, geteuid().as_raw()))
             && !self.is_command_of_root()
         {
             let holder = RefusingWorker { addr: seed, has_other_keys: true };
@@ -82,17 +84,20 @@ impl Applicant {
                 return Error::Net(NetError::Register(error));
             }
             let rule = format!(
-                "and the workers cannot share a generated key: {error}; set GOSSIP_KEY_FILE or key_file, or set allow_unencrypted if you trust every user of this host"
+                "and this user's nodes cannot share a generated key: {error}; set key_file (GOSSIP_KEY_FILE), or set allow_unencrypted if you trust every user of this host"
             );
             ConfigError::new("keys", "not set", rule).into()
         })
     }
 
-    fn obtain_key(&self, pool: &PoolConfig, worker: &Worker) -> io::Result<UserKey> {
+    fn obtain_key(&self, pool: &PoolConfig, worker: Option<&Worker>) -> io::Result<UserKey> {
         let mut secret = Secret::default();
         entropy::try_fill(&mut *secret)?;
-        // A worker stays among those of its own user, even as root. But root's command joins whoever has the ports.
-        let search = self.is_command_of_root().then(|| OwnerSearch::new(pool, worker, self.bound));
+        // A node stays among those of its own user, even as root. But root's command talks to whoever has the ports.
+        let search = match worker {
+            Some(worker) => self.is_command_of_root().then(|| OwnerSearch::new(pool, worker, self.bound)),
+            None => self.patient.filter(|_| geteuid().is_root()).map(OwnerSearch::at),
+        };
         let found = search.as_ref().and_then(|search| search.at_start(pool));
         let place = place_of(pool, found.unwrap_or_else(|| geteuid().as_raw()));
         if let Some(socket) = self.claim_or_ask(&place, &secret)? {
@@ -110,7 +115,7 @@ impl Applicant {
         self.is_tool && geteuid().as_raw() == ROOT
     }
 
-    /// `None` if no worker answers in time.
+    /// `None` if no node answers in time.
     fn claim_or_ask(&self, place: &KeyPlace, secret: &Secret) -> io::Result<Option<KeySocket>> {
         let deadline = self.clock.now() + PATIENCE;
         let mut has_doubted = false;
@@ -145,7 +150,7 @@ impl UserKey {
         }
     }
 
-    /// Passes the key to new workers until the pool ends.
+    /// Passes the key to new nodes until the pool ends.
     pub(crate) fn share(self, pool: &Arc<PoolInner>, runtime: &Handle) {
         let pool = Arc::clone(pool);
         runtime.spawn(pool.resources.scope.clone().run_boxed(async move {
@@ -200,7 +205,7 @@ async fn serve_if_any(socket: Option<KeySocket>) {
     }
 }
 
-/// Waits until a frozen worker continues. If they all end instead, the provisional key becomes the real one.
+/// Waits until a frozen node continues. If they all end instead, the provisional key becomes the real one.
 async fn await_real_key(place: &KeyPlace, provisional: &Secret) -> KeySocket {
     loop {
         if let Ok(Some(socket)) = place.claim(provisional) {

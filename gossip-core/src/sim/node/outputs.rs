@@ -177,7 +177,8 @@ impl SimNode {
     pub(super) fn release_map_events(&mut self, fabric: &mut Fabric) {
         let Some(machine) = &self.machine else { return };
         let was_withheld = std::mem::replace(&mut self.withholds_map_events, machine.check_ready().is_err());
-        if was_withheld && !self.withholds_map_events && machine.map().is_ok_and(MapView::is_first_event_sent) {
+        if was_withheld && !self.withholds_map_events && machine.map().is_ok_and(MapView::is_first_event_sent)
+        {
             let notice = Notice::Entry(MapChange::Reload);
             self.program.iter().for_each(|program| program.tell(&notice));
             self.tell_guest(fabric, &notice);

@@ -139,6 +139,7 @@ impl World {
         self.powered_off.remove(&self.fabric.ports.computer(node));
         self.settle(node, true);
         self.fabric.not_listening.remove(&node);
+        self.obtain_key(node);
         let started = &mut self.nodes[node.index()];
         started.start(&mut self.fabric);
         if started.disk.file.is_some() {

@@ -112,7 +112,6 @@ impl World {
             workers.push(id);
         }
         for &id in &workers {
-            self.obtain_key(id);
             self.start(id);
         }
         self.fill_seed_port(ip);

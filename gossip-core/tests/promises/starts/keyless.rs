@@ -116,7 +116,7 @@ impl Deployment<'_, '_> {
     }
 }
 
-/// Nodes that aren't workers have no generated key, so only their addresses keep another host out.
+/// Nodes that aren't workers keep out another host, and another user of their own host.
 pub(super) fn play_plain_nodes(stage: &mut Stage<'_>) {
     stage.step("plain nodes without a key");
     let world = &mut stage.world;
@@ -138,10 +138,22 @@ pub(super) fn play_plain_nodes(stage: &mut Stage<'_>) {
     stage.pass(secs(5));
 
     let is_counted = stage.world.machine(member).stats().sources_refused > 0;
-    let is_apart = is_apart(&stage.world, &nodes, stranger);
-    stage.check(Promise::KeylessPoolIsClosed, is_apart && is_counted, |_| {
-        format!("another host is kept apart: {is_apart}; the refusal is counted: {is_counted}")
+    let is_closed = is_apart(&stage.world, &nodes, stranger);
+    stage.check(Promise::KeylessPoolIsClosed, is_closed && is_counted, |_| {
+        format!("another host is kept apart: {is_closed}; the refusal is counted: {is_counted}")
     });
+
+    let world = &mut stage.world;
+    world.set_user(Some(OTHER_USER));
+    let stranger = world.spawn(1, &config())[0];
+    world.restart_at(stranger, SocketAddr::new(IP, 7950));
+    let (joiner, seed) = pick(&[(stranger, member), (member, stranger)], world.rng());
+    world.join(joiner, seed);
+    stage.step(&format!("{joiner:?} joins {seed:?}, which belongs to another user"));
+    stage.pass(secs(5));
+
+    let is_closed = is_apart(&stage.world, &nodes, stranger);
+    stage.check(Promise::KeylessPoolIsClosed, is_closed, |_| "a node of another user has joined".into());
 }
 
 /// Whether neither side lists the other, and the stranger has no entry.

@@ -1,4 +1,5 @@
 //! Deployments in which an address isn't one process: replicas behind a load balancer, and hosts with several workers.
+//! [`plain_files`] has the same starts for nodes with fixed names.
 //! The [`shapes`] also check the alerts, and [`keyless`] and [`lockout`] the keys that settings don't give.
 //!
 //! The other checks identify a process by its host, so each seed plays these in worlds of their own.
@@ -7,6 +8,7 @@ mod balancer;
 mod keyless;
 mod lockout;
 mod outages;
+mod plain_files;
 mod shapes;
 mod troubled_hosts;
 mod workers;
@@ -23,6 +25,7 @@ use crate::table::Promise;
 pub fn play(findings: &mut Findings, is_replay: bool) {
     play_script(balancer::play, findings, is_replay);
     play_workers(findings, is_replay);
+    play_script(plain_files::play, findings, is_replay);
     play_shapes(findings, is_replay);
     play_keys(findings, is_replay);
 }
@@ -132,7 +135,7 @@ impl Stage<'_> {
             is_over = self.world.run_some(end, if self.starting.is_empty() { usize::MAX } else { 1 });
             let world = &self.world;
             self.starting.retain(|it| world.is_up(it.node));
-            let ready: Vec<_> = self.starting.extract_if(.., |it| world.is_ready(it.node)).collect();
+            let ready: Vec<_> = self.starting.extract_if(.., |it| serves(world, it.node)).collect();
             for Starting { node, version, promise, begun, is_beside_ready_node } in ready {
                 self.ready.push(node);
                 self.findings.starts.count(self.world.now().since(begun), is_beside_ready_node);
@@ -165,6 +168,12 @@ impl Stage<'_> {
             None => world.describe(),
         });
     }
+}
+
+/// Whether the node is ready, or lets its program use the map.
+fn serves(world: &World, node: HostId) -> bool {
+    let machine = world.machine(node);
+    world.is_ready(node) || machine.map().is_ok() && machine.check_ready().is_ok()
 }
 
 /// Whether the node has this version or a later one.

@@ -147,6 +147,7 @@ impl Host {
             has_links: true,
             has_tunnels: true,
             saves_keys: has(7),
+            has_journal: false,
             own_addresses: None,
             generated_key: None,
             map_file: map_file.map(Box::new),

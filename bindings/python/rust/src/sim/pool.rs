@@ -179,7 +179,9 @@ impl SimulatedPool {
             let Ok(id) = sim.running(self.host) else { return };
             let machine = sim.world.machine(id);
             for notice in machine.first_events(snapshot) {
-                if kinds.want(&notice) && (machine.check_ready().is_ok() || !matches!(notice, Notice::Entry(_))) {
+                if kinds.want(&notice)
+                    && (machine.check_ready().is_ok() || !matches!(notice, Notice::Entry(_)))
+                {
                     queue.tell(self.id, notice);
                 }
             }
@@ -251,11 +253,14 @@ impl SimulatedPool {
     }
 
     fn is_map_complete(&self) -> PyResult<bool> {
-        self.machine(|machine| machine.map().map(|map| map.is_complete() && machine.check_ready().is_ok()))?.map_err(refused)
+        self.machine(|machine| machine.map().map(|map| map.is_complete() && machine.check_ready().is_ok()))?
+            .map_err(refused)
     }
 
     fn map(&self) -> PyResult<MapView> {
-        self.machine(|machine| machine.check_ready().and_then(|()| machine.map().cloned()))?.map(MapView).map_err(refused)
+        self.machine(|machine| machine.check_ready().and_then(|()| machine.map().cloned()))?
+            .map(MapView)
+            .map_err(refused)
     }
 
     fn put(&self, key: &str, value: Payload<'_>, own: bool, ttl: Option<f64>) -> PyResult<()> {

@@ -12,7 +12,7 @@ from typing import Any
 
 from gossip import Config, Finding, Gossip, GossipError, PoolConfig
 
-from ..binding import split
+from ..binding import mark_as_doctor, split
 from ..config.settings import one_pool
 from ..daemon.control import DOCTOR_LONGEST, DOCTOR_TIMEOUT, diagnosed
 from ..output.terminal import complain, spinner
@@ -95,8 +95,9 @@ def _alone(arguments: argparse.Namespace, timeout: float) -> dict[str, Any]:
         raise Failure(str(error), USAGE) from None
     answers = []
     try:
-        for near_end in _near_ends(host, port):
+        for near_end, far_end in _routes(host, port):
             with Gossip(Config(name="doctor", bind_addr=near_end, bind_port=0)) as node:
+                mark_as_doctor(node, (far_end, port))
                 pool = node.register_pool(pool_config)
                 answers.append(diagnosed(pool, pool.doctor(f"{name}{slash}{endpoint((host, port))}", timeout=timeout)))
             if ABSENT.isdisjoint(answers[-1]["findings"]):
@@ -109,16 +110,16 @@ def _alone(arguments: argparse.Namespace, timeout: float) -> dict[str, Any]:
     return answers[0]
 
 
-def _near_ends(host: str, port: int) -> list[str]:
-    """The source address of the route to the peer, for each IP version. IPv4 is first, because agents prefer it."""
-    found: dict[int, str] = {}
+def _routes(host: str, port: int) -> list[tuple[str, str]]:
+    """Both addresses of the route to the peer, for each IP version. IPv4 is first, because agents prefer it."""
+    found: dict[int, tuple[str, str]] = {}
     errors = []
     for family, kind, _, _, address in socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM):
         try:
             with socket.socket(family, kind) as probe:
                 # Sends nothing.
                 probe.connect(address)
-                found.setdefault(family, str(probe.getsockname()[0]))
+                found.setdefault(family, (str(probe.getsockname()[0]), str(address[0]).partition("%")[0]))
         except OSError as error:
             errors.append(error)
     if not found:

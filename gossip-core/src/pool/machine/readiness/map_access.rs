@@ -25,7 +25,11 @@ impl Machine {
 
     #[inline]
     pub(crate) fn map_access(&self) -> MapAccess {
-        if self.map_access == MapAccess::Open || self.has_left() { self.map_access } else { self.judge_map_access() }
+        if self.map_access == MapAccess::Open || self.has_left() {
+            self.map_access
+        } else {
+            self.judge_map_access()
+        }
     }
 
     #[inline(never)]

@@ -55,12 +55,24 @@ impl Machine {
             }
             Obstacle::Refused(RefusedBy::Node) => {
                 let (addr, error) = self.rejoin.refusal().unzip();
-                let hint = if self.is_key_refused() {
+                let advice =
+                    self.rejoin.seed_refusals().iter().find_map(|(_, error)| self.keyless_advice(error));
+                let hint = if let Some(advice) = advice {
+                    advice
+                } else if self.is_key_refused() {
                     KEY_HINT
                 } else {
                     "compare the label and name with that node's; to start afresh, stop all old nodes first"
                 };
-                (format!("it cannot join the node at {}: {}", show(addr), error.unwrap_or_default()), hint)
+                let remedy = advice.map(|advice| format!("{advice}: ")).unwrap_or_default();
+                (
+                    format!(
+                        "it cannot join the node at {}: {remedy}{}",
+                        show(addr),
+                        error.unwrap_or_default()
+                    ),
+                    hint,
+                )
             }
             Obstacle::TooFewHosts => return (self.describe_missing_hosts(), None),
             Obstacle::TooFewMembers => {

@@ -152,7 +152,9 @@ impl Machine {
             Duration::ZERO => facts.expects_others.then_some(SEEDS_WAIT),
             timeout => Some(timeout),
         };
-        if let Some(waited) = waited.filter(|_| ends_own_wait && matches!(step, Step::BeginPool | Step::Alone(_))) {
+        if let Some(waited) =
+            waited.filter(|_| ends_own_wait && matches!(step, Step::BeginPool | Step::Alone(_)))
+        {
             warn_limited!(
                 self.context.limiter, now, "this node counts as ready, although no other member has responded",
                 hint: "unless this is the first node, check its seeds", ?waited

@@ -24,7 +24,8 @@ pub fn why_writes_may_be_lost(pool: &Pool) -> Option<String> {
 /// A pool with neither seeds nor a file only warns. A further pool without a file is a cache, which is meant to end.
 pub fn lost_writes(node: &Gossip) -> Option<String> {
     let expects_keeper = |pool: &&Arc<PoolInner>| {
-        !pool.config.config().map_file.is_empty() || pool.has_seeds.load(Relaxed) && pool.first_pool.get().is_none()
+        !pool.config.config().map_file.is_empty()
+            || pool.has_seeds.load(Relaxed) && pool.first_pool.get().is_none()
     };
     let describe = |pool: &Arc<PoolInner>| {
         let cause = cause_of_loss(pool, "map_file")?;

@@ -47,9 +47,11 @@ pub(super) fn play(stage: &mut Stage<'_>) {
     }
 }
 
-/// A node with seeds isn't ready without another member, unless it has been.
+/// Without another member, a node with seeds becomes ready by itself only if it has a map and no minimum.
 fn expect_no_alert(stage: &mut Stage<'_>, nodes: &[HostId]) {
-    let ready = nodes.len() > 1 || stage.world.is_ready(nodes[0]);
+    let config = stage.world.machine(nodes[0]).config();
+    let ready =
+        nodes.len() > 1 || stage.world.is_ready(nodes[0]) || config.map_size > 0 && config.min_members == 0;
     stage.expect_no_alert(nodes, Gauges { ready: ready.into(), ..Gauges::HEALTHY });
 }
 
