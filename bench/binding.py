@@ -91,7 +91,7 @@ BUNDLE, AHEAD = 32, 128
 def bench_messages() -> None:
     """Messages of another process to a Python loop, one by one and in batches; and those that a loop sends."""
     with node("a") as a, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as other:
-        config = gossip.PoolConfig.local(1, handoff_queue_depth=8192, message_queue_depth=65536)
+        config = gossip.PoolConfig.local(1, allow_unencrypted=True, handoff_queue_depth=8192, message_queue_depth=65536)
         pool = a.register_pool(config)
         messages = pool.messages(maxsize=65536)
         host, port = a.address
@@ -132,7 +132,9 @@ def bench_messages() -> None:
 def bench_queue() -> None:
     """The Python side of it alone: a full queue is emptied."""
     with node("a") as a, node("b") as b:
-        config = gossip.PoolConfig.local(1, handoff_queue_depth=65536, message_queue_depth=65536)
+        config = gossip.PoolConfig.local(
+            1, allow_unencrypted=True, handoff_queue_depth=65536, message_queue_depth=65536
+        )
         pool, sender = a.register_pool(config), b.register_pool(config)
         many = 10_000
         taken = pool.messages(maxsize=many)
@@ -216,7 +218,9 @@ def bench_members() -> None:
         # A node that announces itself from its own address is a member without being pinged.
         peer.bind(("127.0.0.1", 0))
         port = peer.getsockname()[1]
-        pool = a.register_pool(gossip.PoolConfig.local(1, probe_interval=0, push_pull_interval=0, gossip_nodes=0))
+        pool = a.register_pool(
+            gossip.PoolConfig.local(1, allow_unencrypted=True, probe_interval=0, push_pull_interval=0, gossip_nodes=0)
+        )
         for number in range(1, MEMBERS):
             peer.sendto(alive(number, 1, port), a.address)
             if number % 100 == 99:

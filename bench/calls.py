@@ -59,7 +59,7 @@ def work(request: gossip.Message) -> bytes:
 def member(name: str, seed: str) -> None:
     """Serves until its standard input ends."""
     with gossip.Gossip(config(name)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True))
         pool.serve("put", lambda request: b"")
         pool.serve("work", work)
         pool.join([seed], timeout=30)
@@ -92,7 +92,7 @@ async def offer(rate: int, request: Callable[[], Awaitable[bytes]], together: in
 async def measure(trouble: str | int) -> list[str]:
     """`trouble` is the state of the other member, `bursts`, or a multiple of the topic's capacity."""
     async with aio.Gossip(config("caller")) as node:
-        pool, processes = node.register_pool(gossip.PoolConfig.lan(1)), {}
+        pool, processes = node.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True)), {}
         with ExitStack() as stack:
             for name in ("healthy", "other"):
                 command = [sys.executable, __file__, name, pool.local_node.endpoint]

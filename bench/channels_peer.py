@@ -77,7 +77,9 @@ async def with_gossip(worker: Worker) -> None:
     import gossip
 
     with gossip.Gossip(gossip.Config(name=f"worker-{worker.number}", bind_addr="127.0.0.1", bind_port=0)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=[worker.address] if worker.address else []))
+        pool = node.register_pool(
+            gossip.PoolConfig.lan(1, allow_unencrypted=True, seeds=[worker.address] if worker.address else [])
+        )
         layer = import_module("gossip.contrib.channels").GossipChannelLayer(pool=pool)
 
         async def prepare() -> None:

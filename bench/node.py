@@ -11,7 +11,7 @@ sys.path.insert(0, os.environ.get("BENCH_PACKAGE") or str(Path(__file__).resolve
 import gossip
 
 with gossip.Gossip(gossip.Config(name=sys.argv[2], bind_addr="127.0.0.1", bind_port=0)) as node:
-    pool = node.register_pool(gossip.PoolConfig.lan(1))
+    pool = node.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True))
     host, port = node.address
     print(json.dumps({"addr": f"{host}:{port}"}), flush=True)
     for line in sys.stdin:

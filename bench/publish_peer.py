@@ -152,7 +152,7 @@ async def with_gossip(member: Member) -> None:
             member.start_reader(read(await pool.subscribe(SUBJECT)))
 
     async with aio.Gossip(gossip.Config(name=f"member-{member.number}", bind_addr="127.0.0.1", bind_port=0)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True))
         await member.run("{}:{}".format(*node.address), prepare, pool.publish)
 
 

@@ -87,7 +87,7 @@ def with_gossip(server: str | None) -> None:
     import gossip
 
     with gossip.Gossip(node_config(server)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True))
         if server is None:
             with pool.serve(TOPIC, lambda request: request.data):
                 announce(node.address[1])
@@ -107,7 +107,7 @@ async def with_gossip_asyncio(server: str | None) -> None:
         return request.data
 
     async with aio.Gossip(node_config(server)) as node:
-        pool = node.register_pool(PoolConfig.lan(1))
+        pool = node.register_pool(PoolConfig.lan(1, allow_unencrypted=True))
         if server is None:
             async with pool.serve(TOPIC, echo):
                 announce(node.address[1])

@@ -38,6 +38,8 @@ static gossip_pool_t *start_node(const char *name, const gossip_delegate_t *dele
     OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
     if (mode_is("key"))
         OK(gossip_pool_config_add_key(lan, "a key of 32 bytes, for AES-256..", 32, &err));
+    else
+        OK(gossip_pool_config_set(lan, "allow_unencrypted", "true", &err));
     OK(gossip_register_pool(node, lan, delegate, &pool, &err));
     gossip_pool_config_free(lan);
     OK(gossip_start(node, &err));

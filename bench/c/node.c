@@ -32,6 +32,7 @@ int main(int argc, char **argv)
     check(gossip_config_set(config, "bind_port", "0", NULL));
     check(gossip_new(config, &node, NULL));
     check(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, NULL));
+    check(gossip_pool_config_set(lan, "allow_unencrypted", "true", NULL));
     check(gossip_register_pool(node, lan, NULL, &pool, NULL));
     check(gossip_start(node, NULL));
     check(gossip_local_addr(node, &addr));

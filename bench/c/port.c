@@ -99,6 +99,7 @@ static void open_node(const char *port, int wanted_pools)
     for (; pool_count < wanted_pools && pool_count < POOLS_MAX; pool_count++) {
         gossip_pool_config_t *lan;
         OK(gossip_pool_config_new((uint8_t)pool_count, GOSSIP_PRESET_LAN, &lan, &err));
+        OK(gossip_pool_config_set(lan, "allow_unencrypted", "true", &err));
         OK(gossip_register_pool(node, lan, NULL, &pools[pool_count], &err));
     }
     if (does("connections"))

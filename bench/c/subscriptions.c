@@ -76,7 +76,8 @@ static const char *subject_of(long number)
 static void join(bool is_publisher)
 {
     const char *settings[] = {"name", is_publisher ? "publisher" : "subscriber", "bind_addr", "127.0.0.1", "bind_port", "0",
-                              "min_members", "2", "log_level", "error", is_publisher ? "seeds" : NULL, address, NULL};
+                              "min_members", "2", "allow_unencrypted", "true", "log_level", "error",
+                              is_publisher ? "seeds" : NULL, address, NULL};
     gossip_t *node;
     gossip_addr_t addr;
     int32_t readiness;

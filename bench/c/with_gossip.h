@@ -35,7 +35,8 @@ static const char *open_node(void)
     char name[32], all[32];
     /* Warnings would hide the cause of a failure in the row. Member 0 has no seed, so its list ends earlier. */
     const char *settings[] = {"name", name, "bind_addr", "127.0.0.1", "bind_port", "0", "min_members", all,
-                              "log_level", "error", address ? "seeds" : NULL, address, NULL};
+                              "allow_unencrypted", "true", "log_level", "error",
+                              address ? "seeds" : NULL, address, NULL};
     gossip_t *node;
     gossip_addr_t addr;
 

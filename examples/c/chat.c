@@ -108,6 +108,7 @@ int main(int argc, char **argv)
     TRY(gossip_new(config, &node, &err));
     TRY(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
     TRY(gossip_pool_config_set(lan, "framing", "bare", &err)); /* or label:TEXT */
+    TRY(gossip_pool_config_set(lan, "allow_unencrypted", "true", &err)); /* for Go programs without a key */
     TRY(gossip_delegate_init(&delegate, sizeof delegate));
     delegate.user_data = &chat;
     delegate.notify_msg = on_message;

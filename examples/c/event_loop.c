@@ -9,6 +9,7 @@
  *     /doctor NAME        checks the network path to a member
  *     any other line      is broadcast
  *
+ * Without a key, only the programs of one user can join. The variable KEY_FILE names a file with a key.
  * It also replies to datagrams. It leaves at the end of input, on Ctrl-C and on SIGTERM.
  */
 #define _POSIX_C_SOURCE 200809L
@@ -277,6 +278,8 @@ static void start_node(const char *port)
 
     must(gossip_queue_new(10000, 64 << 20, &queue));
     must(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
+    if (getenv("KEY_FILE") != NULL)
+        must(gossip_pool_config_set(lan, "key_file", getenv("KEY_FILE"), &err));
     must(gossip_pool_config_set_queue(lan, queue, 0, GOSSIP_ASK_NOTHING, &err));
     must(gossip_register_pool(node, lan, NULL, &pool, &err));
     gossip_pool_config_free(lan);

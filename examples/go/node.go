@@ -211,7 +211,7 @@ func (n *Node) Get(key string) (value []byte, found bool, err error) {
 	return value[:size], result == C.GOSSIP_OK, nil
 }
 
-// Put writes an entry of the shared map. With a map_file, it waits in C until the worker's journal has the entry.
+// Put writes an entry of the shared map. With a map_file, it waits in C until the journal has the entry.
 func (n *Node) Put(key string, value []byte) error {
 	if len(value) == 0 {
 		return n.write(key, pointer([]byte{0}), 0) // a nil pointer would delete the entry

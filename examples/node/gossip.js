@@ -145,7 +145,7 @@ class Node {
     }
   }
 
-  /** Writes an entry of the shared map. With a map_file, it waits until the worker's journal has the entry. */
+  /** Writes an entry of the shared map. With a map_file, it waits until the journal has the entry. */
   put(key, value) {
     // An empty Buffer may have a null pointer, which would delete the entry.
     invoke(c.pool_put, this.#pool, key, value.byteLength ? value : Buffer.alloc(1), value.byteLength, PUT_SHARED, 0);

@@ -111,6 +111,7 @@ serf = Serf(name)
 config = gossip.PoolConfig.lan(
     1,
     framing="bare",
+    allow_unencrypted=True,  # for agents without a key; otherwise set key_file
     broadcast_mode="plain",  # Serf's agents don't understand relayed broadcasts
     meta=b"\xff" + pack(TAGS),
     delegate_protocol_version=5,

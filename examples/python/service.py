@@ -164,6 +164,9 @@ def main() -> None:
         asyncio.run(serve(node, pool, *times))
     except gossip.ConfigError as error:
         refuse(error)
+    except gossip.WritesLostError as error:
+        # Without a map file, the settings end with the last copy.
+        log.warning("%s", error)
 
 
 if __name__ == "__main__":

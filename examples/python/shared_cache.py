@@ -81,4 +81,5 @@ async def main(database: str, name: str, *seeds: str) -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(main(*sys.argv[1:]))
+    with suppress(gossip.WritesLostError):  # The cache ends with its last copy, and the database has every value.
+        asyncio.run(main(*sys.argv[1:]))

@@ -21,8 +21,13 @@ def start(sim: Simulation, copies: int) -> dict[Node, Limiter]:
         await limiters[node].publish()
 
     sim.spawn(copies, CONFIG.replace(seeds=["n000"]), main=main)
-    sim.run_until(sim.converged)
+    sim.run_until(lambda: sim.converged() and are_ready(limiters))
     return limiters
+
+
+def are_ready(limiters: dict[Node, Limiter]) -> bool:
+    """A node refuses to read its map until it has loaded it."""
+    return all(limiter.map.is_complete for limiter in limiters.values())
 
 
 @pytest.mark.parametrize("seed", seeds(3))
@@ -63,6 +68,7 @@ def test_a_restarted_copy_learns_the_counts_of_the_others(seed: int) -> None:
 
         sim.nodes["n003"].restart()
 
+        sim.run_until(lambda: are_ready(limiters))
         sim.run_until(lambda: all(limiter.count("eve") == 3 for limiter in limiters.values()), limit=20)
 
 

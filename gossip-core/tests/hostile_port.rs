@@ -84,6 +84,8 @@ fn node(name: &str) -> (Gossip, [(Pool, Arc<Owner>); 2]) {
             probe_timeout: Duration::from_millis(200),
             // With the preset's 3, a node is dead if its threads get no processor for a second. This allows 6 s.
             suspicion_mult: 20,
+            // Otherwise the cipher would refuse all input before the parsers see it.
+            allow_unencrypted: true,
             ..PoolConfig::local(id)
         };
         (gossip.register_pool(config, Some(owner.clone())).unwrap(), owner)

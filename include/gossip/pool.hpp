@@ -251,7 +251,7 @@ public:
     }
 
     /// Writes an entry of the shared map, which needs the setting `map_size`. `key` has 1 to 255
-    /// bytes, and `value` up to 1 MiB. The entry expires after `ttl`. In a worker with a `map_file`,
+    /// bytes, and `value` up to 1 MiB. The entry expires after `ttl`. With a `map_file`,
     /// a shared write waits up to 250 ms for the journal.
     ///
     /// Errors: map_full, too_large, invalid_utf8; invalid_arg for an empty key or a `ttl` that isn't
@@ -307,9 +307,9 @@ public:
     }
 
     /// The value of the shared entry `key`, if it exists. For own entries, use `each`. It reads this node's copy of
-    /// the map, so a node that isn't a worker can miss an entry until it is ready.
+    /// the map, and never waits for the network.
     ///
-    /// Errors: invalid_utf8; config if `map_size` is 0; again in a worker that isn't ready.
+    /// Errors: invalid_utf8; config if `map_size` is 0; again while the node isn't ready.
     std::optional<std::string> get(string_arg key, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (!detail::is_given(key, fail))

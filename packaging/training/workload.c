@@ -135,6 +135,8 @@ static void start(size_t index, size_t key_len)
     OK(gossip_pool_config_set(lan, "tcp_timeout_ms", "60000", &err));
     if (key_len)
         OK(gossip_pool_config_add_key(lan, noise, key_len, &err));
+    else
+        OK(gossip_pool_config_set(lan, "allow_unencrypted", "true", &err));
     if (index % 2 == 0)
         OK(gossip_pool_config_set_queue(lan, queue, 0, GOSSIP_ASK_NOTHING, &err));
     OK(gossip_register_pool(node->gossip, lan, index % 2 ? &delegate : NULL, &node->pool, &err));

@@ -146,10 +146,11 @@ def main() -> None:
         keys = [NOISE[:key_len]] if key_len else []
         # A busy build machine must not make members look dead.
         config = gossip.PoolConfig.lan(1, keys=keys, map_size=64 << 20, suspicion_mult=60, tcp_timeout=60)
+        config = config.replace(allow_unencrypted=not keys)
         run_threads(config, rounds)
         asyncio.run(run_tasks(config, rounds // 2))
     for keys in ([], [NOISE[:32]]):
-        run_crowd(gossip.PoolConfig.lan(1, keys=keys))
+        run_crowd(gossip.PoolConfig.lan(1, keys=keys, allow_unencrypted=not keys))
 
 
 if __name__ == "__main__":

@@ -32,6 +32,7 @@ static void open_group(struct group *group, size_t size, void configure(gossip_p
         const char name[2] = {(char)('a' + i), '\0'}, *seed;
         gossip_pool_config_t *config = fast_pool(BLUE);
 
+        OK(gossip_pool_config_set(config, "allow_unencrypted", "true", &err));
         configure(config);
         group->nodes[i] = open_node(name);
         group->pools[i] = queue_pool(group->nodes[i], config, group->queue, i, 0);

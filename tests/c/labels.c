@@ -15,6 +15,7 @@ static struct peer open_peer(const char *name, const char *key, const char *labe
     gossip_pool_config_t *config = fast_pool(1);
     struct peer peer = {.node = open_node(name)};
 
+    OK(gossip_pool_config_set(config, "allow_unencrypted", "true", &err));
     if (key != NULL)
         OK(gossip_pool_config_set_label(config, key, label, len, &err));
     OK(gossip_register_pool(peer.node, config, NULL, &peer.pool, &err));
@@ -120,6 +121,7 @@ static void the_label_of_another_pool_is_taken(void)
     gossip_pool_config_t *config = fast_pool(2);
     gossip_pool_t *other;
 
+    OK(gossip_pool_config_set(config, "allow_unencrypted", "true", &err));
     OK(gossip_pool_config_set_label(config, "framing", two, sizeof two, &err));
     OK(gossip_register_pool(peer.node, config, NULL, &other, &err));
     EXPECT(GOSSIP_ERR_EXISTS, gossip_pool_accept_label(other, one, sizeof one, NULL));

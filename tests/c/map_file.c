@@ -49,7 +49,8 @@ int main(void)
 
     is_refused(" ", "white space");
     is_refused("volume/flags.map", "needs the folder");
-    CHECK(unlink("flags.map") == 0 && unlink("flags.map.lock") == 0 && chdir("..") == 0 && rmdir(folder) == 0);
+    CHECK(unlink("flags.map") == 0 && unlink("flags.map.lock") == 0 && unlink("flags.map.saver") == 0);
+    CHECK(chdir("..") == 0 && rmdir(folder) == 0);
     EVENTUALLY(is_single_threaded(SANITIZER));
     return 0;
 }

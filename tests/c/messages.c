@@ -18,8 +18,11 @@ static void open_pair(struct pair *pair, int32_t id, const char *key)
 {
     gossip_pool_config_t *configs[2] = {fast_pool(id), fast_pool(id)};
 
-    for (int i = 0; key && i < 2; i++)
-        OK(gossip_pool_config_add_key(configs[i], key, KEY_BYTES, &err));
+    for (int i = 0; i < 2; i++)
+        if (key)
+            OK(gossip_pool_config_add_key(configs[i], key, KEY_BYTES, &err));
+        else
+            OK(gossip_pool_config_set(configs[i], "allow_unencrypted", "true", &err));
     pair->blue = open_node("blue");
     pair->green = open_node("green");
     pair->queue = open_queue(ROOMY);

@@ -93,7 +93,8 @@ void views_keep_what_they_were_taken_from()
     const gossip::node node = open_node("views");
     const gossip::queue queue(100, 1 << 20);
     const gossip::pool pool = node.register_pool(
-        fast_pool(1).set_meta(text).set_queue(queue).leave_out(gossip::event_type::join).leave_out(gossip::event_type::isolated));
+        fast_pool(1).set("allow_unencrypted", "true").set_meta(text).set_queue(queue)
+            .leave_out(gossip::event_type::join).leave_out(gossip::event_type::isolated));
     node.start();
 
     pool.send_to_address(node.local_addr(), text);

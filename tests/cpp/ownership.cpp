@@ -183,7 +183,7 @@ void arguments_outlive_their_callback()
     CHECK(offered.get().size() == 1 && offered.get()[0].name() == "bob" && !offered.get()[1]);
     CHECK(offered.get().find("bob") && !offered.get().find("ada") && !offered.get().find("cy"));
     const auto &[data, about] = received.get();
-    CHECK(data == long_text && about.sender_name() == "bob" && about.is_reliable() && !about.is_encrypted() && about.from());
+    CHECK(data == long_text && about.sender_name() == "bob" && about.is_reliable() && about.is_encrypted() && about.from());
     CHECK(about.pool_id() == 1 && about.received() > 0ns && !about.origin() && about.origin_name().empty());
     CHECK(state.get().first == long_text && state.get().second.name == "bob");
     const gossip::map_entry &entry = written.get();

@@ -221,7 +221,7 @@ void a_queue_takes_what_pools_tell_and_ask()
                 CHECK(event.from() && !event.is_reliable());
                 CHECK(event.about().origin() && event.about().origin()->sequence == 1);
                 CHECK(event.about().sender_name() == event.about().origin_name() && !event.about().sender_name().empty());
-                CHECK(!event.about().is_encrypted() && event.about().broadcast_name() == "greeting");
+                CHECK(event.about().is_encrypted() && event.about().broadcast_name() == "greeting");
                 CHECK(std::chrono::system_clock::now() - at_host.wall_clock(event.about().received()) < 10min);
                 told.insert(who + " hears " + event.data().str());
                 done = true;
@@ -285,7 +285,7 @@ void lost_broadcasts_are_told()
 {
     const gossip::queue queue(1000, 1 << 20);
     const gossip::node node = open_node("a");
-    const gossip::pool pool = node.register_pool(fast_pool(1).set_queue(queue, 1));
+    const gossip::pool pool = node.register_pool(fast_pool(1).set("allow_unencrypted", "true").set_queue(queue, 1));
     const gossip::unique_fd stranger(socket(AF_INET, SOCK_DGRAM, 0));
     sockaddr_in to = {};
     to.sin_family = AF_INET;

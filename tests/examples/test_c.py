@@ -113,11 +113,10 @@ def test_forked_workers_connect() -> None:
 
 def test_the_epoll_example_greets_members_and_leaves_under_load() -> None:
     host = Host()
-    # The node that sends the load isn't a worker, and so wouldn't get the workers' generated key.
-    ada = host.start(built("c/epoll.c"), "ada", GOSSIP_ALLOW_UNENCRYPTED="true")
+    ada = host.start(built("c/epoll.c"), "ada")
     name, addr = ada.says("ada-.*").split(" joined at ")
     ada.says("ready")
-    bob = host.start(built("c/epoll.c"), "bob", GOSSIP_ALLOW_UNENCRYPTED="true")
+    bob = host.start(built("c/epoll.c"), "bob")
     # One greeting is bob's own.
     bob.says("message: hello")
     bob.says("message: hello")
@@ -161,7 +160,7 @@ def test_the_chat_forwards_a_binary_message_once() -> None:
     """Other programs of the cluster may send any bytes."""
     _, bob, addr = two_chatters("c/chat.c")
     with loopback_node("odd") as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1, framing="bare"))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, framing="bare", allow_unencrypted=True))
         pool.join([addr], timeout=DEADLINE)
         bob.says(r"\* odd is here.*")
 

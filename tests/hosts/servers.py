@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import os
 import re
@@ -43,6 +44,16 @@ def start(*command: str | Path) -> Process:
     return Process(*command, stdout="log")
 
 
+def key_file(user: str) -> Path:
+    """The user's copy of the pool's key. The servers run as different users, so they need one."""
+    path = SCRATCH / f"{user}.key"
+    if not path.exists():
+        path.touch(0o600)
+        path.write_bytes(base64.b64encode(bytes(32)) + b"\n")
+        shutil.chown(path, user)
+    return path
+
+
 class Member:
     """A node in the cluster, whatever it is in."""
 
@@ -65,7 +76,8 @@ class Node(Member):
     name = "ada"
 
     def __init__(self, sandbox: Sandbox) -> None:
-        self.process = start(sandbox.build(ROOT / "examples/c/event_loop.c"), self.name, "0")
+        program = sandbox.build(ROOT / "examples/c/event_loop.c")
+        self.process = start("env", f"KEY_FILE={key_file('root')}", program, self.name, "0")
         eventually(lambda: f"* {self.name} is here" in self.messages(), "the node knows itself")
         self.addr = self.messages().split(" at ")[1].split()[0]
 
@@ -110,7 +122,7 @@ class Redis(Host):
         module = sandbox.build(MODULES / "redis/gossip.c", "-shared", "-fPIC", name="redis.so")
         settings = ["name", self.name, "bind_addr", "127.0.0.1", "bind_port", "0", "seeds", seed]
         options: Words = ["--port", "0", "--unixsocket", self.socket, "--dir", SCRATCH, "--save", ""]
-        self.process = start("redis-server", *options, "--loadmodule", module, *settings)
+        self.process = start("redis-server", *options, "--loadmodule", module, *settings, "key_file", key_file("root"))
         eventually(self.socket.exists, "Redis listens")
         self.subscriber = start("redis-cli", "-s", self.socket, "subscribe", "gossip:messages")
         eventually(lambda: "subscribe" in self.messages(), "its client has subscribed")
@@ -175,6 +187,7 @@ class Nginx(Host):
             "events { worker_connections 64; } http { access_log off;"
             f"client_body_temp_path {folder}/body; {temporary}"
             f"gossip_listen 127.0.0.1:7946; gossip name {self.name}; gossip seeds {seed};"
+            f"gossip key_file {key_file('nobody')};"
             f"server {{ listen unix:{folder}/nginx.sock; location = /cluster {{ gossip_page; }} }} }}\n"
         )
         self.command: Words = ["nginx", "-p", folder, "-c", folder / "nginx.conf", "-e", "stderr"]
@@ -262,6 +275,7 @@ class PostgreSQL(Host):
             "gossip.bind_addr": "127.0.0.1",
             "gossip.bind_port": "0",
             "gossip.seeds": seed,
+            "gossip.key_file": key_file("postgres"),
         }
         with (self.data / "data/postgresql.conf").open("a") as file:
             file.writelines(f"{key} = '{value}'\n" for key, value in settings.items())

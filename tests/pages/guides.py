@@ -34,7 +34,7 @@ def run(block: str) -> list[str]:
         at_bob.serve("shout", lambda request: request.data.upper())
         bob.register_pool(gossip.PoolConfig.lan(2))
         # tests/interop has real Go nodes. This pool has their framing.
-        bob.register_pool(gossip.PoolConfig.lan(9, framing="bare"))
+        bob.register_pool(gossip.PoolConfig.lan(9, framing="bare", allow_unencrypted=True))
         pool.join([bob.address], timeout=PATIENCE)
         pool.wait_for(lambda pool: pool.servers("shout"), timeout=PATIENCE)
         names: dict[str, Any] = {module.__name__: module for module in (gossip, os, socket, threading)}

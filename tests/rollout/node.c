@@ -93,6 +93,7 @@ int main(int argc, char **argv)
         "bind_port", "0",
         "seeds",     argv[3],
         "map_size",  is_server ? "67108864" : "0",
+        "allow_unencrypted", "true",
         NULL,
     };
     gossip_t *node;

@@ -81,7 +81,8 @@ int main(int argc, char **argv)
 
     const gossip::node node(gossip::config().set("name", name).set("bind_addr", "127.0.0.1").set("bind_port", 0));
     const int map_size = role == "server" ? 64 << 20 : 0;
-    const gossip::pool pool = node.register_pool(gossip::pool_config(1).set("seeds", seeds).set("map_size", map_size));
+    const gossip::pool pool = node.register_pool(
+        gossip::pool_config(1).set("seeds", seeds).set("map_size", map_size).set("allow_unencrypted", "true"));
     node.start();
     const std::string address = node.local_addr().str();
     say("port " + address.substr(address.rfind(':') + 1));

@@ -4,6 +4,7 @@ import os
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import gossip
 
@@ -33,9 +34,12 @@ def main(role: str, name: str, seeds: str) -> None:
         pool.map[request.data.decode()] = name.encode()
         return name.encode()
 
-    with gossip.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
+    # The map ends with the last server. Until then, a reader checks that no leave has lost a write.
+    config = gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)
+    with suppress(gossip.WritesLostError), gossip.Gossip(config) as node:
         map_size = 0 if role == "caller" else 64 << 20
-        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds.split(","), map_size=map_size))
+        lan = gossip.PoolConfig.lan(1, seeds=seeds.split(","), map_size=map_size, allow_unencrypted=True)
+        pool = node.register_pool(lan)
         say(f"port {node.address[1]}")
         if role == "server":
             with pool.serve("work", work, threads=THREADS):

@@ -54,7 +54,7 @@ def beside_a_member(node: gossip.Gossip) -> Iterator[gossip.Pool]:
     """The node's pool, with the member "bob"."""
     with node, gossip.Gossip(gossip.Config(name="bob", bind_addr=HERE, bind_port=0)) as bob:
         pool = node.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True))
-        bob.register_pool(gossip.PoolConfig.lan(1)).join([(HERE, PORT)], timeout=DEADLINE)
+        bob.register_pool(gossip.PoolConfig.lan(1, allow_unencrypted=True)).join([(HERE, PORT)], timeout=DEADLINE)
         eventually(lambda: len(pool) == 2, "bob is listed")
         yield pool
 

@@ -50,7 +50,6 @@ class EntryPoint:
     command: tuple[str | Path, ...]
     # The label of each pool, by its id.
     pools: dict[int, str]
-    is_worker: bool
 
 
 def python(program: str) -> tuple[str, ...]:
@@ -58,24 +57,24 @@ def python(program: str) -> tuple[str, ...]:
 
 
 ENTRY_POINTS = {
-    "gossip_open": EntryPoint((SCRATCH / "open",), {1: ""}, False),
-    "Gossip": EntryPoint(python(PLAIN), {1: ""}, False),
-    "agent": EntryPoint((*COMMAND, "agent"), {1: ""}, False),
-    "gossip_connect": EntryPoint((SCRATCH / "worker", "shop", "60000"), {1: "shop"}, True),
-    "connect": EntryPoint(python(CONNECT), {1: "shop"}, True),
-    "connect_config": EntryPoint(python(FURTHER_POOLS), {1: "shop", 2: "shop/2", 3: ""}, True),
-    "a pool beside an encrypted one": EntryPoint(python(BESIDE_A_KEY), {3: ""}, True),
-    "agent --app": EntryPoint((*COMMAND, "agent", "--app", "shop"), {1: "shop"}, True),
+    "gossip_open": EntryPoint((SCRATCH / "open",), {1: ""}),
+    "Gossip": EntryPoint(python(PLAIN), {1: ""}),
+    "agent": EntryPoint((*COMMAND, "agent"), {1: ""}),
+    "gossip_connect": EntryPoint((SCRATCH / "worker", "shop", "60000"), {1: "shop"}),
+    "connect": EntryPoint(python(CONNECT), {1: "shop"}),
+    "connect_config": EntryPoint(python(FURTHER_POOLS), {1: "shop", 2: "shop/2", 3: ""}),
+    "a pool beside an encrypted one": EntryPoint(python(BESIDE_A_KEY), {3: ""}),
+    "agent --app": EntryPoint((*COMMAND, "agent", "--app", "shop"), {1: "shop"}),
 }
 
 
-def can_join(host: Host, address: str, pools: dict[int, str]) -> set[bool]:
-    """Whether Bob, on this host, can join each pool."""
-    bob = Python(*host.inside(*as_user(BOB)))
+def can_join(host: Host, address: str, pools: dict[int, str], settings: str, user: int = BOB) -> set[bool]:
+    """Whether a node of this user, on this host, can join each pool."""
+    bob = Python(*host.inside(*as_user(user)))
     bob.do("node = gossip.Gossip(gossip.Config(name='bob', bind_port=0)).start()")
     results = set()
     for id, label in pools.items():
-        bob.do(f"pool = node.register_pool(gossip.PoolConfig.lan({id}, label={label!r}, allow_unencrypted=True))")
+        bob.do(f"pool = node.register_pool(gossip.PoolConfig.lan({id}, label={label!r}, {settings}))")
         result = bob.ask(f"pool.join(['{address}:7946'], timeout=60) and len(pool)")
         assert result == 2 or result.startswith("JoinError"), result
         results.add(result == 2)
@@ -101,7 +100,23 @@ def test_strangers_get_into_no_pool(sandbox: Sandbox, name: str) -> None:
     Process(*own.inside(*as_user(ADA), *entry.command), cwd=home, env=environment(XDG_RUNTIME_DIR=str(home)))
     eventually(lambda: any(socket.endswith(":7946") for socket in listening(own)), "it listens")
 
-    assert can_join(own, "127.0.0.1", entry.pools) == {not entry.is_worker}
-    assert can_join(other, own.address, entry.pools) == {False}
+    for settings in ("", "allow_unencrypted=True"):
+        assert can_join(own, "127.0.0.1", entry.pools, settings) == {False}
+    assert can_join(other, own.address, entry.pools, "allow_unencrypted=True") == {False}
+    assert can_join(own, "127.0.0.1", entry.pools, "", ADA) == {True}
     assert [socket for socket in listening(own) if not re.fullmatch(DOCUMENTED, socket)] == []
     assert [path for path in home.rglob("*") if path.stat().st_mode & 0o077] == []
+
+
+def test_only_the_owner_and_root_can_examine_a_node_without_a_key(sandbox: Sandbox) -> None:
+    [host] = Network().boot(1)
+    Process(*host.inside(*as_user(ADA), *python(PLAIN)), env=environment())
+    eventually(lambda: any(socket.endswith(":7946") for socket in listening(host)), "it listens")
+
+    def is_healthy(*user: str) -> bool:
+        doctor = Process(*host.inside(*user, *COMMAND, "doctor", "--as", "1", "127.0.0.1:7946"), env=environment())
+        return doctor.wait() == 0
+
+    eventually(lambda: is_healthy(*as_user(ADA)), "the owner finds the node healthy")
+    eventually(is_healthy, "root finds the node healthy")
+    assert not is_healthy(*as_user(BOB))

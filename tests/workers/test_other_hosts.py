@@ -85,24 +85,24 @@ def test_each_address_of_the_host_works_while_the_host_has_it(hosts: list[Host])
     eventually(is_refused, "the address belongs to another host")
 
 
-def test_a_member_cannot_bring_in_other_hosts(hosts: list[Host]) -> None:
+def test_an_unencrypted_node_cannot_bring_in_other_hosts(hosts: list[Host]) -> None:
     closed, distant = node_on(hosts[0]), node_on(hosts[1], "allow_unencrypted=True")
     bridge = node_on(hosts[0], "allow_unencrypted=True", name="bridge", port=7000)
     assert join(distant, f"{hosts[0].address}:7000") == "2"
     eventually(lambda: bridge.ask("len(pool)") == 2, "the bridge lists the distant node")
 
-    assert join(closed, "127.0.0.1:7000") == "2"
-    assert closed.ask("pool.stats().not_allowed") > 0
+    assert join(closed, "127.0.0.1:7000").startswith("JoinError")
+    assert join(bridge, "127.0.0.1:7946").startswith("JoinError")
+    assert closed.ask("len(pool)") == 1
 
 
-def test_a_pool_opens_when_it_demands_a_key_and_not_before(hosts: list[Host]) -> None:
+def test_a_pool_without_a_key_cannot_open_while_it_runs(hosts: list[Host]) -> None:
     node = node_on(hosts[0])
     node_on(hosts[1], "keys=[bytes(32)]")
 
-    node.do("pool.set_gossip_verify(incoming=False, outgoing=True)", "pool.keyring.add(bytes(32))")
+    for change in ("pool.set_gossip_verify(incoming=False, outgoing=True)", "pool.keyring.add(bytes(32))"):
+        assert "cannot change keys or labels" in node.ask(change)
     assert has_remedies(join(node, hosts[1].address))
-    node.do("pool.set_gossip_verify(incoming=True, outgoing=True)")
-    assert join(node, hosts[1].address) == "2"
 
 
 def test_the_address_of_a_router_needs_a_key(hosts: list[Host]) -> None:

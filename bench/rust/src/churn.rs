@@ -20,7 +20,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
 const STABLE: usize = 4;
 
 fn config() -> PoolConfig {
-    PoolConfig { map_size: 1 << 20, ..PoolConfig::lan(1) }
+    PoolConfig { map_size: 1 << 20, allow_unencrypted: true, ..PoolConfig::lan(1) }
 }
 
 /// What all members together send for a `join`, a `leave` or a `stop` of a pool of `count`, beyond their idle traffic.

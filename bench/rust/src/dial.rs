@@ -15,8 +15,9 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Measures connections through the port if `is_shared`, and otherwise to a socket of their own.
 pub(crate) fn run(is_shared: bool, times: usize) {
-    let (receiver, _pool) = node::start("receiver", PoolConfig::lan(1));
-    let (_sender, pool) = node::start("sender", PoolConfig::lan(1));
+    let config = PoolConfig { allow_unencrypted: true, ..PoolConfig::lan(1) };
+    let (receiver, _pool) = node::start("receiver", config.clone());
+    let (_sender, pool) = node::start("sender", config);
     let port = receiver.local_addr().to_string();
     pool.join(&[&port], PATIENCE).expect("the join succeeds");
 

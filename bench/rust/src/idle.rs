@@ -27,7 +27,8 @@ pub(crate) fn pools(count: u16, rest: Duration, span: Duration) {
     let mut pools: Vec<Pool> = Vec::new();
     for id in 0..count {
         for (number, node) in nodes.iter().enumerate() {
-            let pool = node.register_pool(PoolConfig::lan(id as u8), None).expect("a pool");
+            let config = PoolConfig { allow_unencrypted: true, ..PoolConfig::lan(id as u8) };
+            let pool = node.register_pool(config, None).expect("a pool");
             if number > 0 {
                 pool.join(&[&seed], PATIENCE).expect("the join succeeds");
             }

@@ -37,7 +37,8 @@ impl Delegate for Heard {
 /// Runs until its input ends.
 pub(crate) fn run(name: &str) {
     let (node, heard) = (node::new(name), Arc::new(Heard::default()));
-    let pool = node.register_pool(PoolConfig::lan(1), Some(Arc::clone(&heard) as _)).expect("a pool");
+    let config = PoolConfig { allow_unencrypted: true, ..PoolConfig::lan(1) };
+    let pool = node.register_pool(config, Some(Arc::clone(&heard) as _)).expect("a pool");
     node.start().expect("a start");
     println!("{{\"addr\": \"{}\"}}", node.local_addr());
     for line in stdin().lines().map_while(Result::ok) {

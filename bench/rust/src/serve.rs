@@ -16,6 +16,7 @@ pub(crate) fn quiet_pool(gossip_interval: Duration) {
     let node = node::new("bench");
     let config = PoolConfig {
         framing: Framing::Bare,
+        allow_unencrypted: true,
         probe_interval: Duration::ZERO,
         gossip_interval,
         gossip_nodes: 20,

@@ -5,7 +5,7 @@
 //! | folder | contents |
 //! | --- | --- |
 //! | `handles` | the public types: `Gossip`, `Pool` and their async forms |
-//! | `worker` | `connect`, and what only a worker has: its ports, its name, its generated key and its further pools |
+//! | `worker` | `connect`, and what only a worker has: its ports, its name and its further pools. Also the generated key, which every pool without a key gets |
 //! | `node` | the state behind the handles, from start to shutdown |
 //! | `driver` | the task that owns a pool's machine, and the tasks for its TCP connections |
 //! | `events` | event queues, delegates and callbacks |

@@ -139,7 +139,8 @@ fn empty_messages() -> Vec<u8> {
 fn a_datagram_of_few_bytes_brings_no_more_messages_than_it_could_without_compression() {
     let _turn = TURN.lock();
     let a = node("a");
-    let pool = a.register_pool(PoolConfig::local(1), Some(Arc::new(Listener))).unwrap();
+    let config = PoolConfig { allow_unencrypted: true, ..PoolConfig::local(1) };
+    let pool = a.register_pool(config, Some(Arc::new(Listener))).unwrap();
     a.start().unwrap();
     let (socket, datagram) = (UdpSocket::bind("127.0.0.1:0").unwrap(), empty_messages());
     assert!(datagram.len() < 8192, "{} bytes", datagram.len());
@@ -168,7 +169,12 @@ fn compression_bombs_stay_within_the_memory_budget() {
     let owner = Arc::new(Undecided(Mutex::new(undecided)));
     let (a, b) = (node("a"), node("b"));
     // A node that joins waits for its answer until the application has decided.
-    let config = PoolConfig { query_timeout: PATIENCE, tcp_timeout: PATIENCE, ..PoolConfig::local(1) };
+    let config = PoolConfig {
+        query_timeout: PATIENCE,
+        tcp_timeout: PATIENCE,
+        allow_unencrypted: true,
+        ..PoolConfig::local(1)
+    };
     let pool = a.register_pool(config, Some(owner)).unwrap();
     let [(_, other_of_a), (other_pool, other_of_b)] = [&a, &b].map(other_pool);
     a.start().unwrap();

@@ -94,7 +94,8 @@ fn the_programs_subscriber_gets_the_log_of_the_application_and_of_nodes_without_
     let program = Arc::new(Program::default());
     let bind_addr = vec![[127, 0, 0, 1].into()];
     let early = Gossip::new(Config { bind_addr, bind_port: 0, ..Config::default() }).unwrap();
-    let early_pool = early.register_pool(PoolConfig::local(1), None).unwrap();
+    let config = PoolConfig { allow_unencrypted: true, ..PoolConfig::local(1) };
+    let early_pool = early.register_pool(config, None).unwrap();
     early.start().unwrap();
     tracing::subscriber::set_global_default(Shared(Arc::clone(&program))).unwrap();
     let heard = |parts: &[&str]| {

@@ -59,7 +59,7 @@ promises! {
     RestartIsNoticed: Timeliness, "rule 2", "a restarted node is a member at once, and all get an event", "after a few round trips";
     MoveIsNoticed: Timeliness, "rule 8", "a node at a new address is listed after a check of 2 s", "after that time";
     NoFalseConflict: Safety, "rule 8", "a conflict means that two nodes have the same name", "at the event conflict";
-    RefusedNameIsNotReady: Safety, "plain-node.md", "a node isn't ready while the members refuse its name", "after the run";
+    RefusedNameIsNotReady: Safety, "own-node.md", "a node isn't ready while the members refuse its name", "after the run";
     MembersListAReadyNode: Timeliness, "rule 8", "the members list a node that is ready, also at a new address", "after the run";
     ForgetEndsAttempts: Eventually, "rule 18", "no member tries the address of a forgotten one", "10 s after forget";
     KillIsKnownAtOnce: Timeliness, "rule 12", "all declare a killed process dead within 100 ms on a LAN", "after that time";

@@ -23,7 +23,8 @@ fn receiver() -> (Gossip, Receiver<Bytes>) {
     let (tell, told) = channel();
     let gossip = node("receiver");
     let delegate = on_message(move |message| _ = tell.send(message.bytes.clone()));
-    gossip.register_pool(PoolConfig::local(1), Some(delegate)).unwrap();
+    let config = PoolConfig { allow_unencrypted: true, ..PoolConfig::local(1) };
+    gossip.register_pool(config, Some(delegate)).unwrap();
     gossip.start().unwrap();
     (gossip, told)
 }

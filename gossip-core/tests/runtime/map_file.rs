@@ -69,15 +69,16 @@ fn refusal(config: PoolConfig) -> String {
 fn a_shutdown_saves_and_the_next_start_restores_without_events() {
     let folder = Folder::new("restart");
     let path = folder.0.join("map");
-    fs::write(folder.0.join("map.tmp"), "left by a process that was killed").unwrap();
+    fs::write(folder.0.join("map.tmp-0123456789abcdef"), "left by a process that was killed").unwrap();
     save(&path, &["first", "second", "third"]);
-    assert_eq!(folder.names(), ["map", "map.lock"]);
+    assert_eq!(folder.names(), ["map", "map.lock", "map.saver"]);
     assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
 
     let (gossip, changes) = (node("another name"), Arc::new(Changes::default()));
     let pool = gossip.register_pool(with_file(&path), Some(changes.clone())).unwrap();
-    assert_eq!(keys(&pool), ["first", "second", "third"]);
+    assert!(matches!(pool.map(), Err(Error::NotStarted)));
     gossip.start().unwrap();
+    assert_eq!(keys(&pool), ["first", "second", "third"]);
     pool.remove("second", false).unwrap();
 
     eventually("both events have come", || changes.0.lock().unwrap().len() == 2);
@@ -214,7 +215,7 @@ fn a_link_stays_and_shares_the_lock_of_its_target_until_the_pool_ends() {
     let unstarted = other.register_pool(with_file(&target), None).unwrap();
     unstarted.shutdown(PATIENCE).unwrap();
     assert_eq!(keys(&gossip.register_pool(with_file(&link), None).unwrap()), ["flag"]);
-    assert!(link.is_symlink() && folder.names() == ["link", "target", "target.lock"]);
+    assert!(link.is_symlink() && folder.names() == ["link", "target", "target.lock", "target.saver"]);
 }
 
 #[test]
@@ -223,13 +224,13 @@ fn failed_saves_are_counted_and_fail_the_leave_until_the_disk_works_again() {
     let path = folder.0.join("map");
     let (gossip, pool) = start(&path);
     // Unlike a mode, this also stops root.
-    fs::create_dir(folder.0.join("map.tmp")).unwrap();
+    fs::create_dir(folder.0.join("map.tmp-0123456789abcdef")).unwrap();
 
     pool.put("flag", b"on", Put::default()).unwrap();
 
     eventually("a save has failed", || pool.stats().unwrap().machine.map_saves_failed > 0);
     assert!(matches!(pool.leave(Duration::from_millis(100)), Err(Error::Timeout(_))));
-    fs::remove_dir(folder.0.join("map.tmp")).unwrap();
+    fs::remove_dir(folder.0.join("map.tmp-0123456789abcdef")).unwrap();
     pool.leave(PATIENCE).unwrap();
     assert!(fs::read(&path).unwrap().windows(4).any(|bytes| bytes == b"flag"));
     assert!(gossip.metrics().contains("gossip_pool_map_saves_total{pool=\"1\",outcome=\"saved\"} 1\n"));
@@ -269,19 +270,18 @@ fn a_save_stays_in_its_folder_when_the_path_leads_to_another() {
 }
 
 #[test]
-fn a_save_does_not_replace_a_map_that_the_node_has_not_restored() {
+fn a_save_keeps_the_entries_of_a_map_that_the_node_has_not_restored() {
     let folder = Folder::new("replaced");
     let [path, backup] = ["map", "backup"].map(|name| folder.0.join(name));
     save(&backup, &["old"]);
-    let (_gossip, pool) = start(&path);
+    let (gossip, pool) = start(&path);
     fs::copy(&backup, &path).unwrap();
 
     pool.put("new", b"", Put::default()).unwrap();
 
-    eventually("a save has failed", || pool.stats().unwrap().machine.map_saves_failed > 0);
-    assert_eq!(fs::read(&path).unwrap(), fs::read(&backup).unwrap());
-    fs::remove_file(&path).unwrap();
     pool.leave(PATIENCE).unwrap();
+    gossip.shutdown(PATIENCE).unwrap();
+    assert_eq!(keys(&start(&path).1), ["new", "old"]);
 }
 
 #[test]
@@ -316,10 +316,9 @@ fn a_leave_writes_a_lost_file_again_with_its_mode_and_owner() {
 fn a_check_finds_what_blocks_the_lock_and_the_temporary_file() {
     let folder = Folder::new("blocked");
     fs::create_dir(folder.0.join("one.lock")).unwrap();
-    fs::create_dir(folder.0.join("two.tmp")).unwrap();
 
     for (name, remedy) in
-        [("one", "move that folder"), ("two", "move that folder"), (&"n".repeat(253), "shorter name")]
+        [("one", "move that folder"), (&"n".repeat(240), "shorter name"), (&"n".repeat(253), "shorter name")]
     {
         let error = refusal(with_file(&folder.0.join(name)));
         assert!(error.contains(remedy), "{error}");

@@ -25,7 +25,13 @@ const ONE: (&str, &str) = ("pool", "1");
 /// A pool that says nothing of its own accord.
 fn mute(id: u8) -> PoolConfig {
     let off = Duration::ZERO;
-    PoolConfig { probe_interval: off, gossip_interval: off, push_pull_interval: off, ..PoolConfig::lan(id) }
+    PoolConfig {
+        probe_interval: off,
+        gossip_interval: off,
+        push_pull_interval: off,
+        allow_unencrypted: true,
+        ..PoolConfig::lan(id)
+    }
 }
 
 fn read(gossip: &Gossip) -> Exposition {

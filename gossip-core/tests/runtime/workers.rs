@@ -60,7 +60,8 @@ pub(crate) fn value(pool: &Pool, key: &str) -> Option<Vec<u8>> {
 }
 
 fn ordinary_node() -> (Gossip, Pool) {
-    let (node, pool, _) = started_with("tool", PoolConfig { label: "shop".into(), ..PoolConfig::lan(1) });
+    let config = PoolConfig { label: "shop".into(), allow_unencrypted: true, ..PoolConfig::lan(1) };
+    let (node, pool, _) = started_with("tool", config);
     (node, pool)
 }
 

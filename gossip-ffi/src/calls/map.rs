@@ -44,12 +44,12 @@ pub enum gossip_put_t {
 /// that any member may change, or GOSSIP_PUT_OWN for one that belongs to this member and disappears
 /// with it. The entry expires after `ttl_ms`, or never if that is 0.
 ///
-/// Memory: copies key and value. Threads: any. Blocks: only in a worker with a `map_file`, for up to
+/// Memory: copies key and value. Threads: any. Blocks: only with a `map_file`, for up to
 /// 250 ms, while it appends a shared entry to its journal on the disk. The entry then survives the
 /// end of the process.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
-/// a leave; AGAIN for a shared entry in a worker that isn't ready; CLOSED, FORKED.
+/// a leave; AGAIN for a shared entry while the node isn't ready; CLOSED, FORKED.
 /// While neither the `map_file` nor another host can keep a shared write: IO if nothing has changed,
 /// or WRITES_LOST if the map has the write but a restart may undo it.
 #[unsafe(no_mangle)]
@@ -182,13 +182,12 @@ fn put_of(kind: i32, ttl_ms: i64) -> Result<Put, Failure> {
 /// Copies the value of the shared entry `key`, without adding a NUL. For entries that were written
 /// with GOSSIP_PUT_OWN, use `gossip_pool_each`.
 ///
-/// The call reads this node's copy of the map, and never waits for the network. A worker returns
-/// AGAIN until it is ready. Any other node that isn't ready can return NOT_FOUND for an entry that
-/// other members have.
+/// The call reads this node's copy of the map, and never waits for the network. It returns AGAIN
+/// while a new node waits for its seeds, for other hosts or for its first join.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
+/// AGAIN while the node isn't ready; INVALID_STATE or CLOSED if such a node isn't running.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_get(
     pool: Option<&gossip_pool_t>,
@@ -215,7 +214,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_get(
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
+/// AGAIN while the node isn't ready; INVALID_STATE or CLOSED if such a node isn't running.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_entries(
     pool: Option<&gossip_pool_t>,
@@ -235,7 +234,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_entries(
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
+/// AGAIN while the node isn't ready; INVALID_STATE or CLOSED if such a node isn't running.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_each(
     pool: Option<&gossip_pool_t>,

@@ -63,8 +63,8 @@ pub extern "C-unwind" fn gossip_new(
 /// Starts serving the port and all registered pools. If it fails, nothing is started. A second call
 /// does nothing.
 ///
-/// Memory: borrows `node`. Threads: any. Blocks: only in a worker without keys while the other
-/// workers are frozen, for up to a second for each pool.
+/// Memory: borrows `node`. Threads: any. Blocks: only while the other nodes of a pool without
+/// keys are frozen, for up to a second for each pool.
 /// Status: NULL_ARG, CLOSED, FORKED; CONFIG, RESOURCE_LIMIT, IO, REJECTED if it could not start.
 #[must_use]
 #[unsafe(no_mangle)]

@@ -15,7 +15,7 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn main() {
     let name = std::env::args().nth(2).expect("usage: gossip-bench-node node NAME [encrypted]");
-    let mut config = PoolConfig::lan(1);
+    let mut config = PoolConfig { allow_unencrypted: true, ..PoolConfig::lan(1) };
     if std::env::args().nth(3).is_some_and(|option| option == "encrypted") {
         config.keyring = Keyring::new([], Key::new(&[7; 32]).ok()).expect("the key is valid");
     }

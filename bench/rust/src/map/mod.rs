@@ -18,7 +18,7 @@ use workload::{ENTRIES_EACH, LIMIT, PAUSE, READER, key, poll_after, read_at, val
 const OWN: Put = Put { own: true, ttl: None };
 
 fn config() -> PoolConfig {
-    PoolConfig { map_size: 512 << 20, ..PoolConfig::lan(1) }
+    PoolConfig { map_size: 512 << 20, allow_unencrypted: true, ..PoolConfig::lan(1) }
 }
 
 fn put(pool: &Pool, number: usize) {

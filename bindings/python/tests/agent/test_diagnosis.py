@@ -163,7 +163,7 @@ def test_doctor_without_an_agent(tmp_path: Path, make_node: MakeNode) -> None:
 def test_doctor_keeps_its_diagnosis_if_the_other_family_cannot_be_used(tmp_path: Path) -> None:
     # A host with an IPv6 route may have only a link-local address, to which no node can bind.
     with (
-        mock.patch("gossip_agent.cli.doctor._near_ends", return_value=["127.0.0.1", "fe80::5"]),
+        mock.patch("gossip_agent.cli.doctor._routes", return_value=[("127.0.0.1", "127.0.0.1"), ("fe80::5", "::1")]),
         socket.socket() as free,
     ):
         free.bind(("127.0.0.1", 0))

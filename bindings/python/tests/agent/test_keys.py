@@ -517,9 +517,9 @@ def test_keys_that_were_changed_by_hand_are_not_mistaken_for_a_rotation(node: go
 @pytest.mark.slow
 def test_a_reload_holds_back_a_first_key_whose_settings_need_a_restart(agent: StartAgent, tmp_path: Path) -> None:
     file = tmp_path / "agent.toml"
-    file.write_text("[[pool]]\nid = 1\n")
+    file.write_text("[[pool]]\nid = 1\nallow_unencrypted = true\n")
     a = agent("a", "--config", str(file))
-    keyed = f"[[pool]]\nid = 1\nkey_file = '{key_file(tmp_path, OLD)}'\n"
+    keyed = f"[[pool]]\nid = 1\nallow_unencrypted = true\nkey_file = '{key_file(tmp_path, OLD)}'\n"
     # The first step towards encryption. With the key alone, the node would refuse all other members.
     file.write_text(f"{keyed}gossip_verify_incoming = false\ngossip_verify_outgoing = false\n")
 

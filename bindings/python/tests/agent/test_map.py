@@ -28,6 +28,7 @@ def joined(agent: StartAgent, writer: gossip.Pool) -> AgentProcess:
     pool = f"{FAST_POOL},map_size=16MiB,suspicion_mult=1000,seed={writer.local_node.endpoint}"
     a = agent("a", "--pool", "2", pool=pool, GOSSIP_TOKEN=TOKEN, GOSSIP_READ_TOKEN=READ_TOKEN)
     wanted = {"complete": True, "total": len(writer.map.entries())}
+    eventually(lambda: a.get("/map.json?limit=0")[0] == 200)
     eventually(lambda: wanted.items() <= json.loads(a.get("/map.json?limit=0")[2]).items())
     return a
 

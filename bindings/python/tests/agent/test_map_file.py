@@ -35,7 +35,7 @@ def test_the_map_survives_a_restart_and_a_check_beside_the_agent_touches_nothing
 
 def test_an_agent_that_ends_without_its_save_says_so(agent: StartAgent, tmp_path: Path) -> None:
     running = agent("a", "--set", "leave_timeout=100ms", pool=f"1,map_size=1MiB,map_file={tmp_path}/map")
-    (tmp_path / "map.tmp").mkdir()
+    (tmp_path / "map.tmp-0123456789abcdef").mkdir()
     assert running.tell("map", "--set", "flag", "on").returncode == 0
 
     running.stop(signal.SIGINT)
@@ -60,7 +60,7 @@ def test_the_last_warning_is_printed_even_if_the_log_thread_is_slow(agent: Start
     (tmp_path / "sitecustomize.py").write_text(SLOW_LOG)
     pool = f"1,map_size=1MiB,map_file={tmp_path}/map"
     running = agent("a", "--set", "leave_timeout=100ms", pool=pool, PYTHONPATH=f"{PACKAGE / 'src'}:{tmp_path}")
-    (tmp_path / "map.tmp").mkdir()
+    (tmp_path / "map.tmp-0123456789abcdef").mkdir()
     assert running.tell("map", "--set", "flag", "on").returncode == 0
 
     running.stop(signal.SIGINT)

@@ -28,7 +28,7 @@ class Told(Recorder):
 
 def test_a_delegate_and_a_subscription_hear_of_it(make_node: MakeNode) -> None:
     node, told = make_node("a"), Told()
-    pool = node.register_pool(pool_config(), told)
+    pool = node.register_pool(pool_config(allow_unencrypted=True), told)
     events = pool.events(BroadcastsLost)
 
     lose(node.address, lambda: pool.stats().counters["relay_received"])
@@ -47,7 +47,7 @@ def test_coroutines_hear_of_it(run: Callable[[Main], None]) -> None:
 
         told = Delegate()
         async with aio.Gossip(config("a")) as node:
-            pool = node.register_pool(pool_config(), told)
+            pool = node.register_pool(pool_config(allow_unencrypted=True), told)
             events = pool.events(gossip.BroadcastsLost)
             lose(node.address, lambda: pool.stats().counters["relay_received"])
 

@@ -8,8 +8,8 @@ from support import DEADLINE, eventually, pool_config
 
 
 def joined(make_node: MakeNode, **changes: Any) -> tuple[gossip.Pool, gossip.Pool]:
-    a = make_node("a").register_pool(pool_config(**changes))
-    b = make_node("b").register_pool(pool_config(**changes))
+    a = make_node("a").register_pool(pool_config(allow_unencrypted=True, **changes))
+    b = make_node("b").register_pool(pool_config(allow_unencrypted=True, **changes))
     b.join([a._node.address], timeout=DEADLINE)
     a.wait_for(2, timeout=DEADLINE)
     b.wait_for(2, timeout=DEADLINE)
@@ -36,7 +36,7 @@ def test_a_cluster_moves_to_a_label_without_a_gap(make_node: MakeNode) -> None:
             getattr(pool, step)("new")
             assert hears(a, b, b"from a") and hears(b, a, b"from b")
 
-    c = make_node("c").register_pool(pool_config(framing="label:new"))
+    c = make_node("c").register_pool(pool_config(framing="label:new", allow_unencrypted=True))
     c.join([a._node.address], timeout=DEADLINE)
     for pool in (a, b):
         pool.wait_for(3, timeout=DEADLINE)
@@ -68,7 +68,7 @@ def test_a_cluster_becomes_encrypted_without_a_gap(make_node: MakeNode) -> None:
         pool.set_gossip_verify(incoming=True, outgoing=True)
         assert hears(a, b, b"whole") and hears(b, a, b"whole")
 
-    stranger = make_node("c").register_pool(pool_config())
+    stranger = make_node("c").register_pool(pool_config(allow_unencrypted=True))
     stranger.send(a._node.address, b"clear text")
     eventually(lambda: sum(a.stats().refused.values()) > 0)
 

@@ -150,7 +150,9 @@ def test_a_coroutine_hook_receives_changes() -> None:
 def test_without_map_size_and_before_the_start() -> None:
     node = gossip.Gossip(config("a"))
     pool, plain = node.register_pool(CONFIG), node.register_pool(gossip.PoolConfig.lan(2))
-    assert not pool.map and not pool.map.own
+    for entries in (pool.map, pool.map.own):
+        with pytest.raises(gossip.NotStartedError):
+            len(entries)
     with pytest.raises(gossip.NotStartedError):
         pool.map["key"] = b""
     with node, pytest.raises(gossip.ConfigError, match="map_size is 0"):

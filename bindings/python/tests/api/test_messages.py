@@ -37,7 +37,7 @@ def is_from_blue(pool: gossip.Pool, message: Message, reliable: bool, encrypted:
 @pytest.mark.parametrize("keys", [(), (KEY,)])
 def test_messages_say_where_they_come_from(make_node: MakeNode, keys: tuple[bytes, ...]) -> None:
     blue, green = make_node("blue"), make_node("green")
-    at_blue, at_green = (node.register_pool(pool_config(keys=keys)) for node in (blue, green))
+    at_blue, at_green = (node.register_pool(pool_config(keys=keys, allow_unencrypted=True)) for node in (blue, green))
     messages = at_green.messages()
     at_blue.join([green.address], timeout=DEADLINE)
     eventually(lambda: len(at_green) == 2)
@@ -87,7 +87,7 @@ def test_what_is_no_delivery_tells_how_far_it_came(make_node: MakeNode, deaf: so
 
 
 def test_a_peer_that_closes_in_good_order_may_have_it(make_node: MakeNode, deaf: socket.socket) -> None:
-    pool = make_node("blue").register_pool(pool_config(enable_compression=False))
+    pool = make_node("blue").register_pool(pool_config(enable_compression=False, allow_unencrypted=True))
 
     def read_and_close() -> None:
         stream, _ = deaf.accept()

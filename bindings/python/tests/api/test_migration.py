@@ -87,7 +87,7 @@ def test_one_call_replaces_the_key_of_every_member(make_node: MakeNode) -> None:
 
 
 def test_a_pool_moves_to_a_label_and_tells_how_it_goes(make_node: MakeNode) -> None:
-    a, b = pools(make_node, {}, {}, remote_migration="always")
+    a, b = pools(make_node, {}, {}, remote_migration="always", allow_unencrypted=True)
     told: list[tuple[MigrationProgress, threading.Thread]] = []
 
     half = a.migrate(
@@ -107,7 +107,7 @@ def test_a_pool_moves_to_a_label_and_tells_how_it_goes(make_node: MakeNode) -> N
 
     # Another member takes it up where it stopped.
     assert b.migrate(label=b"blue", timeout=DEADLINE).reached is Step.REQUIRE
-    c = make_node("c").register_pool(pool_config(label="blue"))
+    c = make_node("c").register_pool(pool_config(label="blue", allow_unencrypted=True))
     c.join([a.local_node], timeout=DEADLINE)
 
 
@@ -174,7 +174,7 @@ def test_without_crashed_skips_a_killed_member_and_not_one_that_is_cut_off() -> 
 
 
 def test_what_cannot_be_is_refused_and_changes_nothing(make_node: MakeNode) -> None:
-    [clear] = pools(make_node, {})
+    [clear] = pools(make_node, {}, allow_unencrypted=True)
     secret = clear._node.register_pool(pool_config(2, keys=[OLD]))
 
     def refused(kind: type[Exception], text: str, pool: gossip.Pool, **wanted: Any) -> None:

@@ -20,7 +20,7 @@ def test_only_joined_is_true() -> None:
 
 
 def test_a_blocking_wait_ends_with_the_map_or_at_its_deadline() -> None:
-    with gossip.Gossip(local("old")) as old, gossip.Gossip(local("new")) as new:
+    with gossip.Gossip(local("new")) as new, gossip.Gossip(local("old")) as old:
         first = old.register_pool(WITH_MAP.replace(seeds=[f"127.0.0.1:{old.address[1]}"]))
         assert first.wait_ready(0.05) is Readiness.ALONE
         first.map["flag"] = b"on"
@@ -33,7 +33,7 @@ def test_a_blocking_wait_ends_with_the_map_or_at_its_deadline() -> None:
 
 def test_a_coroutine_waits_and_can_be_cancelled() -> None:
     async def main() -> None:
-        async with aio.Gossip(local("old")) as old, aio.Gossip(local("new")) as new:
+        async with aio.Gossip(local("new")) as new, aio.Gossip(local("old")) as old:
             first = old.register_pool(WITH_MAP.replace(seeds=[f"127.0.0.1:{old.address[1]}"]))
             with pytest.raises(asyncio.TimeoutError):
                 await asyncio.wait_for(first.wait_ready(None), 0.05)

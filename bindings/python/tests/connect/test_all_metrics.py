@@ -92,7 +92,7 @@ def test_a_node_that_is_no_worker_reports_only_shared_pools(worker: StartWorker)
     with gossip.Gossip(gossip.Config(name="tool", bind_addr=node.address[0], bind_port=0)) as tool:
         tool.register_pool(gossip.PoolConfig.lan(3))
         for id, pool in node.pools.items():
-            tool.register_pool(gossip.PoolConfig.lan(id, label=pool.config.label)).join(
+            tool.register_pool(gossip.PoolConfig.lan(id, label=pool.config.label, allow_unencrypted=True)).join(
                 [node.address], timeout=DEADLINE
             )
             pool.wait_for(2, timeout=DEADLINE)

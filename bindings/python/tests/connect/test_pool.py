@@ -124,7 +124,7 @@ def test_the_last_block_leaves_and_the_next_use_opens_again(host: Host) -> None:
     assert not open_workers()
 
 
-def test_a_short_block_does_not_end_the_watch_of_another_thread(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_short_block_does_not_end_the_watch_of_another_thread() -> None:
     async def serve() -> None:
         async with async_pool.lifespan(None):
             pass
@@ -135,8 +135,9 @@ def test_a_short_block_does_not_end_the_watch_of_another_thread(caplog: pytest.L
         with pool:
             pool.map["tea"] = b"4"
         assert thread.submit(lambda: next(states)).result() == b"4"
-    asyncio.run(serve())
-    assert not open_workers() and "writes to the map" in caplog.text
+    with pytest.raises(gossip.WritesLostError):
+        asyncio.run(serve())
+    assert not open_workers()
 
 
 def test_only_shared_writes_that_nobody_keeps_are_reported(caplog: pytest.LogCaptureFixture) -> None:

@@ -24,7 +24,7 @@ def test_only_a_foreign_holder_causes_a_warning(host: Host) -> None:
     host.set(GOSSIP_ALLOW_UNENCRYPTED="true")
     ip, port = split(with_agent)
     agent = host.stack.enter_context(gossip.Gossip(gossip.Config(bind_addr=ip, bind_port=port)))
-    agent.register_pool(gossip.PoolConfig.lan(1, label="shop"))
+    agent.register_pool(gossip.PoolConfig.lan(1, label="shop", allow_unencrypted=True))
     holders = [host.stack.enter_context(socket.socket(type=kind)) for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM)]
     for holder, address in zip(holders, foreign, strict=True):
         holder.bind(split(address))

@@ -166,7 +166,9 @@ def start(variables: list[str]) -> Iterator[Start]:
 def pool(node: gossip.Gossip, variables: list[str]) -> gossip.Pool:
     """The seed of the examples."""
     variables += ["GOSSIP_SEEDS={}:{}".format(*node.address), "GOSSIP_ALLOW_UNENCRYPTED=true"]
-    pool = node.register_pool(gossip.PoolConfig.lan(1, label="example", map_size=64 << 20, suspicion_mult=100))
+    pool = node.register_pool(
+        gossip.PoolConfig.lan(1, label="example", allow_unencrypted=True, map_size=64 << 20, suspicion_mult=100)
+    )
     pool.map.update({"long": b"v" * 5000, "empty": b""})
     return pool
 
@@ -266,7 +268,7 @@ def test_node_js_works_while_its_thread_pool_is_busy(gossip_js: str, start: Star
 
 def test_a_node_ends_with_its_worker_thread(gossip_js: str, start: Start, node: gossip.Gossip) -> None:
     # Unlike the fixture, this pool soon finds a failure that it can't prove.
-    pool = node.register_pool(gossip.PoolConfig.lan(1, label="example"))
+    pool = node.register_pool(gossip.PoolConfig.lan(1, label="example", allow_unencrypted=True))
     seed = "GOSSIP_SEEDS={}:{}".format(*node.address)
     service = start(seed, "GOSSIP_ALLOW_UNENCRYPTED=true", "node", "-e", THREADS_JS, gossip_js)
     for ending in ("node.close()", "throw new Error('a bug')", "process.exit()", "terminate"):

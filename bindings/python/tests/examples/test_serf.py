@@ -51,7 +51,7 @@ class Cluster(gossip.Delegate):
         self.states: Queue[bytes] = Queue()
         versions: dict[str, Any] = {f"delegate_protocol_{name}": 5 for name in ("version", "min", "max")}
         self.pool = node.register_pool(
-            gossip.PoolConfig.lan(1, framing="bare", broadcast_mode="plain", **versions), self
+            gossip.PoolConfig.lan(1, framing="bare", broadcast_mode="plain", allow_unencrypted=True, **versions), self
         )
         self.inbox = self.pool.messages()
         self.guest = start("guest", self.pool.local_node.endpoint)

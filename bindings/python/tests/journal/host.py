@@ -87,7 +87,7 @@ class Host:
         return journal
 
     def restored(self, *, journals: bool = True) -> dict[str, str]:
-        """What an ordinary node finds in a copy of the folder."""
+        """What a node with a fixed name finds in a copy of the folder."""
         copy = Path(mkdtemp(dir=self.folder))
         for file in [*(self.journals() if journals else ()), self.file]:
             shutil.copy(file, copy)

@@ -18,6 +18,12 @@ from .host import ENVIRONMENT, HERE, Host, host, own_address
 __all__ = ["code_path", "host"]
 
 Command = tuple[str, ...]
+LEAVE_WITH_A_CHANGE = """
+import logging
+logging.basicConfig()
+with gossip.Gossip(config.replace(leave_timeout=0.5)) as node:
+    node.register_pool(gossip.PoolConfig.lan(1, map_size=1 << 20, map_file='shop.map')).map.pop('milk', None)
+"""
 KEYS = "old, new = bytes(16), bytes([1] * 16)\n"
 
 
@@ -118,8 +124,8 @@ def test_the_only_copy_stays_if_it_can_be_neither_renamed_nor_copied(host: Host,
     failing = (*strace(host, "/^renameat,fsync"), "-e", "inject=/^renameat:error=EBUSY")
     failing += ("-e", "inject=fsync:error=ENOSPC:when=2", *odd_volume)
 
-    code = "gossip.Gossip(config).register_pool(gossip.PoolConfig.lan(1, map_size=1 << 20, map_file='shop.map'))"
-    assert 'the only copy of the map is "shop.map.tmp"' in run(host, failing, code).stderr
+    code = LEAVE_WITH_A_CHANGE
+    assert "the only copy of the map is" in (log := run(host, failing, code).stderr) and "shop.map.tmp-" in log
 
     assert host.start()("list(pool.map)") == ["tea"]
 
@@ -148,13 +154,13 @@ def test_a_rescued_copy_does_not_replace_a_file_that_an_operator_has_put_there(h
     eventually(lambda: kept.name in worker.log())
 
 
-def test_the_failed_start_of_an_ordinary_node_keeps_the_map(host: Host, odd_volume: Command) -> None:
+def test_the_failed_save_of_a_node_with_a_fixed_name_keeps_the_map(host: Host, odd_volume: Command) -> None:
     (first := host.start()).put("tea")
     first.leave()
     host.trouble("rename").touch()
 
-    code = "gossip.Gossip(config).register_pool(gossip.PoolConfig.lan(1, map_size=1 << 20, map_file='shop.map'))"
-    assert "cannot be written" in run(host, odd_volume, code).stderr
+    code = LEAVE_WITH_A_CHANGE
+    assert "the map cannot be saved" in run(host, odd_volume, code).stderr
 
     with gossip.Gossip(config("next")) as node:
         assert list(node.register_pool(gossip.PoolConfig.lan(1, map_size=1 << 20, map_file=host.file)).map) == ["tea"]

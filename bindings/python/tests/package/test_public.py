@@ -109,7 +109,7 @@ def blocks(page: Path) -> list[str]:
 PAGES = [
     PACKAGE / "README.md",
     ROOT / "docs" / "callbacks.md",
-    ROOT / "docs" / "plain-node.md",
+    ROOT / "docs" / "own-node.md",
     ROOT / "docs" / "python.md",
 ]
 

@@ -1,7 +1,7 @@
 """Kills nodes while they save: `killed_saves.py COUNT`. Each node starts with what the previous one has left.
 
-A generation is the value of the key `generation`. The file must always have the last one that a node restored, or the
-next. The nodes are forked, because starting Python would take most of the time.
+A generation is the value of the key `generation`. The file must be whole after each kill, and the next node must restore
+the generation that the killed one has written. The nodes are forked, because starting Python would take most of the time.
 """
 
 import os
@@ -20,7 +20,6 @@ import gossip
 
 folder = TemporaryDirectory()
 file, count = Path(folder.name) / "map", int(sys.argv[1])
-temporary = file.with_name(file.name + ".tmp")
 BALLAST = {f"ballast/{number}": bytes([number]) * 100_000 for number in range(6)}
 
 
@@ -72,15 +71,15 @@ kills: Counter[str] = Counter()
 longest_delay = 0.001
 while kills["during a save"] < count:
     assert kills.total() < 20 * count, kills
-    before = saved_generation()
-    child, has_begun = fork_node(before)
+    generation = kills.total() + 1
+    earlier = set(file.parent.glob("map.tmp-*"))
+    child, has_begun = fork_node(generation)
     time.sleep(random.uniform(0, longest_delay))
     os.kill(child, signal.SIGKILL)
     os.waitpid(child, 0)
     assert has_begun, "a node could not start"
-    after = saved_generation()
-    assert after in (before, before + 1)
-    kills["after the rename" if after > before else "during a save" if temporary.exists() else "before it"] += 1
-    longest_delay *= 0.8 if after > before else 1.05
+    is_saved, is_saving = saved_generation() > generation, set(file.parent.glob("map.tmp-*")) - earlier
+    kills["after the rename" if is_saved else "during a save" if is_saving else "before it"] += 1
+    longest_delay *= 0.8 if is_saved else 1.05
 print(dict(kills))
 folder.cleanup()

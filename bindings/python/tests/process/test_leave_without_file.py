@@ -1,6 +1,7 @@
 """A leave that has nothing to save succeeds, whatever has happened to its map file."""
 
 import shutil
+from contextlib import nullcontext
 from pathlib import Path
 
 import gossip
@@ -39,7 +40,9 @@ LOSSES = {
 
 def leave_after(loss: str, folder: Path) -> gossip.Pool:
     folder.mkdir()
-    with gossip.Gossip(gossip.Config(name="ada", bind_addr="127.0.0.1", bind_port=0)) as node:
+    # The end of the block reports a file that can't be written again.
+    ending = nullcontext() if loss == "put_an_older_save_in_place" else pytest.raises(gossip.WritesLostError)
+    with ending, gossip.Gossip(gossip.Config(name="ada", bind_addr="127.0.0.1", bind_port=0)) as node:
         pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=1 << 20, map_file=folder / "map"))
         shutil.copy(folder / "map", folder / "older")
         pool.map["flag"] = b"on"

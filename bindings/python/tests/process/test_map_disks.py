@@ -1,6 +1,7 @@
 """Real processes with map files: kills, cold starts, and disks that hang or are full."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -35,7 +36,8 @@ class Member(Evaluator):
         self.address = "{}:{}".format(*self("node.address"))
 
     def entries(self) -> Any:
-        return self("{key: value.decode() for key, value in pool.map.items()}")
+        """The text of an error while it isn't ready."""
+        return self.ask("{key: value.decode() for key, value in pool.map.items()}")
 
     def stop(self) -> None:
         """Lets it leave and shut down."""
@@ -90,7 +92,9 @@ def test_a_save_writes_then_syncs_then_renames_then_syncs_the_folder(members: Me
     assert member("pool.leave(60)") is None
 
     one_save = ["write ./a.tmp", "sync ./a.tmp", "rename to ./a", "sync ."]
-    assert members.volume.with_suffix(".log").read_text().splitlines() == one_save * 2
+    calls = re.sub(r"\.tmp-\w+", ".tmp", members.volume.with_suffix(".log").read_text()).splitlines()
+    # The leave syncs the folder again if it finds the write in the journal only while that is being saved.
+    assert calls in (one_save * 2, [*one_save, *one_save, "sync ."])
 
 
 @pytest.mark.slow
@@ -190,12 +194,14 @@ def test_a_file_system_in_trouble_loses_no_saved_entry(members: Members, trouble
     cause, cure = (cover, f"umount '{members.volume}' && {enlarge}") if trouble == "read-only" else ("true", enlarge)
 
     assert member(f"__import__('os').system({cause!r})") == 0
-    member("pool.map.update({'large': bytes(1 << 20)})")
+    # The write is in doubt if the journal has no room either.
+    written = member.ask("pool.map.update({'large': bytes(1 << 20)})")
+    assert written is None or written.startswith("WritesLostError")
     eventually(lambda: "the map cannot be saved" in member.log())
 
     assert ("No space left" if trouble == "full" else "Read-only") in member.log()
     assert member.counter("map_saves_failed") > 0 and (seen / "a").read_bytes() == before
-    assert sorted(path.name for path in seen.iterdir()) == ["a", "a.lock"]
+    assert sorted(path.name for path in seen.iterdir() if ".jnl-" not in path.name) == ["a", "a.lock", "a.saver"]
     assert member(f"__import__('os').system({cure!r})") == 0
     eventually(lambda: member.counter("map_saves") == 2)
     member("pool.map.pop('large'), pool.map.put('later', b'1')")

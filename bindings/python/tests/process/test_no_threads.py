@@ -63,6 +63,7 @@ def forbid_threads():
 async def main():
     local = {"bind_addr": "127.0.0.1", "bind_port": 0}
     config = gossip.PoolConfig.local(1, remote_migration="always", gossip_interval=0.02, dns_config_path=os.devnull)
+    config = config.replace(allow_unencrypted=True)
     node = await gossip.aio.Gossip(gossip.Config(name="a", **local)).start()
     other = gossip.Gossip(gossip.Config(name="b", **local)).start()
     pool = node.register_pool(config, Merger())

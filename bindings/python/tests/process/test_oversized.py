@@ -35,7 +35,7 @@ OTHERS = [
 ]
 big, text = bytes(SIZE), "x" * SIZE
 many = dict.fromkeys(map(str, range(100)), bytes(1 << 20))
-settings = PoolConfig.lan(1, map_size=4 << 20)
+settings = PoolConfig.lan(1, map_size=4 << 20, allow_unencrypted=True)
 
 
 def config():

@@ -64,7 +64,7 @@ def test_the_handler_gets_a_message_and_the_caller_its_reply(pools: Pools, keys:
             largest = bytes(range(256)) * (MIB // 256)
             assert await a.request(a.member("b"), "é" * 127, largest, timeout=DEADLINE) == largest
 
-    pools.run(scenario, CONFIG.replace(keys=keys))
+    pools.run(scenario, CONFIG.replace(keys=keys, allow_unencrypted=True))
 
 
 def test_handlers_start_in_order_and_replies_match(pools: Pools) -> None:

@@ -88,7 +88,9 @@ def test_the_map_is_not_complete_after_a_load_that_failed() -> None:
         simulation.run_until(lambda: node.counters["map_entries"] > 0, every=0.001)
         cut = simulation.isolate(seed)
         simulation.advance(60)
-        assert len(node.map) < 5000
+        assert node.counters["map_entries"] < 5000
+        with pytest.raises(gossip.NotReadyError):
+            len(node.map)
         assert not node.map.is_complete
 
         cut.heal()
@@ -100,14 +102,15 @@ def test_a_part_of_the_map_is_not_complete_after_its_source_has_failed() -> None
     """The source is still waiting for its second host, and so begins a load of its own."""
     with Simulation(1) as sim:
         config = gossip.PoolConfig.lan(1, seeds=["a", "b", "c"], map_size=16 << 20, enable_compression=False)
-        source = sim.spawn_one("a", config)
+        source = sim.spawn_one("a", config.replace(seeds=[]))
         source.map.update({str(number): bytes(2000) for number in range(3000)})
+        source.add_seeds(config.seeds)
         sim.advance(30)
         sim.set_quality(Quality(latency=0.05))
         new = [sim.spawn_one(name, config) for name in "bc"]
-        sim.run_until(lambda: len(new[0].map) > 200)
+        sim.run_until(lambda: new[0].counters["map_entries"] > 200)
 
         source.power_off()
         sim.advance(90)
 
-        assert all(len(node.map) < 3000 and not node.map.is_complete for node in new)
+        assert all(node.counters["map_entries"] < 3000 and not node.map.is_complete for node in new)

@@ -130,7 +130,7 @@ def test_a_join_with_the_wrong_label_says_what_to_check(pools: Pools) -> None:
         with pytest.raises(gossip.JoinError, match="is there a pool of this id, framing and label"):
             await a.join([address(b)], timeout=DEADLINE)
 
-    pools.run(scenario)
+    pools.run(scenario, CONFIG.replace(allow_unencrypted=True))
 
 
 def test_added_seeds_are_reported_and_undo_a_leave(pools: Pools) -> None:

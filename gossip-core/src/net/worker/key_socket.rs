@@ -94,7 +94,7 @@ impl KeyPlace {
         if self.ask_at_other_names()?.is_some() {
             return Ok(None);
         }
-        Ok(Some(KeySocket { listener, user: self.user, secret: secret.clone() }))
+        Ok(Some(KeySocket::new(listener, self.user, secret.clone())))
     }
 
     fn claim_file(&self, secret: &Secret) -> io::Result<Option<KeySocket>> {
@@ -109,7 +109,7 @@ impl KeyPlace {
         let listener = new_socket()?;
         listener.bind(&SockAddr::unix(&path)?)?;
         listener.listen(BACKLOG)?;
-        Ok(Some(KeySocket { listener, user: self.user, secret: secret.clone() }))
+        Ok(Some(KeySocket::new(listener, self.user, secret.clone())))
     }
 
     /// Asks for the key. `None` if nothing listens at the moment, or if the backlog is full.
@@ -243,7 +243,8 @@ impl KeyRequest {
         if !use_linux() {
             listener.set_cloexec(true)?;
         }
-        Ok(KeyAnswer::Key(KeySocket { listener, user: self.holder.id, secret }))
+        drop(pause);
+        Ok(KeyAnswer::Key(KeySocket::new(listener, self.holder.id, secret)))
     }
 }
 
@@ -252,20 +253,24 @@ pub(crate) struct KeySocket {
     listener: Own<Socket>,
     user: u32,
     pub(crate) secret: Secret,
+    /// Clients may use up all file descriptors, and a new node must still get the key.
+    spare: Option<Own<UnixDatagram>>,
 }
 
 impl KeySocket {
-    /// Answers new nodes until the future is dropped.
-    pub(crate) async fn serve(&self) {
-        // Clients may use up all file descriptors, and a new node must still get the key.
+    fn new(listener: Own<Socket>, user: u32, secret: Secret) -> Self {
         PeerUser::prepare();
-        let mut spare = Own::open(UnixDatagram::unbound);
+        Self { listener, user, secret, spare: Own::open(UnixDatagram::unbound).ok() }
+    }
+
+    /// Answers new nodes until the future is dropped.
+    pub(crate) async fn serve(mut self) {
         loop {
             // A connection may still be in the kernel's backlog, which a new registration reports again.
             let _ = self.serve_until_error().await;
-            drop(spare);
+            drop(self.spare.take());
             let _ = (0..BACKLOG).try_for_each(|_| self.answer_next());
-            spare = Own::open(UnixDatagram::unbound);
+            self.spare = Own::open(UnixDatagram::unbound).ok();
             sleep(ERROR_PAUSE).await;
         }
     }

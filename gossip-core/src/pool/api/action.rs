@@ -192,7 +192,7 @@ pub enum Action {
 pub enum MapFileAction {
     /// Write the snapshot of `Machine::begin_map_save`, and answer with `Saved`.
     Save,
-    /// Append these entries to the worker's journal.
+    /// Append these entries to the journal.
     Append(Vec<MapEntry>),
     /// Compare the file and the journals with `Machine::map_snapshot`, and answer with `Reread`.
     Reread,

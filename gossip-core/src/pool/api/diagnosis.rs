@@ -188,7 +188,8 @@ findings! {
          allows no connections from here; or a load balancer on the way sends the PROXY protocol"
     14 KeyMismatch "key_mismatch" "the peer's key differs from this pool's: compare the keyrings"
     15 KeysMissingHere "keys_missing_here"
-        "the peer encrypts and this pool does not: give this pool the cluster's keys"
+        "the peer encrypts and this pool has no key: give this pool the cluster's keys; if the peer has none either, run \
+         both as one user, with the same allow_unencrypted"
     16 KeysMissingThere "keys_missing_there"
         "this pool encrypts and the peer does not: set allow_unencrypted if this pool has no key, or else give the peer the \
          cluster's keys"

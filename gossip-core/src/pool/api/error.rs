@@ -71,7 +71,7 @@ pub enum CommandError {
     /// The command needs an encrypted pool.
     #[error("pool is not encrypted; migrate to encryption first")]
     NotEncrypted,
-    /// The pool is a worker without keys of its own, so its keys, encryption and label can't change while it runs.
+    /// The pool has a generated key, so its keys, encryption and label can't change while it runs.
     #[error(
         "nodes without an encryption key cannot change keys or labels while they run, unless they have \
          allow_unencrypted; stop them all, and start them with key_file (GOSSIP_KEY_FILE) or the new settings"

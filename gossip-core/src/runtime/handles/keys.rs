@@ -19,7 +19,7 @@ use crate::runtime::threads::interrupt::{block_briefly, block_on};
 use crate::wire::keyring::{Key, KeyChange, Keyring};
 
 brief!(
-    /// The keys, primary first. A worker without keys doesn't show the one that it has generated.
+    /// The keys, primary first. A pool without keys doesn't show the one that it has generated.
     pub async fn keys(&self) -> Result<Vec<Key>, Error> {
         let keys = |machine: &Machine| {
             if machine.has_user_key() { Vec::new() } else { machine.keyring().keys().to_vec() }

@@ -16,6 +16,9 @@ use crate::pool::machine::map_file::HEADER_LEN;
 
 const SUFFIX: &str = ".rescued";
 
+/// In the folders that releases up to 0.2.0 have stored, the only copy can have this suffix.
+const STORED_TEMPORARY: &str = ".tmp";
+
 type Fill<'a> = &'a dyn Fn(&mut dyn Write) -> io::Result<()>;
 
 /// Call it when the rename of `temporary` has removed the old file. Returns the name that the only copy has now.
@@ -44,7 +47,9 @@ fn original_of(map: &LockedFile, copy: &Path) -> io::Result<Option<PathBuf>> {
         Ok((file.metadata()?.len(), header))
     };
     let Some((copied, start)) = file_answer(inspect(copy))? else { return Ok(None) };
-    for name in disk::numbered_files(&map.folder, &map.name, turn::INFIX)? {
+    let mut names = disk::numbered_files(&map.folder, &map.name, turn::INFIX)?;
+    names.push(disk::with_suffix(&map.name, STORED_TEMPORARY));
+    for name in names {
         if file_answer(inspect(&name))?
             .is_some_and(|(len, header)| len > copied && header.starts_with(&start))
         {

@@ -52,7 +52,11 @@ pub(crate) fn loopback(name: &str) -> Config {
 }
 
 pub(crate) fn quick(id: u8) -> PoolConfig {
-    PoolConfig { gossip_interval: Duration::from_millis(20), ..PoolConfig::local(id) }
+    PoolConfig {
+        gossip_interval: Duration::from_millis(20),
+        allow_unencrypted: true,
+        ..PoolConfig::local(id)
+    }
 }
 
 /// A node with a sink, not started.

@@ -106,7 +106,9 @@ fn a_leave_is_confirmed_while_the_others_keep_broadcasting() {
 
 /// The only member with the entries of a writer that has left, and a new member that is frozen before it has them.
 fn holder_and_frozen_successor(world: &mut World) -> [HostId; 2] {
-    let [writer, holder] = pool(world, 2, &config())[..] else { unreachable!() };
+    // A holder without a file waits this long for any silent member, which would hide the wait for one that loads.
+    let impatient = PoolConfig { tcp_timeout: SECOND, ..config() };
+    let [writer, holder] = pool(world, 2, &impatient)[..] else { unreachable!() };
     fill(world, writer, "key", 1000);
     assert!(leave(world, writer, SECOND * 5));
     world.crash(writer);

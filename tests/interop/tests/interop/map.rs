@@ -8,7 +8,12 @@ fn a_node_that_joins_through_a_go_node_gets_the_map_and_the_go_program_nothing_o
     for release in [Release::V0_1, Release::V0_7] {
         let Some(program) = memberlist_or_skip(release) else { return };
         let go = program.peer("go").lan().start();
-        let config = PoolConfig { map_size: 1 << 20, framing: bare().framing, ..PoolConfig::lan(1) };
+        let config = PoolConfig {
+            map_size: 1 << 20,
+            framing: bare().framing,
+            allow_unencrypted: true,
+            ..PoolConfig::lan(1)
+        };
         let (ada, bob) = (RustNode::start("ada", config.clone()), RustNode::start("bob", config));
         ada.join(go.addr());
         know(&ada, &go);

@@ -19,7 +19,17 @@ from ..errors import ClosedError
 from .base_node import BaseNode
 from .signal_mask import with_signals_blocked
 
-__all__ = ["TRACE", "delegates", "flush", "follow", "log_safely", "nodes", "print_warnings", "warn_of_failed_leave", "warn_of_lost_writes",]
+__all__ = [
+    "TRACE",
+    "delegates",
+    "flush",
+    "follow",
+    "log_safely",
+    "nodes",
+    "print_warnings",
+    "warn_of_failed_leave",
+    "warn_of_lost_writes",
+]
 
 nodes = get_logger("gossip")
 delegates = get_logger("gossip.delegate")

@@ -32,6 +32,8 @@ pub(super) struct Facts {
     pub(super) waits_for_nacks: bool,
     /// This node is a command, whose new port may pass a NAT that blocks the ports of the workers.
     pub(super) is_command: bool,
+    /// The program has given the pool no key.
+    pub(super) has_generated_key: bool,
     /// No member responds to this node any more, so there were no helpers.
     pub(super) is_isolated: bool,
     pub(super) tries: Vec<Try>,
@@ -203,6 +205,9 @@ impl Facts {
             ExchangeError::Closed | ExchangeError::Reset(_) => {
                 // A node that responds over UDP has this pool, so another program accepted the connection.
                 Talk::Wrong(if self.has_ack() { Finding::NotMemberlist } else { Finding::OtherPool })
+            }
+            ExchangeError::Refused(Refused::NoKey | Refused::Padding) if self.has_generated_key => {
+                Talk::Wrong(Finding::KeysMissingHere)
             }
             ExchangeError::Refused(why) => Talk::Wrong(unreadable(*why)),
             ExchangeError::RemoteError(text) => Talk::Wrong(refusal(text)),

@@ -152,6 +152,7 @@ impl Doctor {
             is_advertised: is_advertised(context, to.addr),
             waits_for_nacks: timeout > probe_timeout,
             is_command: context.is_command(),
+            has_generated_key: context.user_key.is_some(),
             watch,
             own_addr: Some(swim.addr().socket_addr()),
             ..Facts::default()

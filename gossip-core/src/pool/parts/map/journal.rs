@@ -1,4 +1,4 @@
-//! The bytes of a worker's journal; `MAP-FILE.md` describes them. The driver reads and writes the files itself.
+//! The bytes of a journal; `MAP-FILE.md` describes them. The driver reads and writes the files itself.
 
 use std::io::{self, BufRead, Read};
 use std::time::{Duration, SystemTime};
