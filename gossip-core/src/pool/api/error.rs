@@ -33,8 +33,8 @@ pub enum CommandError {
     /// The pool has no shared map, because `map_size` is 0.
     #[error("pool has no shared map; set map_size")]
     NoMap,
-    /// A worker that isn't ready refuses reads of the map, shared writes and publications.
-    #[error("this worker is not ready, so its map may be outdated; wait until it is ready, or try again")]
+    /// A node with a map that isn't ready refuses reads of the map, shared writes and publications.
+    #[error("this node is not ready, so its map may be outdated; wait until it is ready, or try again")]
     NotReady,
     /// The key of a map entry is empty or contains a zero byte.
     #[error("map key is empty or contains a zero byte")]
@@ -71,10 +71,10 @@ pub enum CommandError {
     /// The command needs an encrypted pool.
     #[error("pool is not encrypted; migrate to encryption first")]
     NotEncrypted,
-    /// The pool is a worker without keys of its own, so its keys, encryption and label can't change while it runs.
+    /// The pool has a generated key, so its keys, encryption and label can't change while it runs.
     #[error(
-        "workers without an encryption key cannot change keys or labels while they run; stop them all, and start them \
-         with GOSSIP_KEY_FILE or the new settings"
+        "nodes without an encryption key cannot change keys or labels while they run, unless they have \
+         allow_unencrypted; stop them all, and start them with key_file (GOSSIP_KEY_FILE) or the new settings"
     )]
     GeneratedKey,
     /// The pool is already encrypted with another key.

@@ -45,22 +45,24 @@ pub struct Setup {
     pub saves_keys: bool,
     /// The addresses of the node's host, if the pool must keep to it because it has no encryption key.
     pub own_addresses: Option<Vec<IpAddr>>,
-    /// The key of a worker whose settings have none.
+    /// The key of a pool whose settings have none.
     pub generated_key: Option<GeneratedKey>,
     /// Without it, the machine ignores the setting `map_file`.
     pub map_file: Option<Box<StoredMap>>,
+    /// The driver keeps a journal beside that file. The simulator doesn't, so each of its crashes is like a power cut.
+    pub has_journal: bool,
     /// `None` unless the node has `worker_ports`.
     pub worker: Option<Worker>,
     /// The pool comes from `further_pool`. It then isn't ready before the driver has called `Machine::follow_release`.
     pub follows_first_pool: bool,
 }
 
-/// The key with which the workers of one user keep other users out. The program can neither see nor change it.
+/// The key with which the nodes of one user keep other users out. The program can neither see nor change it.
 #[derive(Debug, Clone)]
 pub struct GeneratedKey {
     /// The key itself.
     pub key: Key,
-    /// The workers that have the real key haven't answered yet, so their refusals prove nothing.
+    /// The nodes that have the real key haven't answered yet, so their refusals prove nothing.
     pub is_provisional: bool,
 }
 
@@ -77,7 +79,7 @@ pub struct StoredMap {
     pub is_behind: bool,
     /// The age of the mark of the last running host, if there is one from this boot.
     pub mark_age: Option<Duration>,
-    /// Other workers save in the same file. The node then keeps a journal, and isn't ready before a second read.
+    /// Other workers save in the same file. The node then isn't ready before a second read.
     pub is_shared: bool,
 }
 
@@ -101,6 +103,7 @@ impl Setup {
             own_addresses: None,
             generated_key: None,
             map_file: None,
+            has_journal: false,
             worker: None,
             follows_first_pool: false,
         }

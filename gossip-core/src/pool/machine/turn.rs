@@ -137,6 +137,7 @@ impl Machine {
         self.serve_roll();
         self.check_readiness();
         self.note_served();
+        self.update_map_access();
         self.end_leaves();
         self.serve_roll();
         self.announce_topics();

@@ -9,12 +9,15 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, OFlags, renameat, unlinkat};
 use tracing::warn;
 
-use super::disk::{self, DAMAGED, LockedFile, TEMPORARY};
+use super::disk::{self, DAMAGED, LockedFile};
 use super::turn;
 use crate::net::failure::file_answer;
 use crate::pool::machine::map_file::HEADER_LEN;
 
 const SUFFIX: &str = ".rescued";
+
+/// In the folders that releases up to 0.2.0 have stored, the only copy can have this suffix.
+const STORED_TEMPORARY: &str = ".tmp";
 
 type Fill<'a> = &'a dyn Fn(&mut dyn Write) -> io::Result<()>;
 
@@ -45,7 +48,7 @@ fn original_of(map: &LockedFile, copy: &Path) -> io::Result<Option<PathBuf>> {
     };
     let Some((copied, start)) = file_answer(inspect(copy))? else { return Ok(None) };
     let mut names = disk::numbered_files(&map.folder, &map.name, turn::INFIX)?;
-    names.push(disk::with_suffix(&map.name, TEMPORARY));
+    names.push(disk::with_suffix(&map.name, STORED_TEMPORARY));
     for name in names {
         if file_answer(inspect(&name))?
             .is_some_and(|(len, header)| len > copied && header.starts_with(&start))

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `verdict` | decides, as a pure function of the facts |
 //! | `waits` | gathers the facts, and acts on the verdict |
+//! | `map_access` | withholds the map from the program meanwhile |
 //! | `minimums`, `counted_hosts` | count the members and hosts that a start needs |
 //! | `roll` | holds a start until the hosts that ran last are there, and passes what the seeds show to the roll |
 //! | `further_pools` | holds a pool until the one from which it comes is ready |
@@ -17,6 +18,7 @@ mod behind;
 mod counted_hosts;
 pub(super) mod further_pools;
 mod last_host;
+pub(super) mod map_access;
 mod minimums;
 pub(super) mod missing_hosts;
 mod obstacles;
