@@ -31,7 +31,7 @@ spec:
         - name: gossip
           image: YOUR-IMAGE              # with the Python package
           command: [gossip, agent]       # the first process, so that it leaves and saves on SIGTERM
-          # DNS lists only the running pods. With min_hosts=2, one pod with an outdated or empty volume doesn't become ready by itself.
+          # DNS lists only the running pods. With min_hosts=2, one pod with a new or restored volume doesn't become ready by itself.
           args: [--pool, "1,map_size=64MiB,map_file=/var/lib/gossip/pool-1.map,min_hosts=2"]
           env:
             - {name: GOSSIP_SEEDS, value: gossip}

@@ -44,7 +44,7 @@ class Worker(Python):
 
     def assert_waiting(self) -> None:
         """It names the remedy, and its `ready_timeout` doesn't end the wait."""
-        eventually(lambda: "min_hosts" in self.log(), f"the log of {self} names min_hosts")
+        eventually(lambda: "GOSSIP_MIN_HOSTS" in self.log(), f"the log of {self} names the remedy")
         assert self.ask(f"pool.wait_ready({2 * READY_TIMEOUT}).name") == "INCOMPLETE"
 
 

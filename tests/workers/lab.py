@@ -176,7 +176,7 @@ def shorten_ready_timeout(lab: Lab) -> int:
 
 
 def assert_waiting(workers: list[Process]) -> None:
-    eventually(lambda: all("min_hosts" in it.log() or it.has_line() for it in workers), "the log names min_hosts")
+    eventually(lambda: all("waits for the maps" in it.log() or it.has_line() for it in workers), "the log says why")
     assert not [worker.report() for worker in workers if worker.has_line()]
 
 

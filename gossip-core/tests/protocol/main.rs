@@ -13,5 +13,6 @@ mod map_journal;
 mod migration_steps;
 mod pool_config;
 mod rendezvous;
+mod roll_file;
 mod roundtrip;
 mod routing;

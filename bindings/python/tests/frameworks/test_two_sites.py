@@ -60,6 +60,7 @@ def test_the_second_site_fails_until_it_has_another_port(start: Start) -> None:
     shop = start("receive", "shop")
     for refused in (start("receive", "blog"), start("send", "blog")):
         assert refused.wait(DEADLINE) == 1 and "bind_port" in refused.log()
+        assert "another application" in refused.log() and "no encryption key" not in refused.log()
     blog = start("receive", "blog", bind_port=18947)
 
     assert start("send", "shop").wait(DEADLINE) == start("send", "blog", bind_port=18947).wait(DEADLINE) == 0

@@ -150,13 +150,15 @@ impl Roll {
         self.hosts.extract_if(.., |host| gone(host)).count() > 0
     }
 
-    /// The hosts for which a start waits: none if more than half of the roll is present. If `has_all_seeds` of a list,
-    /// an absent seed host has been replaced or retired, and doesn't count.
-    pub fn awaited(&self, is_present: impl Fn(u64) -> bool, has_all_seeds: bool) -> Vec<&RolledHost> {
+    /// The hosts for which a start waits: none if more than half of the roll are witnesses. `is_witness` is `None` for an
+    /// absent host, and false for one whose saves have failed. If `has_all_seeds` of a list, an absent seed host has been
+    /// replaced or retired, and doesn't count.
+    pub fn awaited(&self, is_witness: impl Fn(u64) -> Option<bool>, has_all_seeds: bool) -> Vec<&RolledHost> {
         let (present, mut absent): (Vec<_>, Vec<_>) =
-            self.hosts.iter().partition(|host| is_present(host.disk));
+            self.hosts.iter().partition(|host| is_witness(host.disk).is_some());
         absent.retain(|host| !has_all_seeds || host.listing != Listing::Listed);
-        if present.len() > absent.len() { Vec::new() } else { absent }
+        let witnesses = present.iter().filter(|host| is_witness(host.disk) == Some(true)).count();
+        if 2 * witnesses > present.len() + absent.len() { Vec::new() } else { absent }
     }
 
     pub(crate) fn write(&self, out: &mut Vec<u8>) {

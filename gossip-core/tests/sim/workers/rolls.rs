@@ -169,6 +169,16 @@ fn a_host_counts_only_for_what_it_has_saved() {
         &[
             ("start 123, fill 3, stop 1, stop 2, stop 3, start 13", Then::Waits),
             ("start 123, stop 1, fill 3, stop 2, stop 3, start 13", Then::Waits),
+            ("start 123, fill 1, off 2, stop 13, start 12", Then::Waits),
+            ("start 123, fill 1, off 123, start 23", Then::Starts),
+            ("start 123, fill 1, off 2, stop 13, start 123", Then::Starts),
+        ],
+    );
+    check(
+        &pods(0),
+        &[
+            ("start 1, fill 1, start 2, off 12, start 1", Then::Waits),
+            ("start 12, fill 1, stop 1, stop 2, start 12", Then::Starts),
         ],
     );
 }

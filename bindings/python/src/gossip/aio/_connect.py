@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Self, Unpack, cast
 
 from .._base.wait import deadline_of, seconds_until
 from .._core import Operation
+from .._node import Gossip
 from .._pools.operations import BEFORE_READINESS
 from .._process import sigterm_handler
 from .._values.address import Seconds, optional_seconds
@@ -92,6 +93,11 @@ class ConnectedPool(Pool):
     def sync(self) -> SyncPool:
         """The same pool in the synchronous API."""
         return cast(SyncPool, self._sync)
+
+    @property
+    def node(self) -> Gossip:
+        """The running node, as in `gossip.ConnectedPool`. It has the synchronous API, because it belongs to no loop."""
+        return self.sync.node
 
     @property
     def config(self) -> PoolConfig:

@@ -1,12 +1,14 @@
-//! The note that a map file is *behind*, because its host stopped while another host kept running.
+//! The note that a map file is *behind*, because another host went on after it was last saved.
 //!
-//! It stands in for the roll where there is none: after an update from 0.2.0, beside members of that version, and after a
-//! rollback. `minimums.rs` says what it means for a new node. A crash leaves no note.
+//! A host whose saves fail can't change its roll either, but a full disk still takes this empty file. Such a host is no witness
+//! for its roll. The note also stands in for the roll where there is none: after an update from 0.2.0, beside members of that
+//! version, and after a rollback. `minimums.rs` says what it means then.
 
 use crate::base::time::Time;
 use crate::pool::context::Freshness;
 use crate::pool::machine::Machine;
 use crate::pool::machine::readiness::state::Behind;
+use crate::pool::parts::map::has_other_host;
 
 impl Machine {
     pub(in crate::pool::machine) fn note_file_behind(&mut self, is_behind: bool) {
@@ -25,6 +27,13 @@ impl Machine {
         let (has_left, state, map) = (self.has_left(), &mut self.startup.behind, self.map.as_ref()?);
         if has_left && map.roll().has_signed_off() {
             return std::mem::take::<Behind>(state).ready_since.map(|_| true);
+        }
+        if map.has_save_failed() && map.unsaved_since().is_some() {
+            let is_due = state.has_removed_note && has_other_host(&self.context);
+            if is_due {
+                *state = Behind::default();
+            }
+            return is_due.then_some(true);
         }
         if self.startup.has_served && !has_left {
             state.ready_since.get_or_insert(now);

@@ -156,6 +156,12 @@ impl Machine {
 
     fn describe_roll(&self) -> Option<String> {
         let (awaited, roll) = (self.hosts_awaited_by_roll(), self.roll()?);
+        if awaited.iter().any(|host| Some(host.disk) == roll.disk_id()) {
+            return Some(
+                "it waits for another host, because its own saves were failing while another host ran"
+                    .to_owned(),
+            );
+        }
         let (total, hosts) =
             (roll.roll().hosts.len(), list(awaited.iter().map(|host| self.as_awaited(host)))?);
         let more = match total / 2 + 1 - (total - awaited.len()).min(total / 2) {

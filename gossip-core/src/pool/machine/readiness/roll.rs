@@ -32,9 +32,14 @@ impl Machine {
         self.map.as_ref().map(|map| map.roll())
     }
 
-    pub(in crate::pool::machine) fn restore_roll(&mut self, file: RollFile, clock: SystemTime) {
+    pub(in crate::pool::machine) fn restore_roll(
+        &mut self,
+        file: RollFile,
+        is_behind: bool,
+        clock: SystemTime,
+    ) {
         let stamp = stamp_of(since_1970(clock));
-        self.with_map(|map, context| map.roll_mut().restore(context.now(), file, stamp));
+        self.with_map(|map, context| map.roll_mut().restore(context.now(), file, is_behind, stamp));
         if self.heeds_roll() && self.has_roll() {
             self.rejoin.hold(true);
         }

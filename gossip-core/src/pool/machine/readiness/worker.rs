@@ -49,8 +49,8 @@ impl Machine {
         // next restart there, and so keep that user's workers apart.
         let has_only_seed_port = self.context.is_in_worker_range(0) && !self.context.swim.has_peers();
         if has_only_seed_port && self.context.user_key == Some(UserKey::Real) {
-            let addr = self.rejoin.refusing_seed_port(&self.context)?;
-            return Some(RefusingWorker { addr, has_other_keys: true });
+            let (addr, error) = self.rejoin.refusing_seed_port(&self.context)?;
+            return Some(RefusingWorker { addr, has_other_keys: !error.is_mismatch() });
         }
         let (addr, error) = self.rejoin.neighbour_refusal()?;
         let worker = RefusingWorker { addr, has_other_keys: error.is_of_encryption() };

@@ -76,14 +76,12 @@ impl Rejoin {
     }
 
     /// This host's seed port, if its holder has other encryption keys or another label.
-    pub(crate) fn refusing_seed_port(&self, context: &Context) -> Option<SocketAddr> {
+    pub(crate) fn refusing_seed_port(&self, context: &Context) -> Option<(SocketAddr, &ExchangeError)> {
         let mut refusals = self
             .seeds
             .refusals()
             .filter(|(_, error)| matches!(error, ExchangeError::Refused(_) | ExchangeError::OtherLabel));
-        let (addr, _) =
-            refusals.find(|(addr, _)| context.is_seed_port(addr.port()) && context.is_own_host(addr.ip()))?;
-        Some(addr)
+        refusals.find(|(addr, _)| context.is_seed_port(addr.port()) && context.is_own_host(addr.ip()))
     }
 
     pub(crate) fn on_vouched_for(&mut self) {

@@ -63,6 +63,7 @@ impl RollKeeper {
         RollMessage {
             is_current: self.is_current,
             is_loaded,
+            is_outdated: self.is_outdated(),
             host: self.own_host(context).zip(self.disk.as_ref().map(|disk| disk.folder)),
             roll: self.roll.clone(),
             ..RollMessage::default()
@@ -239,6 +240,7 @@ impl RollKeeper {
         let host = theirs.host.as_ref().map(|(host, _)| host.clone());
         let met = self.met.entry(peer.clone()).or_default();
         let is_new = met.host != host;
+        met.is_outdated = theirs.is_outdated;
         (met.host, met.is_current, met.boot_id) = (host, theirs.is_current, boot_id_of(context, peer));
         if is_new {
             self.wake();

@@ -3,7 +3,7 @@
 //! A node is *current* once it is ready and has met the conditions of the roll. Only a current node with a file adds and
 //! removes hosts, and only a current node vouches for one that has a roll. Other nodes pass on the newest roll that they know.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::exchange::HeldResponse;
@@ -61,6 +61,7 @@ pub(super) struct MetMember {
     pub(super) boot_id: u64,
     pub(super) host: Option<RolledHost>,
     pub(super) is_current: bool,
+    pub(super) is_outdated: bool,
     /// This node has fetched its whole map.
     pub(super) has_supplied: bool,
 }
@@ -173,9 +174,14 @@ impl RollKeeper {
             context.swim.roster().get(name.as_bytes()).is_some_and(|it| it.state.is_live() || !needs_live)
         };
         let supplied = self.met.iter().filter(|(name, met)| met.has_supplied && counts(name));
-        let disks = supplied.filter_map(|(_, met)| Some(met.host.as_ref()?.disk)).chain(self.disk_id());
-        let present: BTreeSet<_> = compact::collect(disks);
-        self.roll.awaited(|disk| present.contains(&disk), has_all_seeds)
+        let disks = supplied.filter_map(|(_, met)| Some((met.host.as_ref()?.disk, met.is_outdated)));
+        let own = self.disk_id().map(|disk| (disk, self.is_outdated()));
+        let present: BTreeMap<_, _> = compact::collect(disks.chain(own));
+        // The only host on its roll has seen another one, and couldn't add it.
+        if present.len() == 1 && self.roll.hosts.len() == 1 && self.is_outdated() {
+            return self.roll.hosts.iter().collect();
+        }
+        self.roll.awaited(|disk| present.get(&disk).map(|is_outdated| !is_outdated), has_all_seeds)
     }
 
     /// Whether this node has a file, and the roll has only other hosts.

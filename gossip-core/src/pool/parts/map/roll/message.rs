@@ -21,6 +21,8 @@ pub(crate) struct RollMessage {
     pub(super) waives: bool,
     /// In a response: the roll is on the sender's disk.
     pub(super) is_stored: bool,
+    /// The sender's saves were failing when its host stopped, so its file may lack writes.
+    pub(super) is_outdated: bool,
     /// A member or a host that an operator has just forgotten. Otherwise it is empty.
     pub(super) forgotten: NodeName,
     /// The sender's host and [folder](super::RollFile::folder), unless it is a command or has no file.
@@ -39,8 +41,9 @@ impl RollMessage {
             self.waives,
             self.is_stored,
             self.host.is_some(),
+            self.is_outdated,
         ];
-        out.put_u8(flags.iter().rev().fold(0, |bits, flag| bits << 1 | u8::from(*flag)));
+        out.put_u16(flags.iter().rev().fold(0, |bits, flag| bits << 1 | u16::from(*flag)));
         write_name(&self.forgotten, out);
         if let Some((host, folder)) = &self.host {
             host.write(out);
@@ -51,8 +54,8 @@ impl RollMessage {
 
     /// Later versions may append further fields.
     pub(crate) fn read(mut bytes: &[u8]) -> Option<Box<Self>> {
-        let bits = bytes.try_get_u8().ok()?;
-        let [is_current, is_loaded, enlists, signs_off, tells_all, waives, is_stored, has_host] =
+        let bits = bytes.try_get_u16().ok()?;
+        let [is_current, is_loaded, enlists, signs_off, tells_all, waives, is_stored, has_host, is_outdated] =
             std::array::from_fn(|bit| bits >> bit & 1 == 1);
         let forgotten = read_name(&mut bytes)?;
         let host =
@@ -66,6 +69,7 @@ impl RollMessage {
             tells_all,
             waives,
             is_stored,
+            is_outdated,
             forgotten,
             host,
             roll,

@@ -41,6 +41,8 @@ pub(super) struct OwnDisk {
     pub(super) folder: u64,
     /// The content of the file, as far as this node knows.
     pub(super) stored: StoredRoll,
+    /// The roll names this file, although a note says that it is behind.
+    is_outdated: bool,
     /// The stored roll is one under which this node has been current.
     is_stored_current: bool,
     /// The roll in memory waits until the map file has all changes up to this time.
@@ -91,7 +93,7 @@ impl OwnDisk {
 
 impl RollKeeper {
     /// `stamp` is the time of day.
-    pub(crate) fn restore(&mut self, now: Time, file: RollFile, stamp: u64) {
+    pub(crate) fn restore(&mut self, now: Time, file: RollFile, is_behind: bool, stamp: u64) {
         self.set_clock(now, stamp);
         self.roll = file.stored.roll.clone();
         self.roll.is_waiver &= Duration::from_micros(stamp.abs_diff(self.roll.stamp)) < WAIVER_KEPT;
@@ -101,6 +103,7 @@ impl RollKeeper {
         self.disk = Some(Box::new(OwnDisk {
             id: file.stored.disk,
             folder: file.folder,
+            is_outdated: is_behind && self.roll.names(file.stored.disk),
             stored: file.stored,
             is_stored_current: false,
             needs_save: None,
@@ -111,6 +114,10 @@ impl RollKeeper {
             failed_at: None,
         }));
         self.has_news = true;
+    }
+
+    pub(crate) fn is_outdated(&self) -> bool {
+        !self.is_current && self.disk.as_ref().is_some_and(|disk| disk.is_outdated)
     }
 
     pub(crate) fn disk_id(&self) -> Option<u64> {

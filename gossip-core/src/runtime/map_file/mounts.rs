@@ -1,0 +1,146 @@
+//! `NAME.mount`, which keeps a node from using a folder through a second FUSE or 9p mount while another node uses the first.
+//!
+//! The kernel keeps the locks and caches of each such mount apart, so those nodes would lose each other's writes. The note
+//! names the mount in use. A new node that finds another mount there writes its own, and waits. A running node that finds
+//! another mount writes its own back, and the new node then fails. So neither a copied folder nor a reboot is refused.
+
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::PathBuf;
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::thread::{JoinHandle, sleep};
+use std::time::Duration;
+
+use gossip_os::{Origin, Own};
+use rustix::fs::OFlags;
+
+use super::disk::{self, LockedFile};
+use super::last_host;
+use crate::base::rng::Rng;
+
+const SUFFIX: &str = ".mount";
+
+/// How often a running node reads the note.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// A new node reads it so often, at that interval. FUSE caches names and sizes for a second by default (mount.fuse3(8)).
+const LOOKS: usize = 4;
+
+/// Answers the nodes on other mounts, until it is dropped.
+pub(super) struct MountGuard {
+    running: Option<(Sender<()>, JoinHandle<()>)>,
+    origin: Origin,
+}
+
+struct Note {
+    folder: Own<File>,
+    name: PathBuf,
+    mount: [u8; 8],
+}
+
+impl Note {
+    /// Opens the file each time, because only that drops the kernel's copy of its content.
+    fn open(&self) -> io::Result<Own<File>> {
+        disk::open(&self.folder, &self.name, OFlags::RDWR | OFlags::NOFOLLOW)
+    }
+
+    /// Writes this mount into the note. Returns false if the note had it already.
+    fn claim(&self) -> io::Result<bool> {
+        let (file, mut found) = (self.open()?, [0; 8]);
+        if file.read_exact_at(&mut found, 0).is_ok() && found == self.mount {
+            return Ok(false);
+        }
+        file.write_all_at(&self.mount, 0).map(|()| true)
+    }
+
+    fn is_own(&self) -> io::Result<bool> {
+        let mut found = [0; 8];
+        self.open()?.read_exact_at(&mut found, 0).map(|()| found == self.mount)
+    }
+}
+
+impl MountGuard {
+    /// `None` on other file systems. Fails with `ResourceBusy` if a running node uses another mount.
+    pub(super) fn begin(map: &LockedFile) -> io::Result<Option<Self>> {
+        if !has_private_locks(&map.folder) {
+            return Ok(None);
+        }
+        let boot = last_host::boot_id().unwrap_or_default().into_iter().map(u64::from);
+        let mix = |state: u64, word: u64| Rng::from_seed(state ^ word).child_seed();
+        Self::begin_as(map, boot.fold(map.folder.metadata()?.dev(), mix)).map(Some)
+    }
+
+    fn begin_as(map: &LockedFile, mount: u64) -> io::Result<Self> {
+        let folder = Own::open(|| map.folder.try_clone())?;
+        let note = Note { folder, name: disk::with_suffix(&map.name, SUFFIX), mount: mount.to_be_bytes() };
+        match map.create(&note.name) {
+            Ok(new) => new.write_all_at(&note.mount, 0)?,
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
+            Err(_) if !note.claim()? => {}
+            Err(_) => {
+                for _ in 0..LOOKS {
+                    sleep(INTERVAL);
+                    if !note.is_own()? {
+                        return Err(ErrorKind::ResourceBusy.into());
+                    }
+                }
+            }
+        }
+        let (stop, stopped) = mpsc::channel();
+        let thread = gossip_os::thread("gossip-map").spawn(move || {
+            while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                // A save reports a folder that doesn't work.
+                let _ = note.claim();
+            }
+        })?;
+        Ok(Self { running: Some((stop, thread)), origin: Origin::here() })
+    }
+}
+
+impl Drop for MountGuard {
+    fn drop(&mut self) {
+        match self.running.take() {
+            Some((stop, thread)) if self.origin.is_here() => {
+                drop(stop);
+                let _ = thread.join();
+            }
+            // A forked child doesn't have the thread.
+            running => std::mem::forget(running),
+        }
+    }
+}
+
+/// The numbers are those of statfs(2). FUSE includes virtiofs.
+#[cfg(target_os = "linux")]
+fn has_private_locks(folder: &File) -> bool {
+    const FUSE: u32 = 0x6573_5546;
+    const NINE_P: u32 = 0x0102_1997;
+    rustix::fs::fstatfs(folder).is_ok_and(|found| [FUSE, NINE_P].contains(&(found.f_type as u32)))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn has_private_locks(_: &File) -> bool {
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_mount_is_refused_only_while_a_node_uses_the_first() {
+        let folder = std::env::temp_dir().join(format!("gossip-mounts-{}", std::process::id()));
+        std::fs::create_dir(&folder).unwrap();
+        let map = LockedFile::lock(&folder.join("map"), true).unwrap();
+        let first = [1, 1].map(|mount| MountGuard::begin_as(&map, mount).unwrap());
+
+        let refused = MountGuard::begin_as(&map, 2).map(drop);
+        drop(first);
+        let accepted = MountGuard::begin_as(&map, 2).map(drop);
+
+        std::fs::remove_dir_all(folder).unwrap();
+        assert_eq!(refused.unwrap_err().kind(), ErrorKind::ResourceBusy);
+        accepted.unwrap();
+    }
+}
