@@ -59,7 +59,13 @@ def test_a_majority_waits_for_the_host_that_stopped_last(lab: Lab) -> None:
 
     timeout = shorten_ready_timeout(lab) + 2
     waiting = lab.start(first, second)
-    refused(first.worker(timeout=timeout), "TIMEOUT", "kept running after this host had stopped", last.address, "GOSSIP_MIN_HOSTS=1")
+    refused(
+        first.worker(timeout=timeout),
+        "TIMEOUT",
+        "kept running after this host had stopped",
+        last.address,
+        "GOSSIP_MIN_HOSTS=1",
+    )
     assert_waiting(waiting)
 
     ready(lab.start(last) + waiting, MAP)

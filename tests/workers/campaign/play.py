@@ -161,7 +161,9 @@ class Play:
             return
         self._timeline.note("STEP", "gossip forget")
         self._counts["forget"] += 1
-        command = host.interface.namespace.inside(sys.executable, "-m", "gossip", "forget", "--app", "shop", "--accept-loss")
+        command = host.interface.namespace.inside(
+            sys.executable, "-m", "gossip", "forget", "--app", "shop", "--accept-loss"
+        )
         variables = host.variables() | {"PYTHONPATH": str(self._cluster.programs.package)}
         done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
         if done.returncode != 0:
