@@ -1561,8 +1561,8 @@ gossip_status_t gossip_new(const gossip_config_t *config,
 /// Starts serving the port and all registered pools. If it fails, nothing is started. A second call
 /// does nothing.
 ///
-/// Memory: borrows `node`. Threads: any. Blocks: only in a worker without keys while the other
-/// workers are frozen, for up to a second for each pool.
+/// Memory: borrows `node`. Threads: any. Blocks: only while the other nodes of a pool without
+/// keys are frozen, for up to a second for each pool.
 /// Status: NULL_ARG, CLOSED, FORKED; CONFIG, RESOURCE_LIMIT, IO, REJECTED if it could not start.
 GOSSIP_API
 GOSSIP_NODISCARD
@@ -2759,12 +2759,12 @@ gossip_status_t gossip_event_header_at(const gossip_event_t *event,
 /// that any member may change, or GOSSIP_PUT_OWN for one that belongs to this member and disappears
 /// with it. The entry expires after `ttl_ms`, or never if that is 0.
 ///
-/// Memory: copies key and value. Threads: any. Blocks: only in a worker with a `map_file`, for up to
+/// Memory: copies key and value. Threads: any. Blocks: only with a `map_file`, for up to
 /// 250 ms, while it appends a shared entry to its journal on the disk. The entry then survives the
 /// end of the process.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, MAP_FULL; INVALID_ARG for an empty key, an unknown
 /// kind or a negative `ttl_ms`; CONFIG if `map_size` is 0; INVALID_STATE before the start or after
-/// a leave; AGAIN for a shared entry in a worker that isn't ready; CLOSED, FORKED.
+/// a leave; AGAIN for a shared entry while the node isn't ready; CLOSED, FORKED.
 /// While neither the `map_file` nor another host can keep a shared write: IO if nothing has changed,
 /// or WRITES_LOST if the map has the write but a restart may undo it.
 GOSSIP_API
@@ -2820,13 +2820,12 @@ gossip_status_t gossip_pool_remove_many(const gossip_pool_t *pool,
 /// Copies the value of the shared entry `key`, without adding a NUL. For entries that were written
 /// with GOSSIP_PUT_OWN, use `gossip_pool_each`.
 ///
-/// The call reads this node's copy of the map, and never waits for the network. A worker returns
-/// AGAIN until it is ready. Any other node that isn't ready can return NOT_FOUND for an entry that
-/// other members have.
+/// The call reads this node's copy of the map, and never waits for the network. It returns AGAIN
+/// while a new node waits for its seeds, for other hosts or for its first join.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
+/// AGAIN while the node isn't ready; INVALID_STATE or CLOSED if such a node isn't running.
 GOSSIP_API
 gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
                                 const char *key,
@@ -2842,7 +2841,7 @@ gossip_status_t gossip_pool_get(const gossip_pool_t *pool,
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
+/// AGAIN while the node isn't ready; INVALID_STATE or CLOSED if such a node isn't running.
 GOSSIP_API
 gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
                                     const char *prefix,
@@ -2854,7 +2853,7 @@ gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
 ///
 /// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0;
-/// AGAIN in a worker that isn't ready; INVALID_STATE or CLOSED if such a worker isn't running.
+/// AGAIN while the node isn't ready; INVALID_STATE or CLOSED if such a node isn't running.
 GOSSIP_API
 gossip_status_t gossip_pool_each(const gossip_pool_t *pool,
                                  const char *key,

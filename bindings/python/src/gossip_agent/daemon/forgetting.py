@@ -17,7 +17,7 @@ __all__ = ["forget"]
 SPREADING_WAIT = 5.0
 """Seconds in which the members are told."""
 
-type Host = tuple[str, str | None]
+Host = tuple[str, str | None]
 
 
 async def forget(view: View, pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
