@@ -1492,12 +1492,13 @@ gossip_status_t gossip_connect_config(const char *name,
 ///
 /// If `writes_may_be_lost` is NULL, the call fails when this process has made shared writes that
 /// are neither saved in the `map_file` nor confirmed by a member that stays. A worker that has
-/// neither seeds nor a `map_file` only logs a warning.
+/// neither seeds nor a `map_file` only logs a warning. The same holds for each pool that you have
+/// added to the node, except for a further pool without a file.
 ///
 /// Otherwise you get that news there, and not in the status. It becomes 0 if all shared entries of
 /// the map outlive this process, whoever wrote them: they are saved, or confirmed, or there are
 /// none. Otherwise it becomes 1. A deletion counts as an entry here. It is also written after a
-/// failure.
+/// failure. It also becomes 1 if the call would have failed for one of those other pools.
 ///
 /// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
 /// to `timeout_ms` for the leave, and then until running handlers and callbacks return.

@@ -48,6 +48,7 @@ int main()
     node.start();
     THROWS(gossip::errc::again, waiting.get("flag"));
     CHECK(waiting.why_not_ready().find("min_hosts") != std::string::npos);
-    CHECK(further.wait_ready(patience) == gossip::readiness::alone && further.why_not_ready().empty() && !further.get("flag"));
+    CHECK(further.wait_ready(10ms) == gossip::readiness::incomplete && !further.why_not_ready().empty());
+    THROWS(gossip::errc::again, further.get("flag"));
     CHECK(!gossip::connect_config("", {}, failed).of_pool && failed == gossip::errc::config);
 }

@@ -3,7 +3,9 @@
 use std::ffi::c_char;
 use std::mem::MaybeUninit;
 
-use gossip_core::internal::runtime::worker::connect::{self, ConnectSettings, await_worker};
+use gossip_core::internal::runtime::worker::connect::{
+    self, ConnectSettings, await_worker, lost_writes_beside,
+};
 
 use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -131,12 +133,13 @@ pub unsafe extern "C-unwind" fn gossip_connect_config(
 ///
 /// If `writes_may_be_lost` is NULL, the call fails when this process has made shared writes that
 /// are neither saved in the `map_file` nor confirmed by a member that stays. A worker that has
-/// neither seeds nor a `map_file` only logs a warning.
+/// neither seeds nor a `map_file` only logs a warning. The same holds for each pool that you have
+/// added to the node, except for a further pool without a file.
 ///
 /// Otherwise you get that news there, and not in the status. It becomes 0 if all shared entries of
 /// the map outlive this process, whoever wrote them: they are saved, or confirmed, or there are
 /// none. Otherwise it becomes 1. A deletion counts as an entry here. It is also written after a
-/// failure.
+/// failure. It also becomes 1 if the call would have failed for one of those other pools.
 ///
 /// Memory: frees `pool`, also after a failure. Threads: any; as gossip_free in a callback. Blocks: up
 /// to `timeout_ms` for the leave, and then until running handlers and callbacks return.
@@ -157,12 +160,14 @@ pub extern "C" fn gossip_disconnect(
         };
         let timeout = Timeout(timeout_ms);
         let left = node_of(Some(node)).and_then(|node| timeout.classify(node.leave(timeout.duration())));
-        stop_for_good(node.gossip.get_ignoring_poison()?);
+        let gossip = node.gossip.get_ignoring_poison()?;
+        let other_losses = pool_of(Some(handle)).ok().and_then(|pool| lost_writes_beside(gossip, &pool));
+        stop_for_good(gossip);
         let Some(may_be_lost) = may_be_lost else {
             left?;
-            return Ok(stop_rule.check(&pool_of(Some(handle))?)?);
+            return Ok(stop_rule.check(&pool_of(Some(handle))?, other_losses)?);
         };
-        *may_be_lost = (!pool_of(Some(handle))?.leave_kept_map()).into();
+        *may_be_lost = (!pool_of(Some(handle))?.leave_kept_map() || other_losses.is_some()).into();
         left
     })
 }

@@ -14,7 +14,7 @@ pub(crate) const NAMED_MAX: usize = 4096;
 const NAME_MAX: usize = 255;
 
 /// Each change adds at least one to the stamp, so this leaves room for any number of them.
-const STAMP_MAX: u64 = 1 << 62;
+pub(crate) const STAMP_MAX: u64 = 1 << 62;
 
 const MAGIC: &[u8] = b"gossip roll\n";
 const VERSION: u16 = 1;
@@ -150,15 +150,19 @@ impl Roll {
         self.hosts.extract_if(.., |host| gone(host)).count() > 0
     }
 
-    /// The hosts for which a start waits: none if more than half of the roll are witnesses. `is_witness` is `None` for an
+    /// The absent hosts, or `None` if more than half of the roll are witnesses. `is_witness` is `None` for an
     /// absent host, and false for one whose saves have failed. If `has_all_seeds` of a list, an absent seed host has been
     /// replaced or retired, and doesn't count.
-    pub fn awaited(&self, is_witness: impl Fn(u64) -> Option<bool>, has_all_seeds: bool) -> Vec<&RolledHost> {
+    pub(crate) fn awaited(
+        &self,
+        is_witness: impl Fn(u64) -> Option<bool>,
+        has_all_seeds: bool,
+    ) -> Option<Vec<&RolledHost>> {
         let (present, mut absent): (Vec<_>, Vec<_>) =
             self.hosts.iter().partition(|host| is_witness(host.disk).is_some());
         absent.retain(|host| !has_all_seeds || host.listing != Listing::Listed);
         let witnesses = present.iter().filter(|host| is_witness(host.disk) == Some(true)).count();
-        if 2 * witnesses > present.len() + absent.len() { Vec::new() } else { absent }
+        (2 * witnesses <= present.len() + absent.len()).then_some(absent)
     }
 
     pub(crate) fn write(&self, out: &mut Vec<u8>) {

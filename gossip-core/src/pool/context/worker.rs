@@ -19,7 +19,7 @@ pub struct Worker {
     /// The ports of the range that were in use on this host just after the node had bound its own.
     pub(crate) neighbours: Vec<SocketAddr>,
     /// This isn't the worker's first pool, so other processes of the application may lack it.
-    pub(crate) is_further_pool: bool,
+    pub(crate) is_later_pool: bool,
     /// This is a command with `--app`. It doesn't count where missing hosts and lost members are judged.
     pub(crate) is_command: bool,
 }
@@ -39,8 +39,8 @@ impl Context {
         self.config.min_hosts > 1 || self.derives_min_hosts && self.config.seeds.len() > 1
     }
 
-    pub(crate) fn is_further_pool(&self) -> bool {
-        self.worker.as_ref().is_some_and(|worker| worker.is_further_pool)
+    pub(crate) fn is_later_pool(&self) -> bool {
+        self.worker.as_ref().is_some_and(|worker| worker.is_later_pool)
     }
 
     pub(crate) fn is_command(&self) -> bool {

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use crate::pool::api::action::Asks;
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::config::Identity;
-use crate::pool::context::Worker;
+use crate::pool::context::{Descent, Worker};
 use crate::pool::parts::map::RollFile;
 use crate::pool::parts::map::file::RestoredMap;
 use crate::wire::budget::Budget;
@@ -53,8 +53,8 @@ pub struct Setup {
     pub has_journal: bool,
     /// `None` unless the node has `worker_ports`.
     pub worker: Option<Worker>,
-    /// The pool comes from `further_pool`. It then isn't ready before the driver has called `Machine::follow_release`.
-    pub follows_first_pool: bool,
+    /// The driver tells that by the label of the pool.
+    pub descent: Descent,
 }
 
 /// The key with which the nodes of one user keep other users out. The program can neither see nor change it.
@@ -105,7 +105,7 @@ impl Setup {
             map_file: None,
             has_journal: false,
             worker: None,
-            follows_first_pool: false,
+            descent: Descent::Unrelated,
         }
     }
 }

@@ -24,8 +24,15 @@ const SUFFIX: &str = ".mount";
 /// How often a running node reads the note.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// A new node reads it so often, at that interval. FUSE caches names and sizes for a second by default (mount.fuse3(8)).
-const LOOKS: usize = 4;
+/// A new node waits so long for an answer. FUSE caches names and sizes for a second by default (mount.fuse3(8)).
+const ANSWER_WAIT: Duration = Duration::from_secs(2);
+
+/// It looks this often, because the next new node overwrites the answer.
+const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The byte after the mount.
+const ASKING: u8 = 0;
+const IN_USE: u8 = 1;
 
 /// Answers the nodes on other mounts, until it is dropped.
 pub(super) struct MountGuard {
@@ -45,18 +52,34 @@ impl Note {
         disk::open(&self.folder, &self.name, OFlags::RDWR | OFlags::NOFOLLOW)
     }
 
-    /// Writes this mount into the note. Returns false if the note had it already.
-    fn claim(&self) -> io::Result<bool> {
-        let (file, mut found) = (self.open()?, [0; 8]);
-        if file.read_exact_at(&mut found, 0).is_ok() && found == self.mount {
-            return Ok(false);
-        }
-        file.write_all_at(&self.mount, 0).map(|()| true)
+    /// `None` if the note has another mount.
+    fn state(&self) -> io::Result<Option<u8>> {
+        let (file, mut found) = (self.open()?, [0; 9]);
+        let is_own = file.read_exact_at(&mut found, 0).is_ok() && found.starts_with(&self.mount);
+        Ok(is_own.then_some(found[8]))
     }
 
-    fn is_own(&self) -> io::Result<bool> {
-        let mut found = [0; 8];
-        self.open()?.read_exact_at(&mut found, 0).map(|()| found == self.mount)
+    fn content(&self, state: u8) -> Vec<u8> {
+        [&self.mount[..], &[state]].concat()
+    }
+
+    fn write(&self, state: u8) -> io::Result<()> {
+        self.open()?.write_all_at(&self.content(state), 0)
+    }
+
+    /// Fails if a node on another mount answers. Nodes that start together on one mount all wait for that.
+    fn ask(&self) -> io::Result<()> {
+        if self.state()?.is_none() {
+            self.write(ASKING)?;
+        }
+        for _ in 0..=ANSWER_WAIT.as_millis() / LOOK_INTERVAL.as_millis() {
+            match self.state()? {
+                None => return Err(ErrorKind::ResourceBusy.into()),
+                Some(IN_USE) => return Ok(()),
+                Some(_) => sleep(LOOK_INTERVAL),
+            }
+        }
+        self.write(IN_USE)
     }
 }
 
@@ -75,23 +98,17 @@ impl MountGuard {
         let folder = Own::open(|| map.folder.try_clone())?;
         let note = Note { folder, name: disk::with_suffix(&map.name, SUFFIX), mount: mount.to_be_bytes() };
         match map.create(&note.name) {
-            Ok(new) => new.write_all_at(&note.mount, 0)?,
+            Ok(new) => new.write_all_at(&note.content(IN_USE), 0)?,
             Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
-            Err(_) if !note.claim()? => {}
-            Err(_) => {
-                for _ in 0..LOOKS {
-                    sleep(INTERVAL);
-                    if !note.is_own()? {
-                        return Err(ErrorKind::ResourceBusy.into());
-                    }
-                }
-            }
+            Err(_) => note.ask()?,
         }
         let (stop, stopped) = mpsc::channel();
         let thread = gossip_os::thread("gossip-map").spawn(move || {
             while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 // A save reports a folder that doesn't work.
-                let _ = note.claim();
+                if note.state().is_ok_and(|state| state != Some(IN_USE)) {
+                    let _ = note.write(IN_USE);
+                }
             }
         })?;
         Ok(Self { running: Some((stop, thread)), origin: Origin::here() })
@@ -135,12 +152,19 @@ mod tests {
         let map = LockedFile::lock(&folder.join("map"), true).unwrap();
         let first = [1, 1].map(|mount| MountGuard::begin_as(&map, mount).unwrap());
 
-        let refused = MountGuard::begin_as(&map, 2).map(drop);
+        let refused = std::thread::scope(|scope| {
+            [2, 2]
+                .map(|mount| {
+                    let map = &map;
+                    scope.spawn(move || MountGuard::begin_as(map, mount).map(drop))
+                })
+                .map(|start| start.join().unwrap())
+        });
         drop(first);
         let accepted = MountGuard::begin_as(&map, 2).map(drop);
 
         std::fs::remove_dir_all(folder).unwrap();
-        assert_eq!(refused.unwrap_err().kind(), ErrorKind::ResourceBusy);
+        assert_eq!(refused.map(|start| start.unwrap_err().kind()), [ErrorKind::ResourceBusy; 2]);
         accepted.unwrap();
     }
 }

@@ -9,14 +9,16 @@ use crate::net::error::NetError;
 use crate::pool::api::action::Asks;
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::machine::{CALL_MEMORY, Identity, Machine, Setup, Worker};
+use crate::pool::machine::{CALL_MEMORY, Descent, Identity, Machine, Setup, Worker};
 use crate::runtime::driver::descriptors::descriptor_limit;
 use crate::runtime::entropy;
 use crate::runtime::error::Error;
 use crate::runtime::node::NodeInner;
 use crate::runtime::node::launch::{launch, new_machine};
 use crate::runtime::node::pool::PoolInner;
-use crate::runtime::worker::further_pools::{first_pool_before, follow_origin, link_to_first_pool};
+use crate::runtime::worker::further_pools::{
+    announce_pool, first_pool_before, link_to_first_pool, link_to_origin,
+};
 use crate::runtime::worker::ports;
 use crate::runtime::worker::user_key::{self, Applicant, UserKey};
 use crate::wire::nonce::Nonces;
@@ -61,7 +63,8 @@ impl NodeInner {
 
     pub(super) fn start_pool(&self, pool: &Arc<PoolInner>, start: PreparedStart, runtime: &Handle) {
         link_to_first_pool(&self.config, &self.pools, pool);
-        launch(pool, Setup { follows_first_pool: follow_origin(&self.pools, pool), ..start.setup }, runtime);
+        announce_pool(&self.pools, pool);
+        launch(pool, Setup { descent: link_to_origin(&self.pools, pool), ..start.setup }, runtime);
         if let Some(key) = start.user_key {
             key.share(pool, runtime);
         }
@@ -85,7 +88,7 @@ impl NodeInner {
             generated_key: None,
             worker: None,
             // `start_pool` fills in this one.
-            follows_first_pool: false,
+            descent: Descent::Unrelated,
             // `launch` fills in these three.
             saves_keys: false,
             own_addresses: None,
@@ -96,8 +99,8 @@ impl NodeInner {
     /// The ports and the present neighbours of a node with `worker_ports`.
     fn as_worker(&self, pool: &PoolConfig, identity: &Identity) -> Result<Option<Worker>, NetError> {
         let Some(ports) = self.config.worker_ports.clone() else { return Ok(None) };
-        let is_further_pool = first_pool_before(&self.config, &self.pools, pool.id).is_some();
-        if !is_further_pool {
+        let is_later_pool = first_pool_before(&self.config, &self.pools, pool.id).is_some();
+        if !is_later_pool {
             self.port.seed_role().set_application(&pool.label);
         }
         let advertised = identity.addr.ip.ip();
@@ -105,7 +108,7 @@ impl NodeInner {
             ports,
             seed_port: self.config.bind_port,
             neighbours: ports::neighbours(&self.config, self.port.local_addr(), advertised)?,
-            is_further_pool,
+            is_later_pool,
             is_command: self.is_command.load(Relaxed),
         }))
     }

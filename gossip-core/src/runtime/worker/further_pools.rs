@@ -1,8 +1,10 @@
-//! Ties a worker's further pools to its first one, which all processes of the application have.
+//! Ties the pools of a node to each other. All processes of an application have a worker's first pool.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use crate::base::ids::PoolId;
+use crate::pool::machine::Descent;
 use crate::runtime::config::Config;
 use crate::runtime::driver::input::{Input, KeyFollower};
 use crate::runtime::node::pool::{PoolInner, Pools};
@@ -15,19 +17,29 @@ pub(crate) fn first_pool_before(node: &Config, pools: &Pools, id: PoolId) -> Opt
     pools.values().filter(|pool| rank(pool.id()) < rank(id)).min_by_key(|pool| rank(pool.id())).cloned()
 }
 
-/// Makes `pool` wait for the pool from whose `further_pool` it comes, which its label shows. Returns false if there is none
-/// that can have to wait.
-pub(crate) fn follow_origin(pools: &Pools, pool: &PoolInner) -> bool {
+/// Looks for the pool from whose `further_pool` `pool` comes, which its label shows. That one learns of a pool that waits for it.
+pub(crate) fn link_to_origin(pools: &Pools, pool: &PoolInner) -> Descent {
     let own = pool.config.config();
     let is_origin = |other: &&Arc<PoolInner>| {
-        let config = other.config.config();
-        let may_wait = !config.seeds.is_empty() || config.min_members > 1;
-        may_wait && other.id() != own.id && config.further_pool(own.id.0).label == own.label
+        other.id() != own.id && other.config.config().further_pool(own.id.0).label == own.label
     };
-    let origin = pools.lock().values().find(is_origin).cloned();
-    origin.is_some_and(|origin| {
-        origin.resources.inputs.send(Input::Follower(pool.resources.inputs.clone())).is_ok()
-    })
+    let Some(origin) = pools.lock().values().find(is_origin).cloned() else { return Descent::Unrelated };
+    pool.is_further_pool.store(true, Relaxed);
+    let config = origin.config.config();
+    let may_wait = !config.seeds.is_empty() || config.min_members > 1 || config.min_hosts > 1;
+    let follower = Input::Follower { inputs: pool.resources.inputs.clone(), has_map: own.map_size > 0 };
+    if may_wait && origin.resources.inputs.send(follower).is_ok() {
+        Descent::Follows
+    } else {
+        Descent::Further
+    }
+}
+
+/// Tells the node's other pools that `pool` exists. They may have taken its members for nodes with a wrong pool id.
+pub(crate) fn announce_pool(pools: &Pools, pool: &PoolInner) {
+    for other in pools.lock().values().filter(|other| other.id() != pool.id()) {
+        let _ = other.resources.inputs.send(Input::NewPool);
+    }
 }
 
 pub(crate) fn link_to_first_pool(node: &Config, pools: &Pools, pool: &PoolInner) {

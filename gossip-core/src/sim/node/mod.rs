@@ -33,7 +33,7 @@ use crate::pool::api::labels::Labels;
 use crate::pool::api::publication::SubscriptionId;
 use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::exchange::Exchange;
-use crate::pool::machine::{CALL_MEMORY, GeneratedKey, Identity, Machine, Received, Setup, Worker};
+use crate::pool::machine::{CALL_MEMORY, Descent, GeneratedKey, Identity, Machine, Received, Setup, Worker};
 use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
 use crate::sim::checks::members::Observer;
@@ -257,7 +257,7 @@ impl SimNode {
             map_file: self.stored_map(fabric).map(Box::new),
             has_journal: false,
             worker: self.worker.clone(),
-            follows_first_pool: false,
+            descent: Descent::Unrelated,
         }
     }
 

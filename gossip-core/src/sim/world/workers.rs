@@ -145,7 +145,7 @@ impl World {
                 ports: WORKER_PORTS,
                 seed_port: SEED_PORT,
                 neighbours,
-                is_further_pool: false,
+                is_later_pool: false,
                 is_command,
             });
             node.worker_host = Some(ip);

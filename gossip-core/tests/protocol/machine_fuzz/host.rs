@@ -20,7 +20,9 @@ use gossip_core::internal::pool::api::stats::Stats;
 use gossip_core::internal::pool::exchange::{Exchange, ExchangeError, Opening, Refusal};
 use gossip_core::internal::pool::machine::crashes::{WatchTable, Watcher};
 use gossip_core::internal::pool::machine::map_file::{MapFileAnswer, RestoredMap, RollFile, SaveEnd};
-use gossip_core::internal::pool::machine::{CALL_MEMORY, DriverTables, Identity, Machine, Setup, StoredMap};
+use gossip_core::internal::pool::machine::{
+    CALL_MEMORY, Descent, DriverTables, Identity, Machine, Setup, StoredMap,
+};
 use gossip_core::internal::wire::budget::Budget;
 use gossip_core::internal::wire::keyring::{Key, Keyring};
 use gossip_core::internal::wire::nonce::Nonces;
@@ -155,7 +157,7 @@ impl Host {
             generated_key: None,
             map_file: map_file.map(Box::new),
             worker: None,
-            follows_first_pool: false,
+            descent: Descent::Unrelated,
         };
         let machine = Machine::new(setup, Time::ZERO).unwrap();
         let mut host = Self {

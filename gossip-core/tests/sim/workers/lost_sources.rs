@@ -52,6 +52,23 @@ fn after_the_only_source_was_killed_workers_become_ready_but_the_map_is_incomple
 }
 
 #[test]
+fn a_source_that_restarts_with_an_empty_map_does_not_complete_it() {
+    for_each_seed(3, |world| {
+        let config = PoolConfig { map_size: 16 << 20, ..seeded(0) };
+        let (_, new) = kill_during_load(world, &config);
+        world.run_until(SECOND * 60, |world| world.is_ready(new));
+        let empty = world.spawn(1, &config)[0];
+        assert_eq!(wait(world, empty, SECOND * 15), Readiness::Alone);
+
+        world.join(new, empty);
+
+        world.run_until(SECOND * 60, |world| len(world, empty) == len(world, new));
+        world.run_for(SECOND * 60);
+        assert!(!is_complete(world, new) && !is_complete(world, empty));
+    });
+}
+
+#[test]
 fn new_nodes_do_not_outvote_a_source_that_has_fallen_silent() {
     for pause in (6..24).step_by(4) {
         for_each_seed(3, |world| {

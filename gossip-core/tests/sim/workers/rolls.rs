@@ -47,7 +47,7 @@ impl<'a> Story<'a> {
                 (1..6).filter(|host| !self.running[usize::from(*host)].is_empty()).map(ip).collect();
             self.world.set_host_records("pods", &up);
             // Without a ready worker, the mark of the last host expires meanwhile.
-            self.world.run_for(SECOND * if verb == "start" { 15 } else { 65 });
+            self.world.run_for(SECOND * if verb.starts_with("start") { 15 } else { 65 });
             if let Some(writer) = self.running.concat().into_iter().find(|&node| self.world.is_ready(node)) {
                 // A host that is alone with a full disk refuses the write.
                 let result = self.world.put(writer, &self.written.to_string(), b"", Put::default());
@@ -69,6 +69,10 @@ impl<'a> Story<'a> {
                     self.running[usize::from(host)] = world.spawn_workers(ip(host), 2, &self.config);
                     self.ever[usize::from(host)].extend(&self.running[usize::from(host)]);
                 }
+            }
+            "start-full" => {
+                self.act("start", hosts);
+                self.act("fill", hosts);
             }
             "stop" => {
                 let leaves: Vec<_> =
@@ -171,6 +175,10 @@ fn a_host_counts_only_for_what_it_has_saved() {
             ("start 123, stop 1, fill 3, stop 2, stop 3, start 13", Then::Waits),
             ("start 123, fill 1, off 2, stop 13, start 12", Then::Waits),
             ("start 123, fill 1, off 123, start 23", Then::Starts),
+            ("start 123, off 1, start-full 1, off 2, stop 13, start 12", Then::Waits),
+            ("start 123, stop 1, stop 3, fill 2, start 1, stop 2, stop 1, start 23", Then::Waits),
+            ("start 123, stop 1, stop 3, fill 2, start 1, stop 2, stop 1, start 123", Then::Starts),
+            ("start 123, stop 3, off 2, fill 1, start 3, stop 13, start 12", Then::Waits),
             ("start 123, fill 1, off 2, stop 13, start 123", Then::Starts),
         ],
     );
@@ -179,6 +187,8 @@ fn a_host_counts_only_for_what_it_has_saved() {
         &[
             ("start 1, fill 1, start 2, off 12, start 1", Then::Waits),
             ("start 12, fill 1, stop 1, stop 2, start 12", Then::Starts),
+            ("start 1, fill 1, start 2, off 12, start 12", Then::Starts),
+            ("start 123, stop 1, stop 3, fill 2, start 1, stop 2, stop 1, start 23", Then::Waits),
         ],
     );
 }
@@ -303,8 +313,23 @@ fn reading_a_file_without_seeds_leaves_its_roll_and_an_offline_load_replaces_it(
         story.world.put(loader, "restored", b"", Put::default()).unwrap();
         stop(story.world, &[loader]);
         assert_eq!(story.roll_of(1), [ip(1)]);
-        let workers = story.play("start 123");
+        let workers = story.play("start 12");
         assert!(workers.iter().all(|&node| story.world.is_ready(node) && has(story.world, node, "restored")));
+    });
+}
+
+#[test]
+fn a_leave_does_not_count_on_a_new_host_that_has_never_saved() {
+    for_each_seed(3, |world| {
+        let mut story = Story::new(world, &pods(0));
+        story.play("start 1");
+        let new = story.world.spawn_workers(ip(2), 1, &pods(0));
+        story.world.set_disk(new[0], Disk::Full);
+        story.world.run_until(SECOND * 15, |world| are_ready(world, &new));
+
+        story.play("stop 1");
+
+        assert!(story.roll_of(1).contains(&ip(1)));
     });
 }
 

@@ -161,17 +161,18 @@ class Worker:
         try:
             self.closing_thread = threading.get_ident()
             is_lonely = False
+            loss = None
             with self.at_end:
                 self.at_end.callback(self._join_thread)
                 try:
                     is_lonely = self.is_ready and not self.may_be_alone and self._has_met_nobody()
                 finally:
                     if stop is None:
-                        self.node._end()
+                        loss = self.node._end()
                     else:
                         stop()
-            cause = self.pool._core.why_writes_may_be_lost()
-            loss = cause and f"writes to the map of {self.app!r} may be lost: {cause}"
+            if cause := self.pool._core.why_writes_may_be_lost():
+                loss = f"writes to the map of {self.app!r} may be lost: {cause}"
             if is_lonely and not loss and not loop_ending.has_begun:
                 self._warn_of_empty_pool()
             if not lifecycle.is_exiting():

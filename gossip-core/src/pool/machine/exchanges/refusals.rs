@@ -48,6 +48,13 @@ impl Machine {
         Some(RefusalNotice { cause: Some(Mismatch::Pool), is_waiting }.encode(encrypts))
     }
 
+    /// The node has got another pool, for which the refused connections may have been meant.
+    pub(crate) fn forget_strays(&mut self, now: Time) {
+        self.at(now);
+        self.rejoin.forget_strays();
+        self.serve_rejoin();
+    }
+
     /// An exchange with `peer` has failed. Returns the error that the parts get.
     pub(super) fn weigh_refusal(
         &mut self,
@@ -57,11 +64,12 @@ impl Machine {
         news: Option<RefusalNews>,
     ) -> ExchangeError {
         let is_waiting = news == Some(RefusalNews::PeerIsWaiting);
+        // The nodes of an application needn't all have the same pools. A worker's first pool judges its neighbours.
+        let may_lack_pool = self.context.is_further_pool()
+            || news == Some(RefusalNews::SharesOtherPool)
+            || self.context.is_later_pool() && self.context.is_own_host(peer.ip());
         match error {
-            // The nodes of an application needn't all have the same pools.
-            ExchangeError::OtherPool
-                if self.context.is_further_pool() || news == Some(RefusalNews::SharesOtherPool) =>
-            {
+            ExchangeError::OtherPool if may_lack_pool => {
                 self.rejoin.on_seed_without_pool(peer);
                 return ExchangeError::Closed;
             }

@@ -20,6 +20,9 @@ impl Machine {
 
     /// Whether the file is behind, if that has changed.
     pub(in crate::pool::machine) fn poll_behind(&mut self, now: Time) -> Option<bool> {
+        if self.map.as_mut()?.roll_mut().take_stored_offline_write(&self.context) {
+            return Some(false);
+        }
         // A command, or a node without seeds, may only be reading an outdated file.
         if self.context.is_command() || self.context.config.seeds.is_empty() {
             return None;
@@ -29,9 +32,9 @@ impl Machine {
             return std::mem::take::<Behind>(state).ready_since.map(|_| true);
         }
         if map.has_save_failed() && map.unsaved_since().is_some() {
-            let is_due = state.has_removed_note && has_other_host(&self.context);
+            let is_due = self.startup.has_served && !state.has_written_note && has_other_host(&self.context);
             if is_due {
-                *state = Behind::default();
+                *state = Behind { has_written_note: true, ..Behind::default() };
             }
             return is_due.then_some(true);
         }
@@ -40,6 +43,7 @@ impl Machine {
         }
         let ready_since = state.ready_since.filter(|_| !state.has_removed_note)?;
         state.has_removed_note = map.unsaved_since().is_none_or(|change| change > ready_since);
+        state.has_written_note &= !state.has_removed_note;
         state.has_removed_note.then_some(false)
     }
 }

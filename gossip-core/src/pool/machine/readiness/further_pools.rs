@@ -3,6 +3,7 @@
 //! It doesn't count the seed hosts itself, because in a rolling update most of them may lack it. With a file, it has its own roll.
 
 use crate::base::time::Time;
+use crate::pool::context::Descent;
 use crate::pool::machine::Machine;
 use crate::pool::parts::map::Waiver;
 
@@ -15,9 +16,20 @@ pub(crate) enum Release {
 }
 
 impl Machine {
-    pub(in crate::pool::machine) fn follow_first_pool(&mut self) {
-        self.context.follows_first_pool = true;
-        self.rejoin.hold(true);
+    pub(in crate::pool::machine) fn set_descent(&mut self, descent: Descent) {
+        self.context.descent = descent;
+        if descent == Descent::Follows {
+            self.rejoin.hold(true);
+        }
+    }
+
+    /// A pool that withholds its map follows this one, so this one must become ready by itself too.
+    pub(crate) fn on_follower_with_map(&mut self, now: Time) {
+        self.at(now);
+        self.startup.has_follower_with_map = true;
+        if !self.may_serve() {
+            self.begin_own_wait();
+        }
     }
 
     /// `None` while the pools that follow this one must wait. A node that nothing waits for stops waiting for its seeds
@@ -25,7 +37,7 @@ impl Machine {
     pub(crate) fn release(&self) -> Option<Release> {
         let is_waived = self.map.as_ref().is_some_and(|map| map.roll().waiver() != Waiver::None);
         let is_alone = self.context.config.min_hosts == 1 || self.rejoin.has_resumed() || is_waived;
-        let is_ready = self.may_serve() || self.rejoin.outlook().is_founder;
+        let is_ready = self.may_serve() || self.rejoin.outlook().is_founder || self.lacks_only_own_join();
         is_ready.then_some(if is_alone { Release::WithoutAbsentHosts } else { Release::Ready })
     }
 
@@ -37,6 +49,6 @@ impl Machine {
     }
 
     pub(super) fn awaits_first_pool(&self) -> bool {
-        self.context.follows_first_pool && self.startup.release.is_none()
+        self.context.follows_first_pool() && self.startup.release.is_none()
     }
 }

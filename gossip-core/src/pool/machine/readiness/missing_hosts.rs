@@ -156,11 +156,11 @@ impl Machine {
 
     fn describe_roll(&self) -> Option<String> {
         let (awaited, roll) = (self.hosts_awaited_by_roll(), self.roll()?);
-        if awaited.iter().any(|host| Some(host.disk) == roll.disk_id()) {
-            return Some(
-                "it waits for another host, because its own saves were failing while another host ran"
-                    .to_owned(),
-            );
+        if awaited.iter().all(|host| roll.is_outdated_host(host)) {
+            let hosts = list(awaited.iter().map(|host| self.as_awaited(host)))?;
+            return Some(format!(
+                "it waits for the other hosts, because the saves of {hosts} were failing while another host ran"
+            ));
         }
         let (total, hosts) =
             (roll.roll().hosts.len(), list(awaited.iter().map(|host| self.as_awaited(host)))?);

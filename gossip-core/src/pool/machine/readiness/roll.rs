@@ -7,7 +7,7 @@ use crate::pool::api::roll::{Listing, RolledHost};
 use crate::pool::context::{Context, Freshness, Timer};
 use crate::pool::machine::Machine;
 use crate::pool::machine::readiness::further_pools::Release;
-use crate::pool::parts::map::{RollFile, RollKeeper, SeedView, Waiver, since_1970, stamp_of};
+use crate::pool::parts::map::{RollFile, RollKeeper, SeedList, SeedView, Waiver, since_1970, stamp_of};
 use crate::pool::parts::rejoin::Rejoin;
 use crate::swim::roster::Record;
 
@@ -54,7 +54,7 @@ impl Machine {
     /// Whether the roll can hold this node's start. One without seeds begins a pool, or only reads its file.
     fn heeds_roll(&self) -> bool {
         let context = &self.context;
-        let follows = context.follows_first_pool && !context.config.seeds.is_empty();
+        let follows = context.follows_first_pool() && !context.config.seeds.is_empty();
         !self.startup.has_served && (context.counts_hosts() || follows)
     }
 
@@ -81,8 +81,13 @@ impl Machine {
         let merged = map.merged_members(&self.context).filter(|it| it.has_file());
         let has_all_seeds =
             self.rejoin.has_all_seeds(&self.context, &merged.map(|it| &*it.node).collect::<Vec<_>>());
-        // A script without the file says nothing about its own host.
-        map.roll().awaited(&self.context, has_all_seeds && map.roll().disk_id().is_some())
+        let seeds = match self.rejoin.listed_hosts(&self.context) {
+            // A script without the file says nothing about its own host.
+            _ if has_all_seeds && map.roll().disk_id().is_some() => SeedList::Complete,
+            Some(1..) => SeedList::Incomplete,
+            _ => SeedList::None,
+        };
+        map.roll().awaited(&self.context, seeds)
     }
 
     /// The hosts on the roll that hold this node's start.
@@ -172,7 +177,7 @@ impl Machine {
         };
         let context = &self.context;
         let has_seeds = !context.config.seeds.is_empty();
-        let waits_for_none = has_seeds && context.config.min_hosts == 1 && !context.follows_first_pool;
+        let waits_for_none = has_seeds && context.config.min_hosts == 1 && !context.follows_first_pool();
         let does_without = !roll.is_vouched_for()
             && (waits_for_none || self.startup.release == Some(Release::WithoutAbsentHosts));
         // A node that never had a file, or only reads one, knows no more than a current member has told it.

@@ -30,6 +30,7 @@ pub(in crate::pool::machine) struct Startup {
     pub(super) has_passed_roll: bool,
     /// What the pool that this one follows has said.
     pub(super) release: Option<Release>,
+    pub(super) has_follower_with_map: bool,
 }
 
 impl Startup {
@@ -69,6 +70,8 @@ pub(super) struct WatchedLeave {
 pub(super) struct Behind {
     pub(super) ready_since: Option<Time>,
     pub(super) has_removed_note: bool,
+    /// Because a save has failed.
+    pub(super) has_written_note: bool,
 }
 
 /// A worker of this host that keeps refusing this one.

@@ -64,10 +64,12 @@ impl Machine {
         self.rejoin.is_ready_for_good() || may_have_no_pool && self.facts().has_no_pool()
     }
 
-    /// Begins the wait that `ready_timeout` asks for. A node that withholds its map has one in any case.
+    /// Begins the wait that `ready_timeout` asks for. A node that withholds a map has one in any case.
     pub(in crate::pool::machine) fn begin_own_wait(&mut self) {
         let timeout = match self.context.config.ready_timeout {
-            Duration::ZERO if self.check_ready().is_err() => SHORTEST_WAIT,
+            Duration::ZERO if self.check_ready().is_err() || self.startup.has_follower_with_map => {
+                SHORTEST_WAIT
+            }
             timeout => timeout,
         };
         let is_starting = !self.rejoin.is_ready_for_good() && !self.has_left();

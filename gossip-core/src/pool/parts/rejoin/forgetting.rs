@@ -66,7 +66,7 @@ impl Rejoin {
         let reported = place.map(|place| self.reported.remove(place).incarnation);
         let Some(incarnation) = known.max(reported) else {
             // A program may forget a member in each pool, although the further ones have followed the first.
-            return context.is_further_pool() && self.lost.forgotten.iter().any(|node| node.name == *name);
+            return context.is_later_pool() && self.lost.forgotten.iter().any(|node| node.name == *name);
         };
         if known < reported {
             context.swim.give_up(name.as_bytes(), incarnation);
@@ -91,7 +91,7 @@ impl Rejoin {
 
     /// The next member that this worker's further pools are to forget.
     pub(crate) fn take_forgotten(&mut self, context: &Context) -> Option<NodeName> {
-        if context.is_further_pool() {
+        if context.is_later_pool() {
             return None;
         }
         self.lost.forgotten.pop_front().map(|node| node.name.clone())

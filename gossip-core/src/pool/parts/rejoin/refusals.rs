@@ -108,6 +108,13 @@ impl Rejoin {
         }
     }
 
+    pub(crate) fn forget_strays(&mut self) {
+        if self.refusals.has_peer() {
+            self.refusals.peers.retain(|_, peer| peer.why.is_some());
+            self.wake();
+        }
+    }
+
     /// The node at `addr` has refused a join, whose result follows.
     pub(crate) fn on_refuser(&mut self, addr: SocketAddr, is_waiting: bool) {
         if let Some(seed) = self.seeds.table.get_mut(&addr) {

@@ -16,7 +16,7 @@ use crate::runtime::error::Error;
 use crate::runtime::handles::gossip::Gossip;
 use crate::runtime::handles::pool::Pool;
 pub use settings::{ConnectSettings, OWN_KEYS, clean};
-pub use stop::{StopRule, lost_writes, why_writes_may_be_lost};
+pub use stop::{StopRule, lost_writes, lost_writes_beside, why_writes_may_be_lost};
 
 /// Makes this process a worker of the application `name`, and waits until it is ready. Any number of processes can do
 /// that with the same arguments. `docs/configuration.md` lists the defaults, and `docs/lifecycle.md` the environment
@@ -110,12 +110,14 @@ impl ConnectedPool {
     /// leave fails, the node is shut down anyway, and writes may be lost.
     ///
     /// A worker with seeds or a `map_file` fails with [`Error::WritesLost`] if its own shared writes are neither saved nor
-    /// confirmed by a member that stays. A worker with neither setting only logs a warning.
+    /// confirmed by a member that stays. A worker with neither setting only logs a warning. The same holds for each pool that
+    /// you have added to its node, except for a further pool without a file.
     pub fn disconnect(self, timeout: Duration) -> Result<Disconnected, Error> {
         let left = self.node.leave(timeout);
+        let other_losses = lost_writes_beside(&self.node, &self.pool);
         self.node.shutdown(Duration::MAX)?;
         left?;
-        self.stop_rule.check(&self.pool)?;
+        self.stop_rule.check(&self.pool, other_losses)?;
         Ok(Disconnected { writes_may_be_lost: !self.pool.leave_kept_map() })
     }
 }

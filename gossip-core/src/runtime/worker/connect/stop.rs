@@ -23,15 +23,26 @@ pub fn why_writes_may_be_lost(pool: &Pool) -> Option<String> {
 ///
 /// A pool with neither seeds nor a file only warns. A further pool without a file is a cache, which is meant to end.
 pub fn lost_writes(node: &Gossip) -> Option<String> {
+    describe_losses(&node.node().all_pools())
+}
+
+/// The same for the pools that the program has added to the node of a worker. `own` is the worker's pool.
+pub fn lost_writes_beside(node: &Gossip, own: &Pool) -> Option<String> {
+    let mut pools = node.node().all_pools();
+    pools.retain(|pool| pool.id() != own.id());
+    describe_losses(&pools)
+}
+
+fn describe_losses(pools: &[Arc<PoolInner>]) -> Option<String> {
     let expects_keeper = |pool: &&Arc<PoolInner>| {
         !pool.config.config().map_file.is_empty()
-            || pool.has_seeds.load(Relaxed) && pool.first_pool.get().is_none()
+            || pool.has_seeds.load(Relaxed) && !pool.is_further_pool.load(Relaxed)
     };
     let describe = |pool: &Arc<PoolInner>| {
         let cause = cause_of_loss(pool, "map_file")?;
         Some(format!("writes to the map of pool {} may be lost: {cause}", pool.id()))
     };
-    let losses: Vec<_> = node.node().all_pools().iter().filter(expects_keeper).filter_map(describe).collect();
+    let losses: Vec<_> = pools.iter().filter(expects_keeper).filter_map(describe).collect();
     (!losses.is_empty()).then(|| losses.join("; "))
 }
 
@@ -56,12 +67,10 @@ pub enum StopRule {
 }
 
 impl StopRule {
-    /// Call it after the leave.
-    pub fn check(self, pool: &Pool) -> Result<(), Error> {
-        match why_writes_may_be_lost(pool) {
-            Some(cause) if self == Self::Fail => Err(Error::WritesLost(cause)),
-            _ => Ok(()),
-        }
+    /// Call it after the leave, with the result of [`lost_writes_beside`].
+    pub fn check(self, pool: &Pool, other_losses: Option<String>) -> Result<(), Error> {
+        let loss = why_writes_may_be_lost(pool).filter(|_| self == Self::Fail).or(other_losses);
+        loss.map_or(Ok(()), |cause| Err(Error::WritesLost(cause)))
     }
 
     /// Leaves for a program that drops its worker. No caller could get an error, so it is logged.
@@ -70,7 +79,7 @@ impl StopRule {
             return;
         }
         let left = node.leave(IMPLICIT_TIMEOUT);
-        if let Err(error) = self.check(pool).and(left) {
+        if let Err(error) = self.check(pool, lost_writes_beside(node, pool)).and(left) {
             node.log_scope().enter(|| {
                 warn!(
                     %error,

@@ -29,6 +29,8 @@ pub(super) struct HeldResponse {
     /// The host that is to be on the stored roll, or to be missing from it.
     disk: u64,
     signs_off: bool,
+    /// The version of the roll after the request. An older stored roll may lack the host only because it never had it.
+    version: (u64, u64),
     until: Time,
 }
 
@@ -62,7 +64,7 @@ impl RollKeeper {
     fn message(&self, context: &Context, is_loaded: bool) -> RollMessage {
         RollMessage {
             is_current: self.is_current,
-            is_loaded,
+            is_loaded: is_loaded && !self.was_empty_at_arrival,
             is_outdated: self.is_outdated(),
             host: self.own_host(context).zip(self.disk.as_ref().map(|disk| disk.folder)),
             roll: self.roll.clone(),
@@ -107,7 +109,8 @@ impl RollKeeper {
         if theirs.tells_all {
             self.schedule.give_way(context, peer);
         }
-        let mut held = HeldResponse { id, disk: 0, signs_off: theirs.signs_off, until: Time::ZERO };
+        let mut held =
+            HeldResponse { id, disk: 0, signs_off: theirs.signs_off, version: (0, 0), until: Time::ZERO };
         if let Some((host, _)) = theirs.host.as_ref().filter(|_| self.own_host(context).is_some()) {
             let wait;
             if theirs.signs_off {
@@ -126,6 +129,7 @@ impl RollKeeper {
         if has_changed && !theirs.tells_all {
             self.schedule.tell(context, Telling::default());
         }
+        held.version = self.roll.version();
         self.held.retain(|held| held.id != id && context.streams.contains_key(&held.id));
         self.held.push(held);
         self.has_news = true;
@@ -172,7 +176,13 @@ impl RollKeeper {
         let mut responses = Vec::new();
         for held in std::mem::take(&mut self.held) {
             let stored = self.disk.as_ref().map(|disk| &disk.stored.roll);
-            let is_stored = stored.is_some_and(|roll| roll.names(held.disk) != held.signs_off);
+            let is_stored = stored.is_some_and(|roll| {
+                if held.signs_off {
+                    !roll.names(held.disk) && roll.version() >= held.version
+                } else {
+                    roll.names(held.disk)
+                }
+            });
             let is_open = !is_stored && self.is_unstored(context) && !self.cannot_store(saves);
             if is_open && context.now() < held.until {
                 self.held.push(held);
@@ -266,7 +276,7 @@ impl RollKeeper {
 
     /// Takes the newer of the two rolls. Returns true if the result is a third one, which no other node has yet.
     fn merge(&mut self, context: &Context, theirs: &RollMessage, is_loaded: bool) -> bool {
-        let is_whole = is_loaded && self.roll.lost_sources.is_empty();
+        let is_whole = is_loaded && !self.was_empty_at_arrival && self.roll.lost_sources.is_empty();
         let theirs_is_whole = theirs.is_loaded && theirs.roll.lost_sources.is_empty();
         let mut older = theirs.roll.clone();
         let mut is_older_current = theirs.is_current;

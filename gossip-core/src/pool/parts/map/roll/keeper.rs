@@ -13,7 +13,7 @@ use super::schedule::{Schedule, Telling};
 use crate::base::compact;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::pool::api::roll::{NAMED_MAX, Roll, RolledHost, shortened};
+use crate::pool::api::roll::{NAMED_MAX, Roll, RolledHost, STAMP_MAX, shortened};
 use crate::pool::context::Context;
 use crate::swim::roster::Record;
 
@@ -34,6 +34,9 @@ pub(crate) struct RollKeeper {
     pub(super) is_enlisting: bool,
     pub(super) is_enlisted: bool,
     pub(super) waiver: Waiver,
+    has_offline_write: bool,
+    /// The map had no shared entry when the latest member arrived, so it has none that this member lacks.
+    pub(super) was_empty_at_arrival: bool,
     pub(super) met: BTreeMap<NodeName, MetMember>,
     pub(super) review: Review,
     pub(super) schedule: Schedule,
@@ -52,6 +55,14 @@ pub(crate) enum Waiver {
     /// The machine has yet to act on it.
     New,
     Applied,
+}
+
+/// Whether the seeds list the hosts one by one, and whether all of those have supplied their files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SeedList {
+    None,
+    Incomplete,
+    Complete,
 }
 
 /// What a member has said about itself.
@@ -142,6 +153,10 @@ impl RollKeeper {
         self.has_news |= self.is_in_use();
     }
 
+    pub(crate) fn on_arrival(&mut self, has_shared_entries: bool) {
+        self.was_empty_at_arrival = !has_shared_entries;
+    }
+
     /// Whether this member is current, and has supplied its map.
     pub(crate) fn is_voucher(&self, name: &NodeName) -> bool {
         self.met.get(name).is_some_and(|met| met.is_current && met.has_supplied)
@@ -168,7 +183,7 @@ impl RollKeeper {
     }
 
     /// The hosts for which rule 6 waits. The map of a member that has gone still counts, unless this node needs it to enlist.
-    pub(crate) fn awaited(&self, context: &Context, has_all_seeds: bool) -> Vec<&RolledHost> {
+    pub(crate) fn awaited(&self, context: &Context, seeds: SeedList) -> Vec<&RolledHost> {
         let needs_live = self.is_off_roll(context) && !self.is_enlisted;
         let counts = |name: &NodeName| {
             context.swim.roster().get(name.as_bytes()).is_some_and(|it| it.state.is_live() || !needs_live)
@@ -177,11 +192,27 @@ impl RollKeeper {
         let disks = supplied.filter_map(|(_, met)| Some((met.host.as_ref()?.disk, met.is_outdated)));
         let own = self.disk_id().map(|disk| (disk, self.is_outdated()));
         let present: BTreeMap<_, _> = compact::collect(disks.chain(own));
-        // The only host on its roll has seen another one, and couldn't add it.
-        if present.len() == 1 && self.roll.hosts.len() == 1 && self.is_outdated() {
-            return self.roll.hosts.iter().collect();
+        let is_witness = |disk| present.get(&disk).map(|is_outdated| !is_outdated);
+        let Some(absent) = self.roll.awaited(is_witness, seeds == SeedList::Complete) else {
+            return Vec::new();
+        };
+        // An outdated host may have let in hosts that it couldn't add. Only a list of seeds can show that none is missing.
+        let is_enough = match seeds {
+            SeedList::Complete => present.len() > 1,
+            SeedList::Incomplete => false,
+            SeedList::None => self.roll.hosts.iter().any(|host| is_witness(host.disk) == Some(true)),
+        };
+        if is_enough || !absent.is_empty() {
+            return absent;
         }
-        self.roll.awaited(|disk| present.get(&disk).map(|is_outdated| !is_outdated), has_all_seeds)
+        self.roll.hosts.iter().filter(|host| is_witness(host.disk) == Some(false)).collect()
+    }
+
+    /// Whether this host is there, but its saves were failing while another host ran.
+    pub(crate) fn is_outdated_host(&self, host: &RolledHost) -> bool {
+        let is_it =
+            |met: &MetMember| met.has_supplied && met.host.as_ref().is_some_and(|it| it.disk == host.disk);
+        Some(host.disk) == self.disk_id() || self.met.values().any(|met| met.is_outdated && is_it(met))
     }
 
     /// Whether this node has a file, and the roll has only other hosts.
@@ -244,9 +275,17 @@ impl RollKeeper {
 
     /// A command has written to this host's file without the other hosts, so no other file has the latest writes.
     pub(crate) fn on_offline_write(&mut self, context: &Context) {
-        if self.has_hosts() && self.disk.is_some() && self.keep_only_met_hosts(context) {
-            self.publish(context);
+        if self.has_hosts() && self.disk.is_some() {
+            self.has_offline_write = true;
+            if self.keep_only_met_hosts(context) {
+                self.publish(context);
+            }
         }
+    }
+
+    /// True once the roll of such a write is stored. The file is then no longer behind.
+    pub(crate) fn take_stored_offline_write(&mut self, context: &Context) -> bool {
+        self.has_offline_write && !self.is_unstored(context) && std::mem::take(&mut self.has_offline_write)
     }
 
     /// An operator accepts that all starts do without the absent hosts, and that the lost sources don't return.
@@ -299,7 +338,7 @@ impl RollKeeper {
 
     /// Gives the changed roll the next stamp. A node that isn't current must not outrank the rolls that it hasn't seen.
     pub(super) fn amend(&mut self, context: &Context) {
-        (self.roll.stamp, self.roll.writer) = (self.roll.stamp + 1, context.swim.start());
+        (self.roll.stamp, self.roll.writer) = ((self.roll.stamp + 1).min(STAMP_MAX), context.swim.start());
         self.on_change(context.now());
     }
 

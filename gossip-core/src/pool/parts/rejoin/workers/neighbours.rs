@@ -80,7 +80,7 @@ impl Neighbours {
             let lasted = now.since(since);
             neighbour.refusal = Some(NeighbourRefusal { since, lasted, error: error.clone() });
             // The neighbour lacks this pool. If it registers the pool later, it will find this node.
-            if lasted >= REFUSAL_LASTS && error.is_hangup() && context.is_further_pool() {
+            if lasted >= REFUSAL_LASTS && error.is_hangup() && context.is_later_pool() {
                 self.awaited.remove(&addr);
             }
         }

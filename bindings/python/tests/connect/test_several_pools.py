@@ -1,0 +1,63 @@
+"""How the pools of one node wait for each other, and what their stop reports."""
+
+from pathlib import Path
+
+import gossip
+import pytest
+from support import DEADLINE, config, eventually, reserved_port
+
+
+def test_a_further_pool_with_a_map_becomes_ready_although_nothing_waits_for_the_first() -> None:
+    with reserved_port() as port, gossip.Gossip(config("ada").replace(bind_port=port)) as ada:
+        first = gossip.PoolConfig.lan(1, seeds=[ada.address])
+        ada.register_pool(first)
+        further = ada.register_pool(first.further_pool(2).replace(map_size=1 << 20))
+        with gossip.Gossip(config("bob")) as bob:
+            bob.register_pool(first).wait_for(2, timeout=DEADLINE)
+
+            eventually(lambda: further._core.why_not_ready() is None)
+
+
+def test_the_end_of_connect_reports_the_lost_writes_of_an_unrelated_pool() -> None:
+    with gossip.Gossip(config("seed")) as seed:
+        orders = gossip.PoolConfig.lan(2, label="orders", map_size=1 << 20)
+        seed.register_pool(orders)
+        with pytest.raises(gossip.WritesLostError, match="pool 2"), gossip.connect("shop", bind_port=0) as pool:
+            second = pool.node.register_pool(orders.replace(seeds=[seed.address]))
+            assert second.wait_ready(DEADLINE) is gossip.Readiness.JOINED
+            seed.leave()
+            second.map["order"] = b"tea"
+
+
+def test_a_further_pool_without_a_file_is_a_cache_on_a_plain_node_too(tmp_path: Path) -> None:
+    with reserved_port() as port, gossip.Gossip(config("ada").replace(bind_port=port)) as node:
+        first = gossip.PoolConfig.lan(1, seeds=[node.address], map_size=1 << 20, map_file=tmp_path / "map")
+        node.register_pool(first)
+        cache = node.register_pool(first.further_pool(2))
+        assert cache.wait_ready(DEADLINE) is gossip.Readiness.ALONE
+
+        cache.map["page"] = b"html"
+
+
+def test_a_wrong_id_halts_an_unrelated_pool_of_a_worker() -> None:
+    with gossip.Gossip(config("seed").replace(bind_addr="127.0.0.2")) as seed:
+        orders = gossip.PoolConfig.lan(2, label="orders", map_size=1 << 20, allow_unencrypted=True)
+        seed.register_pool(orders)
+        with gossip.connect("shop", bind_port=0, bind_addr="127.0.0.1") as pool:
+            wrong = pool.node.register_pool(orders.replace(id=3, seeds=[seed.address]))
+
+            eventually(lambda: "pool id" in (wrong._core.why_not_ready() or ""))
+
+
+def test_a_join_that_came_before_its_pool_was_registered_holds_no_other_pool() -> None:
+    second = gossip.PoolConfig.lan(2, label="second", allow_unencrypted=True)
+    with reserved_port() as port, gossip.Gossip(config("ada").replace(bind_port=port)) as ada:
+        settings = gossip.PoolConfig.lan(1, seeds=[ada.address], min_members=2, allow_unencrypted=True)
+        first = ada.register_pool(settings)
+        with gossip.Gossip(config("bob").replace(bind_addr="127.0.0.2")) as bob, pytest.raises(gossip.JoinError):
+            bob.register_pool(second).join([ada.address], timeout=DEADLINE)
+        eventually(lambda: "pool id" in (first._core.why_not_ready() or ""))
+
+        ada.register_pool(second)
+
+        eventually(lambda: "min_members" in (first._core.why_not_ready() or ""))
