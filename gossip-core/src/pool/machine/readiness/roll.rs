@@ -7,7 +7,7 @@ use crate::pool::api::roll::{Listing, RolledHost};
 use crate::pool::context::{Context, Freshness, Timer};
 use crate::pool::machine::Machine;
 use crate::pool::machine::readiness::further_pools::Release;
-use crate::pool::parts::map::{RollFile, RollKeeper, SeedList, SeedView, Waiver, since_1970, stamp_of};
+use crate::pool::parts::map::{RollFile, RollKeeper, SeedView, Waiver, since_1970, stamp_of};
 use crate::pool::parts::rejoin::Rejoin;
 use crate::swim::roster::Record;
 
@@ -81,13 +81,8 @@ impl Machine {
         let merged = map.merged_members(&self.context).filter(|it| it.has_file());
         let has_all_seeds =
             self.rejoin.has_all_seeds(&self.context, &merged.map(|it| &*it.node).collect::<Vec<_>>());
-        let seeds = match self.rejoin.listed_hosts(&self.context) {
-            // A script without the file says nothing about its own host.
-            _ if has_all_seeds && map.roll().disk_id().is_some() => SeedList::Complete,
-            Some(1..) => SeedList::Incomplete,
-            _ => SeedList::None,
-        };
-        map.roll().awaited(&self.context, seeds)
+        // A script without the file says nothing about its own host.
+        map.roll().awaited(&self.context, has_all_seeds && map.roll().disk_id().is_some())
     }
 
     /// The hosts on the roll that hold this node's start.

@@ -57,14 +57,6 @@ pub(crate) enum Waiver {
     Applied,
 }
 
-/// Whether the seeds list the hosts one by one, and whether all of those have supplied their files.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SeedList {
-    None,
-    Incomplete,
-    Complete,
-}
-
 /// What a member has said about itself.
 #[derive(Debug, Default)]
 pub(super) struct MetMember {
@@ -183,7 +175,7 @@ impl RollKeeper {
     }
 
     /// The hosts for which rule 6 waits. The map of a member that has gone still counts, unless this node needs it to enlist.
-    pub(crate) fn awaited(&self, context: &Context, seeds: SeedList) -> Vec<&RolledHost> {
+    pub(crate) fn awaited(&self, context: &Context, has_all_seeds: bool) -> Vec<&RolledHost> {
         let needs_live = self.is_off_roll(context) && !self.is_enlisted;
         let counts = |name: &NodeName| {
             context.swim.roster().get(name.as_bytes()).is_some_and(|it| it.state.is_live() || !needs_live)
@@ -193,16 +185,11 @@ impl RollKeeper {
         let own = self.disk_id().map(|disk| (disk, self.is_outdated()));
         let present: BTreeMap<_, _> = compact::collect(disks.chain(own));
         let is_witness = |disk| present.get(&disk).map(|is_outdated| !is_outdated);
-        let Some(absent) = self.roll.awaited(is_witness, seeds == SeedList::Complete) else {
+        let Some(absent) = self.roll.awaited(is_witness, has_all_seeds) else {
             return Vec::new();
         };
         // An outdated host may have let in hosts that it couldn't add. Only a list of seeds can show that none is missing.
-        let is_enough = match seeds {
-            SeedList::Complete => present.len() > 1,
-            SeedList::Incomplete => false,
-            SeedList::None => self.roll.hosts.iter().any(|host| is_witness(host.disk) == Some(true)),
-        };
-        if is_enough || !absent.is_empty() {
+        if !absent.is_empty() || has_all_seeds && present.len() > 1 {
             return absent;
         }
         self.roll.hosts.iter().filter(|host| is_witness(host.disk) == Some(false)).collect()

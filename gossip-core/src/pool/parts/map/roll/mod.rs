@@ -15,7 +15,7 @@ mod own_disk;
 mod review;
 mod schedule;
 
-pub(crate) use keeper::{RollKeeper, SeedList, Waiver};
+pub(crate) use keeper::{RollKeeper, Waiver};
 pub(super) use message::RollMessage;
 pub(super) use own_disk::MapSaves;
 pub use own_disk::RollFile;
