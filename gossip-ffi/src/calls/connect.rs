@@ -161,7 +161,7 @@ pub extern "C" fn gossip_disconnect(
         let timeout = Timeout(timeout_ms);
         let left = node_of(Some(node)).and_then(|node| timeout.classify(node.leave(timeout.duration())));
         let gossip = node.gossip.get_ignoring_poison()?;
-        let other_losses = pool_of(Some(handle)).ok().and_then(|pool| lost_writes_beside(gossip, &pool));
+        let other_losses = pool_of(Some(handle)).ok().and_then(|pool| lost_writes_beside(&gossip, &pool));
         stop_for_good(gossip);
         let Some(may_be_lost) = may_be_lost else {
             left?;
