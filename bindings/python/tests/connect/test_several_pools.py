@@ -46,7 +46,7 @@ def test_a_wrong_id_halts_an_unrelated_pool_of_a_worker() -> None:
         with gossip.connect("shop", bind_port=0, bind_addr="127.0.0.1") as pool:
             wrong = pool.node.register_pool(orders.replace(id=3, seeds=[seed.address]))
 
-            eventually(lambda: "pool id" in (wrong._core.why_not_ready() or ""))
+            eventually(lambda: "no pool of this id" in (wrong._core.why_not_ready() or ""))
 
 
 def test_a_join_that_came_before_its_pool_was_registered_holds_no_other_pool() -> None:
