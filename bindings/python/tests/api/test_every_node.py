@@ -174,6 +174,7 @@ def test_the_map_is_withheld_during_the_first_join(begin: str) -> None:
         async with aio.Gossip(config("ada")) as node:
             pool = node.register_pool(pool_of_app())
             assert pool.map.get("limit") is None
+            joining = None
             if begin == "join":
                 joining = asyncio.create_task(pool.join([seed.address], timeout=DEADLINE))
                 await asyncio.sleep(0)  # The task begins the join.
@@ -182,7 +183,7 @@ def test_the_map_is_withheld_during_the_first_join(begin: str) -> None:
             assert_withheld(pool.sync)
             with seed:
                 at_seed.map["limit"] = b"500"
-                if begin == "join":
+                if joining is not None:
                     await joining
                     pool.map.get("limit")
                 await asyncio.to_thread(eventually, lambda: read(pool.sync, "limit") == b"500")
