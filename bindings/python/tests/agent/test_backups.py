@@ -87,7 +87,8 @@ def test_every_command_says_that_the_map_is_incomplete(agent: StartAgent, tmp_pa
     with socket.socket() as down:
         down.bind(("127.0.0.1", 0))
         a = keeper(agent, "1MiB", "--seed", "{}:{}".format(*down.getsockname()))
-        a.event("isolated")
+        # The agent withholds its map while it waits for that seed.
+        eventually(lambda: a.tell("map").returncode == 0)
         for arguments, status in (
             (["--set", "k", "v"], 0),
             (["--get", "k"], 0),

@@ -192,7 +192,7 @@ def watch(browser: Any) -> Iterator[Any]:
 def served(node: gossip.Gossip) -> Iterator[Served]:
     """The page of a node in this process, which starts sooner than an agent."""
     with serving(node) as served:
-        served.call(lambda: served.view.register_pool(pool_config()))
+        served.call(lambda: served.view.register_pool(pool_config(allow_unencrypted=True)))
         yield served
 
 
@@ -582,7 +582,7 @@ def test_details_say_why_and_who_has_the_token_runs_the_doctor(
 ) -> None:
     token = "a-token-of-some-length"
     with serving(node, Access(read, token)) as served:
-        pool = served.call(lambda: served.view.register_pool(pool_config()))
+        pool = served.call(lambda: served.view.register_pool(pool_config(allow_unencrypted=True)))
 
         async def control(command: str, body: dict[str, Any]) -> Any:
             assert command == "doctor"
