@@ -58,7 +58,8 @@ def test_a_command_that_finds_no_worker_names_the_seeds_and_no_variable_that_is_
 
     with_seeds, without = app("members", status=UNREACHABLE, GOSSIP_SEEDS=seed), app("members", status=UNREACHABLE)
 
-    error = with_seeds.stderr.splitlines()[-1]
+    # Another thread writes the log, so a line of it may follow.
+    [error] = (line for line in with_seeds.stderr.splitlines() if "no process of" in line)
     assert seed in error and "GOSSIP_" not in error
     assert "GOSSIP_SEEDS" in without.stderr and "GOSSIP_BIND" not in without.stderr
 

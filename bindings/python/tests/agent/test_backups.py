@@ -86,9 +86,10 @@ def test_every_command_says_that_the_map_is_incomplete(agent: StartAgent, tmp_pa
     (backup := tmp_path / "map.json").write_text(lines("k", 1))
     with socket.socket() as down:
         down.bind(("127.0.0.1", 0))
-        a = keeper(agent, "1MiB", "--seed", "{}:{}".format(*down.getsockname()))
+        pool = f"{FAST_POOL},map_size=1MiB,ready_timeout=1s"
+        a = agent("a", "--seed", "{}:{}".format(*down.getsockname()), pool=pool, GOSSIP_TOKEN=TOKEN)
         # The agent withholds its map while it waits for that seed.
-        eventually(lambda: a.tell("map").returncode == 0)
+        eventually(lambda: a.tell("map", "--set", "k", "v").returncode == 0)
         for arguments, status in (
             (["--set", "k", "v"], 0),
             (["--get", "k"], 0),

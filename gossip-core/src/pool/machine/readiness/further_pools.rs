@@ -5,15 +5,8 @@
 use crate::base::time::Time;
 use crate::pool::context::Descent;
 use crate::pool::machine::Machine;
+use crate::pool::machine::readiness::state::Release;
 use crate::pool::parts::map::Waiver;
-
-/// What a pool that is ready tells those that follow it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Release {
-    Ready,
-    /// It has done without absent hosts, so the others do that too.
-    WithoutAbsentHosts,
-}
 
 impl Machine {
     pub(in crate::pool::machine) fn set_descent(&mut self, descent: Descent) {

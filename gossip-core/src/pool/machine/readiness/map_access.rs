@@ -7,14 +7,7 @@
 use crate::pool::api::action::Outcome;
 use crate::pool::api::error::CommandError;
 use crate::pool::machine::Machine;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MapAccess {
-    Withheld,
-    /// The node has no pool to join. That ends with its first join, or its first seeds.
-    Provisional,
-    Open,
-}
+use crate::pool::machine::readiness::state::MapAccess;
 
 impl Machine {
     /// Fails while the node must not answer from its map, write shared entries or publish. Drivers ask before they do that

@@ -1,34 +1,15 @@
 //! Tells operators for which hosts a node waits, why it needs each, and how they can end that wait.
 
-use std::fmt::{self, Display};
-use std::net::{IpAddr, SocketAddr};
+use std::fmt::Display;
+use std::net::SocketAddr;
 
 use crate::base::secrets::hide_keys;
 use crate::pool::api::roll::RolledHost;
 use crate::pool::machine::Machine;
+use crate::pool::machine::readiness::awaited_host::AwaitedHost;
 
 /// The most hosts or members that one part of the text names.
 const NAMED_MAX: usize = 8;
-
-/// A host for which a start waits.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AwaitedHost {
-    /// Its name among the seeds, or else that of its nodes. Empty if it has neither.
-    pub name: String,
-    /// `None` if its name doesn't resolve.
-    pub ip: Option<IpAddr>,
-}
-
-impl Display for AwaitedHost {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = hide_keys(&self.name);
-        match self.ip {
-            Some(ip) if name.is_empty() => write!(f, "{ip}"),
-            Some(ip) => write!(f, "{name} ({ip})"),
-            None => write!(f, "{name} (which does not resolve)"),
-        }
-    }
-}
 
 fn list(items: impl IntoIterator<Item = impl Display>) -> Option<String> {
     let mut items = items.into_iter();

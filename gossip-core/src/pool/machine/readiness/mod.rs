@@ -10,17 +10,18 @@
 //! | `further_pools` | holds a pool until the one from which it comes is ready |
 //! | `last_host`, `behind` | keep the two notes beside the map file, which the next start reads |
 //! | `worker` | the inputs that concern only a worker |
-//! | `obstacles`, `missing_hosts`, `absent` | tell operators why a node waits, and let them forget a host |
+//! | `obstacles`, `missing_hosts`, `awaited_host`, `absent` | tell operators why a node waits, and let them forget a host |
 //! | `state` | the fields that the machine keeps for all of these |
 
 mod absent;
+pub(super) mod awaited_host;
 mod behind;
 mod counted_hosts;
-pub(super) mod further_pools;
+mod further_pools;
 mod last_host;
-pub(super) mod map_access;
+mod map_access;
 mod minimums;
-pub(super) mod missing_hosts;
+mod missing_hosts;
 mod obstacles;
 mod roll;
 pub(super) mod state;

@@ -6,7 +6,7 @@ use crate::base::time::Time;
 use crate::pool::api::roll::{Listing, RolledHost};
 use crate::pool::context::{Context, Freshness, Timer};
 use crate::pool::machine::Machine;
-use crate::pool::machine::readiness::further_pools::Release;
+use crate::pool::machine::readiness::state::Release;
 use crate::pool::parts::map::{RollFile, RollKeeper, SeedView, Waiver, since_1970, stamp_of};
 use crate::pool::parts::rejoin::Rejoin;
 use crate::swim::roster::Record;

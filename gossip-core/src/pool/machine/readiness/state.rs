@@ -6,7 +6,6 @@ use std::sync::Arc;
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::readiness::counted_hosts::CountedHosts;
-use crate::pool::machine::readiness::further_pools::Release;
 use crate::swim::node::Node;
 
 #[derive(Debug, Default)]
@@ -42,6 +41,23 @@ impl Startup {
 /// The node itself isn't counted yet, so the first count is a change, which is logged.
 pub(super) fn missing_at_start(config: &PoolConfig) -> usize {
     if config.min_members > 1 { config.min_members } else { 0 }
+}
+
+/// What a pool that is ready tells those that follow it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Release {
+    Ready,
+    /// It has done without absent hosts, so the others do that too.
+    WithoutAbsentHosts,
+}
+
+/// The state of `map_access.rs`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MapAccess {
+    Withheld,
+    /// The node has no pool to join. That ends with its first join, or its first seeds.
+    Provisional,
+    Open,
 }
 
 /// The state of `last_host.rs`.
