@@ -56,7 +56,7 @@ def keys(host: Host) -> list[str]:
 
 
 def test_the_host_that_stopped_last_never_returns(lab: Lab) -> None:
-    """The steps of docs/outages.md."""
+    """Its removal from the seeds ends the wait too. `test_rolls.py` has the steps of docs/outages.md."""
     lab.size = 1
     *remaining, gone = lab.make(GOSSIP_MAP_FILE="shop.map")
     use_key_files(lab)
@@ -70,7 +70,7 @@ def test_the_host_that_stopped_last_never_returns(lab: Lab) -> None:
     waiting = lab.start(*remaining)
     assert_waiting(waiting)
     advice = shell(remaining[0], "gossip members --app shop")
-    assert f"waits for the seeds at {gone.address}" in advice and "remove them from the seeds" in advice, advice
+    assert f"({gone.address}), which kept running" in advice and "remove it from the seeds" in advice, advice
     kill(waiting)
 
     for host in remaining:

@@ -34,7 +34,7 @@ def test_an_outdated_host_starts_first(lab: Lab) -> None:
     # The laptop has only the seeds and the key.
     del laptop.variables["GOSSIP_MAP_FILE"]
     visitor = laptop.worker(timeout=timeout)
-    refused(script, "TIMEOUT", "min_hosts", second.address, third.address)
+    refused(script, "TIMEOUT", "most seed hosts", second.address, third.address)
     refused(visitor, "TIMEOUT")
     assert_waiting(waiting)
     ready(lab.start(third) + waiting, {"flag": "disabled"})
