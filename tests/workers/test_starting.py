@@ -37,11 +37,12 @@ def test_an_outdated_host_starts_first(lab: Lab) -> None:
     refused(script, "TIMEOUT", "most seed hosts", second.address, third.address)
     refused(visitor, "TIMEOUT")
     assert_waiting(waiting)
-    ready(lab.start(third) + waiting, {"flag": "disabled"})
+    # These two ran last, and neither is a majority of them.
+    ready(lab.start(second, third) + waiting, {"flag": "disabled"})
     lab.expect_one_pool()
 
     # The last running host can still replace a worker.
-    kill([*third.workers, outdated.seed_holder()])
+    kill([*second.workers, *third.workers, outdated.seed_holder()])
     ready([outdated.worker()], {"flag": "disabled"})
 
 
