@@ -186,7 +186,8 @@ fn a_host_counts_only_for_what_it_has_saved() {
         &pods(0),
         &[
             ("start 1, fill 1, start 2, off 12, start 1", Then::Waits),
-            ("start 12, fill 1, stop 1, stop 2, start 12", Then::Starts),
+            // Without a list of seeds, nothing shows that pod 1 has let in no third one.
+            ("start 12, fill 1, stop 1, stop 2, start 12", Then::Waits),
             ("start 123, stop 1, fill 2, stop 3, start 1, stop 12, start 23", Then::Waits),
             ("start 123, stop 1, stop 3, fill 2, start 1, stop 2, stop 1, start 23", Then::Waits),
         ],
