@@ -97,9 +97,9 @@ pub fn expect_first_event(run: &mut Run, pid: Pid) {
                 if !process.has_stayed_since(started) {
                     return None;
                 }
-                // map.md: no node gets it while it waits for other hosts
-                let lacks_hosts = run.world.machine(process.host).awaited_hosts().is_some();
-                (!lacks_hosts).then(|| run.writes.copies[&pid].has_first_event)
+                // map.md: no node gets it before it is ready
+                let is_ready = run.world.machine(process.host).check_ready().is_ok();
+                is_ready.then(|| run.writes.copies[&pid].has_first_event)
             },
             move |run| format!("{} has had no event", run.processes[pid]),
         );

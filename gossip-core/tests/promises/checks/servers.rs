@@ -38,12 +38,12 @@ pub fn on_request(run: &mut Run, pid: Pid) {
 fn may_have_been_ready(run: &Run, pid: Pid) -> bool {
     let process = &run.processes[pid];
     let has_state = run.world.app(process.host).states.iter().any(|state| *state != pid.to_string());
-    let has_first_event = || run.writes.copies.get(&pid).is_some_and(|copy| copy.has_first_event);
-    let has_map = has_complete_map(run, pid) || has_first_event();
+    // That event comes when the node is ready, even if its seeds have stayed silent.
+    let has_first_event = run.writes.copies.get(&pid).is_some_and(|copy| copy.has_first_event);
     // A program that calls `join` has no seeds, so its node can be ready after a join that has failed.
     let has_ended_a_join =
         process.first_join.is_some_and(|task| run.world.outcome(process.host, task).is_some());
-    has_ended_a_join || has_state && has_map
+    has_ended_a_join || has_first_event || has_state && has_complete_map(run, pid)
 }
 
 /// True in a pool without a map.
