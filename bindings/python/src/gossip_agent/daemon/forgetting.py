@@ -15,7 +15,7 @@ from .fields import text_field
 __all__ = ["forget"]
 
 SPREADING_WAIT = 5.0
-"""Seconds in which the members are told."""
+"""The time for telling the members, in seconds."""
 
 Host = tuple[str, str | None]
 
