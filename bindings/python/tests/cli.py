@@ -5,6 +5,7 @@ import base64
 import io
 import json
 import os
+import shlex
 import signal
 import socket
 import subprocess
@@ -25,7 +26,8 @@ from gossip_agent.state import View
 from rig.process import Drained, Process
 from support import DEADLINE, FAST, PACKAGE
 
-COMMAND = [sys.executable, "-m", "gossip"]
+# The tests run the command only as a process, so the variable can name any build or release of it.
+COMMAND = shlex.split(os.environ.get("GOSSIP_TEST_COMMAND", "")) or [sys.executable, "-m", "gossip"]
 FAST_POOL = ",".join(["1", "preset=local", *(f"{key}={value}" for key, value in FAST.items())])
 
 KEYS = [bytes([number]) * 32 for number in range(3)]
