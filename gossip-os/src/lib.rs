@@ -14,9 +14,10 @@
 //! [`PerProcess`] holds global state that a child must not inherit.
 //!
 //! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`], [`send_buffer_used`], [`open_descriptors`],
-//! [`fill_random`], [`mark_action`], [`CallbackThread`] and the [stack](stack_size) of threads are here because they need unsafe
+//! [`fill_random`], [`mark_action`], [`activated_sockets`], [`CallbackThread`] and the [stack](stack_size) of threads are here because they need unsafe
 //! code, too, which the core forbids.
 
+mod activation;
 mod byte_locks;
 mod callback_thread;
 mod census;
@@ -47,6 +48,7 @@ use std::sync;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
+pub use activation::{ACTIVATION_VARIABLES, NotActivated, activated_descriptors, activated_sockets};
 pub use byte_locks::{share_byte, shared_byte_in};
 pub use callback_thread::{CallbackThread, return_only_in_parent};
 pub use census::open_descriptors;
@@ -61,7 +63,7 @@ pub use per_process::PerProcess;
 pub use platform::use_linux;
 pub use random::fill_random;
 pub use runtime::{RuntimeFds, open_runtime};
-pub use signals::{has_marked_action, let_sigurg_interrupt, mark_action};
+pub use signals::{has_marked_action, is_ignored, let_sigurg_interrupt, mark_action};
 pub use stack::{stack_size, thread, with_stack};
 pub use streams::{StreamGuard, is_standard_stream};
 pub use task::TaskId;

@@ -23,6 +23,11 @@ pub fn has_marked_action(signal: c_int) -> bool {
     unsafe { libc::sigismember(&raw const action.sa_mask, signal) == 1 }
 }
 
+/// Whether the process ignores a signal, as `nohup` and shells arrange it.
+pub fn is_ignored(signal: c_int) -> bool {
+    action_of(signal).sa_sigaction == libc::SIG_IGN
+}
+
 /// Makes SIGURG, which is ignored by default, end a system call with EINTR. An action of the program stays.
 pub fn let_sigurg_interrupt() {
     extern "C" fn do_nothing(_: c_int) {}

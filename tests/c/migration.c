@@ -122,7 +122,7 @@ static void a_label_is_taken_with_news_and_a_report(struct scene *scene)
 
     CHECK(progress.calls >= 9 && progress.done == NODES && progress.total == NODES);
     CHECK(progress.last == GOSSIP_STEP_REQUIRE);
-    CHECK(strcmp(gossip_migration_text(report), "label: all 3 members have taken require") == 0);
+    CHECK(strcmp(gossip_migration_text(report), "label: all 3 members have completed the step require") == 0);
     CHECK(gossip_migration_count(report, GOSSIP_MIGRATION_MEMBERS) == NODES);
     CHECK(gossip_migration_count(report, GOSSIP_MIGRATION_LOST) == 0);
     CHECK(gossip_migration_count(report, 99) == 0);

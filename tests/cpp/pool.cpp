@@ -356,7 +356,7 @@ void a_whole_pool_moves_in_one_call()
     };
     const gossip::migration report = other.migrate(gossip::migration_kind::label, "blue", patience, options);
     CHECK(calls >= 6 && report.members().size() == 2 && report.by_hand().empty() && report.lost().empty());
-    CHECK(std::string(report.text()) == "label: all 2 members have taken require");
+    CHECK(std::string(report.text()) == "label: all 2 members have completed the step require");
     CHECK(other.migrate(gossip::migration_kind::label, {}, patience).members().size() == 2);
     gossip::migration_options skipping;
     skipping.without_crashed = true;

@@ -22,7 +22,7 @@ from rig.paths import ROOT, TARGET
 CARGO = os.environ.get("CARGO", "cargo")
 
 # The packages of a plain `cargo test`, and the Python module.
-QUICK_PACKAGES = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "examples", "python")]
+QUICK_PACKAGES = [f"--package=gossip-{name}" for name in ("command", "core", "os", "ffi", "examples", "python")]
 # The two others ask for features with which the core would be compiled again.
 WORKSPACE = ["--workspace", "--exclude=gossip-header", "--exclude=gossip-bench-core"]
 

@@ -140,7 +140,7 @@ fn a_key_is_rotated_in_one_call_and_every_application_is_notified() {
     let report = cluster.while_messages_flow(|| cluster.pool(1).rotate_key(key(2), PATIENCE)).unwrap();
 
     assert!(report.is_complete() && report.members.len() == 5, "{report}");
-    assert_eq!(report.to_string(), "key: all 5 members have taken require");
+    assert_eq!(report.to_string(), "key: all 5 members have completed the step require");
     assert!(cluster.all_hold(&[key(2)]));
     for (_, _, keeper) in &cluster.nodes {
         let steps = || keeper.steps.lock().unwrap().iter().map(|told| told.step).collect::<Vec<_>>();

@@ -1,13 +1,12 @@
 //! Inherited sockets, and systemd's socket activation.
 
-use std::env;
 use std::mem::MaybeUninit;
 use std::net::{TcpListener, UdpSocket};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
-use std::{io, process};
+use std::{env, io};
 
 use gossip_core::{Gossip, Sockets};
-use gossip_os::Pause;
+use gossip_os::{ACTIVATION_VARIABLES, NotActivated, Pause, activated_descriptors};
 
 use crate::boundary::entry::cancellable;
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -81,68 +80,23 @@ pub unsafe extern "C-unwind" fn gossip_sockets_from_systemd(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let passed = passed()?;
+        let passed = activated_descriptors().map_err(|NotActivated { variable, reason, is_invalid }| {
+            let status = if is_invalid { GOSSIP_ERR_CONFIG } else { GOSSIP_ERR_NOT_FOUND };
+            Failure::argument(status, variable, reason)
+        })?;
         // SAFETY: the header's rule for buffers.
         unsafe { fill_array(&passed, fds, cap, "fds", count) }?;
         for &fd in &passed {
             fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC)?;
         }
         if unset != 0 {
-            for name in [PID, FDS, "LISTEN_FDNAMES", "LISTEN_PIDFDID"] {
+            for name in ACTIVATION_VARIABLES {
                 // SAFETY: the header demands that no other thread uses the environment.
                 unsafe { env::remove_var(name) };
             }
         }
         Ok(())
     })
-}
-
-const PID: &str = "LISTEN_PID";
-const FDS: &str = "LISTEN_FDS";
-/// SD_LISTEN_FDS_START in sd_listen_fds(3).
-const FIRST: gossip_fd_t = 3;
-
-/// The file descriptors that the environment names for this process. Fails unless all are open.
-fn passed() -> Result<Vec<gossip_fd_t>, Failure> {
-    let (pid, count) = (variable(PID)?, variable(FDS)?);
-    let own = i64::from(process::id());
-    if pid != own {
-        let rule = format!("is {pid}, this process is {own}: the sockets are meant for another process");
-        return Err(Failure::argument(GOSSIP_ERR_NOT_FOUND, PID, rule));
-    }
-    if count == 0 {
-        return Err(Failure::argument(GOSSIP_ERR_NOT_FOUND, FDS, "is 0: no socket was passed"));
-    }
-    let mut fds = Vec::new();
-    for number in 0..count {
-        let fd = gossip_fd_t::try_from(number).ok().and_then(|number| FIRST.checked_add(number));
-        match fd.filter(|&fd| fcntl(fd, libc::F_GETFD, 0).is_ok()) {
-            Some(fd) => fds.push(fd),
-            None => {
-                let rule = format!("is {count}, but descriptor {} is not open", number + i64::from(FIRST));
-                return Err(Failure::argument(GOSSIP_ERR_CONFIG, FDS, rule));
-            }
-        }
-    }
-    Ok(fds)
-}
-
-/// Reads an environment variable as a non-negative number.
-fn variable(name: &'static str) -> Result<i64, Failure> {
-    let missing = || {
-        let rule = "is not set: the program was not started by socket activation";
-        Failure::argument(GOSSIP_ERR_NOT_FOUND, name, rule)
-    };
-    let text = env::var_os(name).ok_or_else(missing)?;
-    let text = text.to_string_lossy();
-    let invalid = || {
-        Failure::argument(
-            GOSSIP_ERR_CONFIG,
-            name,
-            format!("is {text:?}, must be a number that is not negative"),
-        )
-    };
-    text.parse().ok().filter(|number| *number >= 0).ok_or_else(invalid)
 }
 
 /// Duplicates `fds`, sorted into TCP and UDP. Also returns the flags (`F_GETFL`) of each original.
@@ -154,7 +108,7 @@ fn duplicate(fds: &[gossip_fd_t]) -> Result<(Sockets, Vec<(gossip_fd_t, i32)>), 
             Failure::argument(GOSSIP_ERR_INVALID_ARG, "fds", format!("contains {fd}, which {rule}"))
         };
         let mode = fcntl(fd, libc::F_GETFL, 0).map_err(|_| invalid("is not an open file descriptor"))?;
-        let copy = fcntl(fd, libc::F_DUPFD_CLOEXEC, FIRST)?;
+        let copy = fcntl(fd, libc::F_DUPFD_CLOEXEC, libc::STDERR_FILENO + 1)?;
         // SAFETY: the duplicate is new, so it has no other owner.
         let copy = unsafe { OwnedFd::from_raw_fd(copy) };
         match socket_type(&copy).map_err(|_| invalid("is not a socket"))? {

@@ -71,10 +71,6 @@ impl MapView {
         self.0.entries(prefix).take(limit.unwrap_or(usize::MAX)).map(|entry| records.make(entry)).collect()
     }
 
-    fn count(&self, prefix: &str) -> usize {
-        if prefix.is_empty() { self.0.len() } else { self.0.entries(prefix).count() }
-    }
-
     fn is_complete(&self) -> bool {
         self.0.is_complete()
     }

@@ -210,11 +210,6 @@ impl Pool {
         })
     }
 
-    fn recent_deletion_bytes(&self, py: Python<'_>, keys: Vec<String>) -> PyResult<usize> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.recent_deletion_bytes(keys))
-    }
-
     fn num_members(&self) -> PyResult<usize> {
         let pool = self.pool.get()?;
         wait::attached(|| pool.num_members())
@@ -379,11 +374,6 @@ impl Pool {
     fn remove_key(&self, py: Python<'_>, key: Payload<'_>) -> PyResult<()> {
         let (pool, key) = (self.pool.get()?, aes_key(key)?);
         wait::detached(py, || pool.remove_key(&key))
-    }
-
-    fn set_key_file(&self, py: Python<'_>, path: Option<String>) -> PyResult<()> {
-        let pool = self.pool.get()?;
-        wait::detached(py, || pool.set_key_file(path.as_deref()))
     }
 
     /// The fields of `gossip.PoolStats` that the core counts.

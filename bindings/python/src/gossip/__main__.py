@@ -1,8 +1,6 @@
 """`python -m gossip`: the same as the command `gossip`."""
 
-import sys
-
-from gossip_agent.cli.main import main
+from gossip_command import main
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

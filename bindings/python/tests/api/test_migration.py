@@ -77,7 +77,7 @@ def test_one_call_replaces_the_key_of_every_member(make_node: MakeNode) -> None:
     assert report.is_complete and sorted(report.members) == ["a", "b", "c"]
     assert (report.kind, report.reached, report.until) == (MigrationKind.KEY, Step.REQUIRE, Step.REQUIRE)
     assert (report.missing, report.by_hand, report.lost) == ((), (), ())
-    assert str(report) == report.text == "key: all 3 members have taken require"
+    assert str(report) == report.text == "key: all 3 members have completed the step require"
     assert pickle.loads(pickle.dumps(report)) == report
     # Each step is told, the latest for certain.
     taken = [Migrated(pool_id=1, kind=MigrationKind.KEY, step=step, by="a") for step in Step]
@@ -261,7 +261,7 @@ def test_coroutines_migrate_and_are_told_on_the_loop(run: Callable[[Main], None]
 
             assert (await at_a.rotate_key(NEW, timeout=DEADLINE)).is_complete
             report = await at_a.migrate(label="blue", timeout=DEADLINE, progress=hear)
-            assert str(report) == "label: all 2 members have taken require"
+            assert str(report) == "label: all 2 members have completed the step require"
             # The report comes behind all news.
             assert {(news.step, news.member) for news in told if news.trouble is None} == {
                 (step, name) for step in Step for name in "ab"
@@ -325,7 +325,7 @@ def test_a_simulated_pool_moves_and_stops_at_a_cut(seed: int) -> None:
         sim.join_all()
         sim.run_until(sim.agreed, limit=60)
 
-        assert str(sim.wait(a.rotate_key(NEW))) == "key: all 3 members have taken require"
+        assert str(sim.wait(a.rotate_key(NEW))) == "key: all 3 members have completed the step require"
         for node in nodes:
             last = (MigrationKind.KEY, Step.REQUIRE, a.name)
             sim.run_until(lambda: ("notify_migrated", last) in _calls(node), limit=60)  # noqa: B023

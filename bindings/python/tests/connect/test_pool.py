@@ -205,10 +205,13 @@ def test_coroutines_wait_for_readiness(run: Run, second_host: Callable[[], gossi
 
 
 def test_a_leave_before_readiness_does_not_make_the_pool_ready(second_host: object) -> None:
-    with pool._block():
+    pool.start()
+    try:
         pool.leave()
         with pytest.raises(gossip.NotReadyError, match="left"):
             pool.call("a", b"", timeout=0.1)
+    finally:
+        pool.shutdown()
 
 
 @pytest.mark.slow

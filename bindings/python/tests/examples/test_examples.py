@@ -107,8 +107,8 @@ def test_hello_greets_and_is_heard(start: Any, make_node: MakeNode) -> None:
 def test_key_rotation_loses_nothing_and_keeps_the_old_key_out(start: Any) -> None:
     example = start(str(EXAMPLES / "key_rotation.py"))
 
-    assert example.says("key: ") == "key: all 3 members have taken require"
-    lines = list(iter(lambda: example.says("").strip(), "label: all 3 members have taken require"))
+    assert example.says("key: ") == "key: all 3 members have completed the step require"
+    lines = list(iter(lambda: example.says("").strip(), "label: all 3 members have completed the step require"))
     taken = {tuple(line.split()[:2]) for line in lines if " is done, " in line}
     assert taken == {(f"{step}:", name) for step in gossip.Step for name in ("red", "green", "blue")}, lines
     assert example.says("with the new key").endswith("is in")

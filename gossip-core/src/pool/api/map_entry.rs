@@ -129,8 +129,13 @@ impl MapEntry {
     /// What `map_size` counts for the entry.
     pub(crate) fn cost(&self) -> usize {
         let EntryFields { key, value, .. } = self.fields();
-        OVERHEAD + key.len() + value.map_or(0, <[u8]>::len)
+        entry_cost(key.len(), value.map_or(0, <[u8]>::len))
     }
+}
+
+/// What `map_size` counts for an entry whose key and value have these lengths.
+pub const fn entry_cost(key: usize, value: usize) -> usize {
+    (OVERHEAD + key).saturating_add(value)
 }
 
 /// The [id](MapEntry::id) of the own entry `key` of `member`.

@@ -142,7 +142,12 @@ impl std::fmt::Display for MigrationReport {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let kind = self.kind.name();
         if self.is_complete() {
-            return write!(f, "{kind}: all {} members have taken {}", self.members.len(), self.until);
+            return write!(
+                f,
+                "{kind}: all {} members have completed the step {}",
+                self.members.len(),
+                self.until
+            );
         }
         write!(f, "{kind}: not all members completed the step {}", self.step())?;
         let count = self.missing.len();

@@ -10,6 +10,7 @@ pub mod joined;
 pub mod labels;
 pub mod map;
 pub mod map_entry;
+pub mod map_room;
 mod message;
 pub mod metric_label;
 pub mod migration;

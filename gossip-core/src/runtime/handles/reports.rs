@@ -54,6 +54,12 @@ brief!(
     pub async fn absent(&self) -> Result<(Vec<IpAddr>, Vec<Member>), Error> {
         self.0.with_machine(|machine, _| Ok((machine.missing_hosts(), machine.lost_members()))).await
     }
+
+    /// For commands: the seed hosts on which a node runs that doesn't accept this one. They count as missing too.
+    #[doc(hidden)]
+    pub async fn refusing_hosts(&self) -> Result<Vec<IpAddr>, Error> {
+        self.0.with_machine(|machine, _| Ok(machine.refusing_hosts())).await
+    }
 );
 
 brief!(

@@ -6,6 +6,7 @@ pub mod connect;
 pub(super) mod further_pools;
 pub(super) mod hairpin;
 mod key_owner;
+pub mod name;
 pub(super) mod ports;
 pub(super) mod refusal;
 pub(super) mod seed_port_holder;

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use rustix::io::Errno;
 
-use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::net::address::advertise::unchecked;
 use crate::net::address::source::is_here;
@@ -18,12 +17,6 @@ use crate::runtime::config::Config;
 /// A worker that looks for its neighbours binds each free port for a moment. So a full range is tried again.
 const PASSES: usize = 3;
 const PASS_PAUSE: Duration = Duration::from_millis(10);
-
-/// Containers can share both the host name and the process id.
-pub(crate) fn unique_name(base: &NodeName, random: u64) -> NodeName {
-    let suffix = format!("-{}-{:06x}", std::process::id(), random & 0xff_ffff);
-    NodeName::from(&[base.as_bytes(), suffix.as_bytes()].concat()[..])
-}
 
 /// Calls `bind` with each port of the range except the seed port, until one is free. The ports ascend, unless `random`
 /// seeds another order.

@@ -295,7 +295,9 @@ impl Explanation {
         }
     }
 
-    fn conclusion(&self) -> &'static str {
+    /// For commands: the verdict with which the text ends.
+    #[doc(hidden)]
+    pub fn conclusion(&self) -> &'static str {
         if self.is_self {
             return match self.accusers.first() {
                 _ if self.is_isolated => "no member answers this node: it may be cut off",

@@ -400,7 +400,7 @@ class Pool(BasePool, EventSource, Publisher):
             accept: a is done, 1 of 1
             speak: a is done, 1 of 1
             require: a is done, 1 of 1
-            key: all 1 members have taken require
+            key: all 1 members have completed the step require
         """
         migration = operations.migrate(
             key, encryption, label, until, by_hand, without_lost, without_crashed, send_key, timeout

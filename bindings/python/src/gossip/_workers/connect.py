@@ -158,7 +158,7 @@ class ConnectedPool(Pool):
         super().wait_for(condition, timeout=timeout)
 
     def __enter__(self) -> Self:
-        self._enter(BLOCK_TIMEOUT, is_script=True)
+        self._enter()
         return self
 
     def __exit__(
@@ -174,22 +174,13 @@ class ConnectedPool(Pool):
     def __repr__(self) -> str:
         return f"<gossip.ConnectedPool {self._lazy.app!r}>"
 
-    def _enter(self, ready_within: float | None, *, is_script: bool) -> None:
-        self._held.append(worker := self._lazy.hold(is_script=is_script))
+    def _enter(self) -> None:
+        self._held.append(worker := self._lazy.hold(is_script=True))
         with ExitStack() as stack:
             stack.push(self)
             sigterm_handler.begin_block(open_workers)
-            if ready_within is not None:
-                worker.ready_core(deadline_of(ready_within))
+            worker.ready_core(deadline_of(BLOCK_TIMEOUT))
             stack.pop_all()
-
-    @contextmanager
-    def _block(self) -> Iterator[None]:
-        """For the commands: `with` without the wait for readiness, and without the warning of an empty pool."""
-        self._enter(None, is_script=False)
-        with ExitStack() as stack:
-            stack.push(self)
-            yield
 
     @contextmanager
     def _subscribing(self, subject: str, prefix: bool) -> Iterator[Any]:

@@ -47,7 +47,6 @@ class LazyWorker:
         self.identity: object = app, sorted(as_texts(settings)), settings.get("meta"), settings.get("leave_timeout")
         self.core: LazyCore = LazyCore(self)
         self.caller: HookCaller = HookCaller(1, None, [], "")
-        self.is_command: bool = False
         self.latest: Worker | None = None
         self.ready: Worker | None = None
         """The same while it is ready."""
@@ -103,7 +102,7 @@ class LazyWorker:
                 raise SystemExit
             raise ClosedError(f"{self.app!r} has left its pool, because the process is ending")
         _refuse_other_settings(self)
-        worker = Worker(self.app, *resolve(self.app, self.settings), is_command=self.is_command)
+        worker = Worker(self.app, *resolve(self.app, self.settings))
         try:
             self.latest, self.caller._node = worker, worker.node.node_name
             worker.at_end.callback(self._set_ready, None)

@@ -42,7 +42,7 @@ class Worker:
     """One application's node in one process."""
 
     def __init__(
-        self, app: str, config: Config, pool_config: PoolConfig, *, is_command: bool = False, is_quiet: bool = False
+        self, app: str, config: Config, pool_config: PoolConfig, *, is_quiet: bool = False
     ) -> None:
         self.app: str = app
         self.grace_end: float = monotonic() + GRACE
@@ -71,8 +71,6 @@ class Worker:
         try:
             if not is_quiet:
                 print_warnings(logger, self.node.node_name.rpartition("-")[0])
-            if is_command:
-                self.node._core.mark_as_command()
             self.pool: Pool = self.node.register_pool(pool_config)
             self.node.start()
         except BaseException:

@@ -44,6 +44,11 @@ impl Machine {
         self.rejoin.missing_hosts(&self.context).into_iter().collect()
     }
 
+    /// The seed hosts on which a node runs that doesn't accept this one, for example because it has another key.
+    pub(crate) fn refusing_hosts(&self) -> Vec<IpAddr> {
+        self.rejoin.refusing_hosts().collect()
+    }
+
     /// The lost members of this node, and those of [`set_reported_lost`](Self::set_reported_lost).
     pub(crate) fn lost_members(&self) -> Vec<Member> {
         self.rejoin.all_lost_members(&self.context)

@@ -13,6 +13,7 @@ use super::table::MapTable;
 use crate::base::time::Time;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::map_entry::{DELETION_COMPARED, EntryFields, MapEntry, own_id};
+use crate::pool::api::map_room::Room;
 
 /// The times of one entry differ between members by the time that the entry travelled. Smaller differences than this
 /// are ignored, or two members would prolong a tombstone in turns.
@@ -58,9 +59,8 @@ impl MapTable {
         let entry = new.at(now);
         let growth = entry.cost().saturating_sub(freed.unwrap_or(0));
         if new.value.is_some() && growth > 0 {
-            // Recent deletions can't give way, because they may not have reached the other members yet.
-            let excess = usage.deletions.saturating_sub(limit / 2);
-            if usage.values + excess + growth > limit || !self.make_room(growth, &new) {
+            let room = Room::new(limit, usage.values, usage.deletions);
+            if growth > room.free() || !self.make_room(growth, &new) {
                 return Err(CommandError::MapFull { limit });
             }
         }

@@ -125,6 +125,10 @@ impl Rejoin {
         lost_hosts::missing(context, &self.seeds)
     }
 
+    pub(crate) fn refusing_hosts(&self) -> impl Iterator<Item = IpAddr> {
+        self.seeds.refusals().map(|(addr, _)| addr.ip())
+    }
+
     pub(crate) fn misses_other_hosts(&self, context: &Context) -> bool {
         !lost_hosts::missing_elsewhere(context, &self.seeds).is_empty()
     }

@@ -1,11 +1,10 @@
-//! The environment variables of `connect`. The agent has its own reader, which treats a blank `GOSSIP_KEY` and a port
-//! in `GOSSIP_ADVERTISE` differently.
+//! The environment variables of `connect`.
 
 use std::ffi::OsString;
-use std::net::IpAddr;
 
 use super::misspelt::advice_for;
 use super::secrets::name_before_value;
+use super::spellings::{check_path, split_port};
 use crate::base::config_error::ConfigError;
 use crate::base::settings::{Warnings, trim};
 
@@ -92,40 +91,4 @@ impl Environment {
         }
         Ok(settings)
     }
-}
-
-/// A shell removes comments and quotes from an environment file, but other readers don't. So the workers and an operator's
-/// commands would use different files.
-fn check_path(path: &str) -> Result<(), &'static str> {
-    if path.split_whitespace().any(|word| word.starts_with('#')) {
-        return Err(
-            "has a comment, which systemd and docker --env-file keep as a part of the path; move the comment to a line of its own",
-        );
-    }
-    if path.starts_with(['"', '\'']) || path.ends_with(['"', '\'']) {
-        return Err("has quotes, which docker --env-file keeps as a part of the path; remove the quotes");
-    }
-    Ok(())
-}
-
-/// Splits `ADDRESS`, `:PORT` or `ADDRESS:PORT`, or a list of them, into the addresses and their port. Both may be empty.
-fn split_port(text: &str) -> Result<(String, &str), &'static str> {
-    let (mut hosts, mut common_port) = (Vec::new(), "");
-    for item in text.split(',').map(trim) {
-        let is_address = item.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-        let host = match item.rsplit_once(':') {
-            Some((host, port)) if !is_address => {
-                if port.is_empty() || !common_port.is_empty() && common_port != port {
-                    return Err(
-                        "must be ADDRESS, :PORT or ADDRESS:PORT, with the same port for all addresses",
-                    );
-                }
-                common_port = port;
-                host
-            }
-            _ => item,
-        };
-        hosts.push(host.trim_matches(['[', ']']));
-    }
-    Ok((hosts.join(","), common_port))
 }

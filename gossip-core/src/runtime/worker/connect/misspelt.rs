@@ -50,14 +50,23 @@ pub(super) fn advice_for(name: &str, value: &OsStr, known: &[&str]) -> Option<St
 }
 
 fn is_foreign(name: &str, value: &[u8]) -> bool {
-    // Kubernetes adds these for each service whose name begins with "gossip":
-    // https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables
+    let is_random_seed = name == "GOSSIP_SEED" && value.iter().all(u8::is_ascii_digit);
+    belongs_to_kubernetes(name, value)
+        || belongs_to_tests(name)
+        || is_random_seed
+        || OF_THE_AGENT.contains(&name)
+}
+
+/// Kubernetes adds these variables for each service whose name begins with "gossip":
+/// <https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables>
+pub fn belongs_to_kubernetes(name: &str, value: &[u8]) -> bool {
     let has_port_number =
         name.split("_PORT_").skip(1).any(|rest| rest.starts_with(|it: char| it.is_ascii_digit()));
     let is_link = name.ends_with("_PORT") && value.windows(3).any(|part| part == b"://");
-    let is_service = name.ends_with("_SERVICE_HOST") || name.contains("_SERVICE_PORT");
-    let is_for_tests = name.starts_with("GOSSIP_SIM_")
-        || name.starts_with("GOSSIP_TEST_")
-        || name == "GOSSIP_SEED" && value.iter().all(u8::is_ascii_digit);
-    has_port_number || is_link || is_service || is_for_tests || OF_THE_AGENT.contains(&name)
+    has_port_number || is_link || name.ends_with("_SERVICE_HOST") || name.contains("_SERVICE_PORT")
+}
+
+/// Whether only tests and simulations read this variable.
+pub fn belongs_to_tests(name: &str) -> bool {
+    name.starts_with("GOSSIP_SIM_") || name.starts_with("GOSSIP_TEST_")
 }

@@ -4,6 +4,7 @@ mod environment;
 mod misspelt;
 mod secrets;
 mod settings;
+pub mod spellings;
 mod stop;
 
 use std::ops::Deref;
@@ -15,6 +16,8 @@ use crate::pool::api::readiness::Readiness;
 use crate::runtime::error::Error;
 use crate::runtime::handles::gossip::Gossip;
 use crate::runtime::handles::pool::Pool;
+pub use misspelt::{belongs_to_kubernetes, belongs_to_tests};
+pub use secrets::name_before_value;
 pub use settings::{ConnectSettings, OWN_KEYS, clean};
 pub use stop::{StopRule, lost_writes, lost_writes_beside, why_writes_may_be_lost};
 

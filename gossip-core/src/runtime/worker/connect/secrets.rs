@@ -9,7 +9,7 @@ use crate::base::secrets::is_base64;
 const KEY_LEN_MIN: usize = 22;
 
 /// The name at the beginning of `name`, if a value follows it.
-pub(super) fn name_before_value(name: &str) -> Option<&str> {
+pub fn name_before_value(name: &str) -> Option<&str> {
     let name = name.trim_start_matches(|it: char| !it.is_alphanumeric());
     let name = name.strip_prefix("export ").unwrap_or(name);
     let separator = name.find(|it: char| !it.is_alphanumeric() && !"_.-".contains(it));

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use super::environment::Environment;
+use super::spellings::parse_key_list;
 use super::stop::StopRule;
 use crate::base::config_error::ConfigError;
 use crate::base::seed::Seed;
@@ -14,7 +15,6 @@ use crate::pool::api::settings::KEYS as POOL_KEYS;
 use crate::runtime::config::{Config, KEYS as NODE_KEYS};
 use crate::runtime::error::Error;
 use crate::runtime::handles::gossip::Gossip;
-use crate::runtime::key_file::parse_keys;
 use crate::wire::keyring::Keyring;
 
 /// The settings of `connect` that are no keys of the two configurations.
@@ -194,19 +194,12 @@ fn loopback_of(seed: &str) -> Option<IpAddr> {
     Some(endpoint.literal()?.ip().to_canonical()).filter(IpAddr::is_loopback)
 }
 
-/// Each item must have a key, so that an unset `$NEW` in `$NEW,$OLD` is noticed. An error never contains a key.
 fn keyring(text: &str) -> Result<Keyring, ConfigError> {
-    let mut keyring = Keyring::default();
     if text.is_empty() {
-        return Ok(keyring);
+        return Ok(Keyring::default());
     }
-    for (index, item) in text.split(',').enumerate() {
-        let refused = |flaw| ConfigError::new("keys", "invalid", format!("in key {}: {flaw}", index + 1));
-        for key in parse_keys(item.as_bytes()).map_err(refused)?.keys() {
-            keyring.add(key.clone());
-        }
-    }
-    Ok(keyring)
+    parse_key_list(text)
+        .map_err(|(number, flaw)| ConfigError::new("keys", "invalid", format!("in key {number}: {flaw}")))
 }
 
 fn from_variable(error: &ConfigError, variable: &str) -> ConfigError {

@@ -1,1 +1,0 @@
-"""Settings, key and token files, and the location of the control socket."""
