@@ -1,10 +1,13 @@
 """Checks an installed package: python -W error installed.py, in that environment."""
 
 import importlib.metadata
+import json
 import re
 import subprocess
 import sys
 import sysconfig
+from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 import gossip
@@ -42,7 +45,6 @@ for part in (
     "gossip/py.typed",
     "gossip/_core.pyi",
     f"gossip/_core{suffix}",
-    "gossip_agent/dashboard/static/index.html",
     "gossip/manual/python.md",
     "gossip/manual/python-recipes.md",
 ):
@@ -54,6 +56,17 @@ for page in (here.parent / "manual").glob("*.md"):
 tags = [line for line in (found.read_text("WHEEL") or "").splitlines() if line.startswith("Tag: ")]
 assert tags and all(f"-{abi}-" in tag for tag in tags), tags
 
-command = [str(Path(sys.executable).with_name("gossip")), "demo", "--once", "--nodes", "2", "--json"]
-subprocess.run(command, check=True, timeout=60, stdout=subprocess.DEVNULL)
+command = Path(sys.executable).with_name("gossip")
+subprocess.run([command, "demo", "--once", "--nodes", "2", "--json"], check=True, timeout=60, stdout=subprocess.DEVNULL)
+
+# The dashboard's files are installed too.
+options = ["--json", "--bind", "127.0.0.1:0", "--control", "off"]
+with subprocess.Popen([command, "agent", *options], stdout=subprocess.PIPE) as agent:
+    try:
+        assert agent.stdout
+        with closing(HTTPConnection(json.loads(agent.stdout.readline())["address"], timeout=20)) as connection:
+            connection.request("GET", "/")
+            assert b"<html" in connection.getresponse().read()
+    finally:
+        agent.kill()
 print(f"installed: gossip {gossip.__version__} in Python {sys.version.split()[0]}, {', '.join(tags)}")

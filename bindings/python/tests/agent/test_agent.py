@@ -9,17 +9,17 @@ import select
 import signal
 import socket
 import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import Any
 
 import gossip
 import pytest
-from cli import FAST_POOL, KEYS, StartAgent, environment, get, key_file, run, run_here, start_command
+from cli import COMMAND, FAST_POOL, KEYS, StartAgent, environment, fingerprint, get, key_file, run, start_command
 from conftest import MakeNode
-from gossip_agent.config.keys import fingerprint
-from support import DEADLINE, PACKAGE, Recorder, eventually, pool_config, reserved_port
+from support import DEADLINE, Recorder, eventually, pool_config, reserved_port
+
+from .terminal import on_a_terminal
 
 TOKEN = "a-token-of-some-length"
 
@@ -132,7 +132,7 @@ def test_members(agent: StartAgent, make_node: MakeNode) -> None:
     b.register_pool(pool_config(meta=b"role=web")).join([a.endpoint], timeout=DEADLINE)
     a.event("join", name="b\x1b[31m")
 
-    done = a.tell_apart("members")
+    done = a.tell("members")
     assert done.returncode == 0 and done.stderr == ""
     head, *rows = done.stdout.splitlines()
     assert head.split() == ["pool", "name", "address", "state", "rtt", "meta"]
@@ -149,7 +149,7 @@ def test_members(agent: StartAgent, make_node: MakeNode) -> None:
     assert json.loads(a.tell("members", "--json", "--state", "left").stdout)["name"] == "b\x1b[31m"
     # Over its port, and found by itself.
     assert run(a.folder, "members", GOSSIP_AGENT=a.url).stdout.split()[:1] == ["pool"]
-    assert run_here(a.folder, "members").returncode == 0
+    assert run(a.folder, "members").returncode == 0
 
 
 @pytest.mark.slow
@@ -161,15 +161,15 @@ def test_messages(agent: StartAgent, make_node: MakeNode) -> None:
     b.register_pool(pool_config(suspicion_mult=300), recorder).join([a.endpoint], timeout=DEADLINE)
     a.event("join", name="b")
 
-    assert a.tell_apart("send", "b", "one").stdout == "sent 3 bytes to b in pool 1\n"
-    done = a.tell_apart("send", "b", "--reliable", "--json", input="two")
+    assert a.tell("send", "b", "one").stdout == "sent 3 bytes to b in pool 1\n"
+    done = a.tell("send", "b", "--reliable", "--json", input="two")
     assert json.loads(done.stdout) == {"pool": 1, "to": "b", "bytes": 3, "delivery": "acknowledged"}
-    done = a.tell_apart("broadcast", "three", "--json")
+    done = a.tell("broadcast", "three", "--json")
     assert json.loads(done.stdout) == {"pool": 1, "bytes": 5, "members": 2}
     for text in (b"one", b"two", b"three"):
         recorder.wait_for("notify_msg", lambda message, text=text: message.data == text)
-    assert re.fullmatch(r"b answered in \d+\.\d\d ms\n", a.tell_apart("ping", "b").stdout)
-    assert a.tell_apart("meta", "role=db").returncode == 0
+    assert re.fullmatch(r"b answered in \d+\.\d\d ms\n", a.tell("ping", "b").stdout)
+    assert a.tell("meta", "role=db").returncode == 0
     recorder.wait_for("notify_update", lambda member: member.meta == b"role=db")
 
     assert a.tell("send", "b", "--pool", "1", "three").stdout == "sent 5 bytes to b in pool 1\n"
@@ -177,9 +177,10 @@ def test_messages(agent: StartAgent, make_node: MakeNode) -> None:
     assert (done.returncode, done.stdout) == (1, "")
     assert "pool 1 has no member 'nobody'" in done.stderr
     assert "at most" in a.tell("broadcast", input="x" * 40000).stderr
-    assert a.tell_apart("join", "127.0.0.1:1").returncode == 1
+    with reserved_port() as port:
+        assert a.tell("join", f"127.0.0.1:{port}").returncode == 1
     assert a.tell("join", "{}:{}".format(*b.address)).stdout.startswith("joined through 127.0.0.1:")
-    assert a.tell_apart("leave").returncode == 0
+    assert a.tell("leave").returncode == 0
     assert a.process.wait(DEADLINE) == 0
     assert recorder.named("notify_leave", "a").state is gossip.MemberState.LEFT
 
@@ -198,7 +199,7 @@ def test_keys_are_changed_by_fingerprint_and_never_shown(agent: StartAgent, tmp_
     old, new = fingerprint(KEYS[0]), fingerprint(KEYS[1])
 
     def keys(*arguments: str, **more: Any) -> list[tuple[str, bool]]:
-        done = a.tell_apart("keys", *arguments, "--json", **more)
+        done = a.tell("keys", *arguments, "--json", **more)
         assert done.returncode == 0, done.stderr
         return [(key["fingerprint"], key["primary"]) for key in json.loads(done.stdout)["keys"]]
 
@@ -216,7 +217,7 @@ def test_keys_are_changed_by_fingerprint_and_never_shown(agent: StartAgent, tmp_
 @pytest.mark.slow
 def test_commands_over_the_port_need_the_token(agent: StartAgent, tmp_path: Path) -> None:
     closed = agent("a")
-    done = run_here(tmp_path, "broadcast", "x", "--agent", closed.address)
+    done = run(tmp_path, "broadcast", "x", "--agent", closed.address)
     assert done.returncode == 4 and "this agent has no token" in done.stderr
 
     file = tmp_path / "token"
@@ -224,10 +225,10 @@ def test_commands_over_the_port_need_the_token(agent: StartAgent, tmp_path: Path
     file.chmod(0o600)
     a = agent("b", "--token-file", str(file), "--http", "token")
     for command in (["broadcast", "x"], ["members"]):
-        assert run_here(tmp_path, *command, "--agent", a.address).returncode == 4
-        assert run_here(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN="wrong" * 5).returncode == 4
-        assert run_here(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN=TOKEN).returncode == 0
-        assert run_here(tmp_path, *command, "--agent", a.address, "--token-file", str(file)).returncode == 0
+        assert run(tmp_path, *command, "--agent", a.address).returncode == 4
+        assert run(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN="wrong" * 5).returncode == 4
+        assert run(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN=TOKEN).returncode == 0
+        assert run(tmp_path, *command, "--agent", a.address, "--token-file", str(file)).returncode == 0
 
 
 def test_a_token_for_reading_allows_no_command(agent: StartAgent, tmp_path: Path) -> None:
@@ -236,10 +237,10 @@ def test_a_token_for_reading_allows_no_command(agent: StartAgent, tmp_path: Path
     file.chmod(0o600)
     a = agent("a", "--read-token-file", str(file), "--http", "token", GOSSIP_TOKEN=TOKEN)
     for command in (["members"], ["metrics"], ["explain", "a"]):
-        assert run_here(tmp_path, *command, "--agent", a.address).returncode == 4
-        assert run_here(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN=token).returncode == 0
+        assert run(tmp_path, *command, "--agent", a.address).returncode == 4
+        assert run(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN=token).returncode == 0
     for command in (["broadcast", "x"], ["doctor", "a"], ["keys", "list"], ["leave"]):
-        done = run_here(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN=token)
+        done = run(tmp_path, *command, "--agent", a.address, GOSSIP_TOKEN=token)
         assert done.returncode == 4 and "this token allows only reading" in done.stderr
 
 
@@ -262,17 +263,17 @@ def test_the_control_socket_is_its_owners_alone(agent: StartAgent, tmp_path: Pat
 @pytest.mark.slow
 def test_several_agents_are_told_apart(agent: StartAgent, tmp_path: Path) -> None:
     a, b = agent("a"), agent("b")
-    done = run_here(tmp_path, "members")
+    done = run(tmp_path, "members")
     assert done.returncode == 2 and a.ready["control"] in done.stderr and b.ready["control"] in done.stderr
-    assert run_here(tmp_path, "members", GOSSIP_AGENT=b.ready["control"]).returncode == 0
+    assert run(tmp_path, "members", GOSSIP_AGENT=b.ready["control"]).returncode == 0
 
 
 @pytest.mark.slow
 def test_metrics_and_what_the_port_serves(agent: StartAgent) -> None:
     a = agent("a")
-    metrics = a.tell_apart("metrics").stdout
+    metrics = a.tell("metrics").stdout
     assert "\ngossip_agent_lines_dropped_total 0\n" in metrics
-    assert f'\ngossip_build_info{{version="{gossip.__version__}",python="' in metrics
+    assert f'\ngossip_build_info{{version="{gossip.__version__}"' in metrics
     assert re.search(r'^[a-z_]+\{[^}]*pool="1"[^}]*\} \d', metrics, re.MULTILINE)
     code, headers, body = a.get("/metrics")
     assert code == 200 and headers["content-type"].startswith("text/plain; version=0.0.4")
@@ -280,15 +281,16 @@ def test_metrics_and_what_the_port_serves(agent: StartAgent) -> None:
     assert names == over_http
     assert get(a.endpoint, "/")[0] == 200
     off = agent("b", "--http", "off")
-    assert run_here(off.folder, "members", "--agent", off.address).returncode == 3
+    assert run(off.folder, "members", "--agent", off.address).returncode == 3
     assert off.tell("members").returncode == 0
 
 
 def test_no_agent_answers(tmp_path: Path) -> None:
-    for where in ("127.0.0.1:1", str(tmp_path / "none.sock"), "none.sock"):
-        done = run_here(tmp_path, "members", "--agent", where)
-        assert done.returncode == 3 and done.stdout == ""
-        assert re.fullmatch(rf"gossip: no agent answers at {where}: .*; start it, .* --agent\n", done.stderr)
+    with reserved_port() as port:
+        for where in (f"127.0.0.1:{port}", str(tmp_path / "none.sock"), "none.sock"):
+            done = run(tmp_path, "members", "--agent", where)
+            assert done.returncode == 3 and done.stdout == ""
+            assert re.fullmatch(rf"gossip: no agent answers at {where}: .*; start it, .* --agent\n", done.stderr)
 
 
 @pytest.mark.slow
@@ -315,30 +317,6 @@ def test_watch_prints_events_and_ends_with_the_agent(agent: StartAgent, make_nod
             assert any(json.loads(line)["event"] == "join" for line in lines)
         if process is some:
             assert not any(json.loads(line)["event"] in ("ping", "numbers", "snapshot") for line in lines)
-
-
-def on_a_terminal(folder: Path, *arguments: str, until: str, **more: str) -> str:
-    """What a command writes to a terminal until it has written something."""
-    leader, follower = pty.openpty()
-    variables = environment(folder, TERM="xterm-256color", LINES="40", **more)
-    process = start_command(folder, *arguments, stdin=follower, stdout=follower, stderr=follower, env=variables)
-    os.close(follower)
-    out = b""
-    try:
-        while until.encode() not in out:
-            out += os.read(leader, 65536)
-    except OSError:
-        pass
-    finally:
-        process.send_signal(signal.SIGINT)
-        try:
-            while os.read(leader, 65536):
-                pass
-        except OSError:
-            pass
-        process.wait(DEADLINE)
-        os.close(leader)
-    return out.decode()
 
 
 @pytest.mark.slow
@@ -369,26 +347,18 @@ def test_watch_restores_the_terminal_while_it_is_suspended(agent: StartAgent, tm
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("with_rich", [True, False])
-def test_a_terminal_is_used_with_rich_and_without(agent: StartAgent, tmp_path: Path, with_rich: bool) -> None:
-    if with_rich:
-        pytest.importorskip("rich") if not os.environ.get("CI") else __import__("rich")
-    (tmp_path / "norich" / "rich").mkdir(parents=True)
-    (tmp_path / "norich" / "rich" / "__init__.py").write_text("raise ImportError('not here')")
-    path = str(PACKAGE / "src") if with_rich else f"{tmp_path / 'norich'}:{PACKAGE / 'src'}"
+def test_a_terminal_gets_colours_unless_they_are_turned_off(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a")
     for command in ("members", "watch"):
-        out = on_a_terminal(tmp_path, command, until=a.address, GOSSIP_AGENT=a.url, PYTHONPATH=path)
+        out = on_a_terminal(tmp_path, command, until=a.address, GOSSIP_AGENT=a.url)
         assert "\x1b[" in out and a.address in out
-    assert "\x1b[" not in on_a_terminal(
-        tmp_path, "members", until=a.address, GOSSIP_AGENT=a.url, PYTHONPATH=path, NO_COLOR="1"
-    )
+    assert "\x1b[" not in on_a_terminal(tmp_path, "members", until=a.address, GOSSIP_AGENT=a.url, NO_COLOR="1")
 
 
 @pytest.mark.slow
 def test_a_reader_that_has_enough_is_no_error(agent: StartAgent) -> None:
     a = agent("a")
-    command = [sys.executable, "-m", "gossip", "metrics", "--agent", a.ready["control"]]
+    command = [*COMMAND, "metrics", "--agent", a.ready["control"]]
     done = subprocess.run(
         ["bash", "-o", "pipefail", "-c", '"$@" | head -n 1', "bash", *command],
         capture_output=True, text=True, check=False, env=environment(a.folder),

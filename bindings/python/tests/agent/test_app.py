@@ -10,12 +10,24 @@ from pathlib import Path
 
 import gossip
 import pytest
-from cli import KEYS, AgentProcess, environment, get, key_file, run, run_here, start_command
-from gossip_agent.cli.parser import parse
-from gossip_agent.config.settings import load
-from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
+from cli import (
+    DONE,
+    FAILED,
+    KEYS,
+    UNREACHABLE,
+    USAGE,
+    AgentProcess,
+    environment,
+    fingerprint,
+    get,
+    key_file,
+    run,
+    start_command,
+)
 from rig.pausing import PAUSED, assert_quiet, without_pauses
 from support import DEADLINE
+
+from .effects import announced_wait, meta_of, pool_of, ring_of, start, systemd, warnings_of
 
 
 class Host:
@@ -130,7 +142,7 @@ def test_a_write_that_no_member_keeps_fails(host: Host) -> None:
 def test_a_wrong_name_is_reported(host: Host, shop: gossip.Pool, command: str, status: int) -> None:
     done = host.run(command, app="shpo")
 
-    assert done.returncode == status and "another application" in done.stderr and "Traceback" not in done.stderr
+    assert done.returncode == status and "another application" in done.stderr
 
 
 def test_the_agent_is_one_more_worker(host: Host, shop: gossip.Pool) -> None:
@@ -145,19 +157,33 @@ def test_the_agent_is_one_more_worker(host: Host, shop: gossip.Pool) -> None:
         assert agent.stop(signal.SIGINT) == DONE
 
 
-def test_the_agents_sources_keep_their_order(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (file := tmp_path / "agent.toml").write_text('[[pool]]\nid = 1\nmap_file = "of_file"\nmap_size = "2MiB"\n')
-    monkeypatch.setenv("GOSSIP_MAP_FILE", "of_variable")
-    monkeypatch.setenv("GOSSIP_WORKER_PORTS", "100-199")
-    options = ["--config", str(file), "--set", "worker_ports=200-299", "--ready-timeout", "3s", "--meta", "web"]
-    options += ["--seed", "192.0.2.1", "--advertise", "192.0.2.2", "--key-file", key_file(tmp_path, KEYS[0])]
+def test_the_agents_sources_keep_their_order(host: Host, tmp_path: Path) -> None:
+    text = '[[pool]]\nid = 1\nmap_file = "of_file"\nmap_size = "2MiB"\n'
+    (file := tmp_path / "agent.toml").write_text(text)
+    variables = {"GOSSIP_MAP_FILE": str(tmp_path / "of_variable"), "GOSSIP_WORKER_PORTS": "17950-17959"}
+    # Otherwise it would wait for the map of its seed's host.
+    variables["GOSSIP_MIN_HOSTS"] = "1"
+    options = ["--config", str(file), "--set", "worker_ports=17960-17969", "--ready-timeout", "1s", "--meta", "web"]
+    options += [
+        "--seed",
+        Host(tmp_path).address,
+        "--advertise",
+        host.address,
+        "--key-file",
+        key_file(tmp_path, KEYS[0]),
+    ]
 
-    settings = load(parse(["agent", "--app", "shop", *options]), os.environ)
+    with systemd(tmp_path) as told:
+        a = start(tmp_path, "--app", "shop", *options, NOTIFY_SOCKET=told.getsockname(), **host.variables, **variables)
+        assert announced_wait(told) == 1
+        a.event("serving")
 
-    (pool,) = settings.pools
-    assert (pool.label, pool.map_file, pool.map_size, pool.ready_timeout) == ("shop", "of_variable", 2 << 20, 3)
-    assert (settings.config.worker_ports, pool.keys, pool.meta) == ("200-299", (KEYS[0],), b"web")
-    assert "GOSSIP_MAP_FILE is ignored without --app" in str(load(parse(["agent"]), os.environ).warnings)
+    assert (pool_of(a)["label"], pool_of(a)["map_size"], meta_of(a)) == ("shop", 2 << 20, "web")
+    assert 17960 <= a.endpoint[1] <= 17969 and ring_of(a) == [fingerprint(KEYS[0])]
+    a.command("set", key="tea", data="")
+    assert a.stop(signal.SIGINT) == DONE
+    assert (tmp_path / "of_variable").exists() and not (tmp_path / "of_file").exists()
+    assert "GOSSIP_MAP_FILE is ignored without --app" in str(warnings_of(tmp_path, **variables))
 
 
 @pytest.mark.parametrize(
@@ -170,6 +196,6 @@ def test_the_agents_sources_keep_their_order(tmp_path: Path, monkeypatch: pytest
     ],
 )
 def test_wrong_options_are_named(host: Host, words: list[str], cause: str) -> None:
-    done = run_here(host.folder, *words, **host.variables)
+    done = run(host.folder, *words, **host.variables)
 
     assert done.returncode == USAGE and cause in done.stderr

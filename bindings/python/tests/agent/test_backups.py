@@ -7,14 +7,13 @@ import socket
 import stat
 import sys
 from pathlib import Path
-from typing import Any
 
 import pytest
-from cli import FAST_POOL, AgentProcess, StartAgent, drain, get
+from cli import FAST_POOL, AgentProcess, StartAgent, drain, get, parsed, start_command
 from conftest import MakeNode
-from gossip_agent.cli.client import Agent
-from gossip_agent.status import Failure
 from support import DEADLINE, eventually, pool_config
+
+from .fakes import Json, fake_agent
 
 pytestmark = pytest.mark.slow
 
@@ -119,33 +118,31 @@ def test_after_many_deletions_a_load_writes_all_entries_or_none(agent: StartAgen
     refused = a.tell("map", "--load", "-", input=lines("new", 4000))
     assert refused.returncode == 1 and re.search("recent deletions .* nothing was loaded", refused.stderr)
     entries = [{"key": f"new/{number:06}", "data": "b24="} for number in range(4000)]
-    with pytest.raises(Failure, match="recent deletions"):
-        Agent(a.ready["control"], None).command("load", entries=entries)
+    status, error = a.post("load", entries=entries)
+    assert status == 409 and "recent deletions" in error
     assert total(a) == 0
     # These entries replace their deletions, so they fit.
     assert a.tell("map", "--load", "-", input=lines("old", 4000)).returncode == 0 and total(a) == 4000
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_an_interrupted_load_says_how_far_it_got(
-    agent: StartAgent, monkeypatch: pytest.MonkeyPatch, number: int
-) -> None:
-    a, command = keeper(agent), Agent.command
+def test_an_interrupted_load_says_how_far_it_got(agent: StartAgent, number: int) -> None:
+    a = keeper(agent)
 
-    def interrupted(self: Agent, name: str, **fields: Any) -> dict[str, Any]:
-        if name == "load":
-            signal.raise_signal(number)
-        return command(self, name, **fields)
+    def relay(path: str, body: Json) -> Json:
+        if path == "/control/load" and len(fake.bodies("load")) == 1:
+            load.send_signal(number)
+            eventually(lambda: re.search(r"(?m)^ShdPnd:\s+0+$", Path(f"/proc/{load.pid}/status").read_text()))
+        return a.command(path.removeprefix("/control/"), **body)
 
-    monkeypatch.setattr(Agent, "command", interrupted)
-    before = signal.signal(number, signal.default_int_handler)
-    try:
-        done = a.tell("map", "--load", "-", input=lines("k", 3000))
-    finally:
-        signal.signal(number, before)
+    with fake_agent(relay) as fake:
+        load = start_command(a.folder, "map", "--load", "-", "--agent", fake.address)
+        load.write(lines("k", 3000).encode())
+        load.finish(128 + number)
+
     loaded = total(a)
-    assert done.returncode == 128 + number and 0 < loaded < 3000
-    assert f"interrupted; {loaded} of 3000 entries were loaded, up to the key 'k/{loaded - 1:06}';" in done.stderr
+    assert 0 < loaded < 3000
+    assert f"interrupted; {loaded} of 3000 entries were loaded, up to the key 'k/{loaded - 1:06}';" in load.log()
 
 
 def test_a_dump_is_a_snapshot(agent: StartAgent) -> None:
@@ -153,10 +150,11 @@ def test_a_dump_is_a_snapshot(agent: StartAgent) -> None:
     # More than the kernel's buffers hold, so that the agent is still writing when the map changes.
     a.tell("map", "--load", "-", input=lines("k", 20, "v" * 1_000_000))
     with socket.create_connection(a.endpoint, timeout=DEADLINE) as reader:
-        reader.sendall(f"GET /map.jsonl HTTP/1.1\r\nHost: localhost\r\n{BEARER}\r\n\r\n".encode())
-        reader.recv(1)
+        reader.sendall(f"GET /map.jsonl HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{BEARER}\r\n\r\n".encode())
+        first = reader.recv(1)
         assert a.tell("map", "--delete", "k/000019").returncode == a.tell("map", "--set", "k/1", "v").returncode == 0
-        assert re.findall(rb'"key":"k/(\d+)"', drain(reader)) == [b"%06d" % number for number in range(20)]
+        body = parsed(first + drain(reader))[2]
+    assert re.findall(rb'"key":"k/(\d+)"', body) == [b"%06d" % number for number in range(20)]
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")

@@ -1,6 +1,6 @@
 """`gossip call`."""
 
-import asyncio
+import base64
 import json
 import threading
 from collections.abc import Iterator
@@ -8,9 +8,8 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import StartAgent, run_here
+from cli import StartAgent, run
 from conftest import MakeNode
-from gossip_agent.daemon import requests
 from support import DEADLINE, eventually
 
 
@@ -67,24 +66,31 @@ def test_the_command_calls_one_server_or_all(agent: StartAgent, shops: list[goss
         unserved = a.tell("call", "other", "--timeout", "0.05", *more)
         assert (unserved.returncode, unserved.stdout) == (6, "") and 'topic "other"' in unserved.stderr
 
-    assert run_here(a.folder, "call", "echo", "--agent", a.address).returncode == 4
-    with pytest.raises(SystemExit, match="2"):
-        a.tell("call", "echo", "--all", "--key", "k")
+    assert run(a.folder, "call", "echo", "--agent", a.address).returncode == 4
+    assert a.tell("call", "echo", "--all", "--key", "k").returncode == 2
 
 
 @pytest.mark.parametrize("fields", [{"key": 7}, {"all": "yes"}, {"all": True, "key": ""}, {"topic": ""}])
-def test_an_invalid_field_is_named(node: gossip.Gossip, fields: dict[str, Any]) -> None:
-    pool = node.register_pool(gossip.PoolConfig.lan(1))
-    with pytest.raises(ValueError, match=f"^{list(fields)[-1]} "):
-        asyncio.run(requests.Requests().call(pool, {"topic": "t", "data": "", **fields}))
+def test_an_invalid_field_is_named(agent: StartAgent, fields: dict[str, Any]) -> None:
+    status, error = agent().post("call", **{"topic": "t", "data": "", **fields})
+
+    assert status == 409 and error.startswith(f"{list(fields)[-1]} ")
 
 
-def test_replies_beyond_the_limit_are_reported(shops: list[gossip.Pool], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(requests, "REPLIES_LIMIT", 3)
+@pytest.mark.slow
+def test_replies_beyond_the_limit_are_reported(agent: StartAgent, make_node: MakeNode) -> None:
+    a, reply = agent("a", pool="1,suspicion_mult=100"), bytes(1 << 20)
+    # The limit is 32 MiB.
+    names = [f"server-{number:02}" for number in range(33)]
+    for name in names:
+        pool = make_node(name, threads=1).register_pool(gossip.PoolConfig.lan(1, suspicion_mult=100))
+        pool.serve("large", lambda request: reply if request.data else b"")
+        pool.join([a.address], timeout=DEADLINE)
+    eventually(lambda: len(a.command("call", topic="large", data="", all=True)["results"]) == len(names))
 
-    first, second = asyncio.run(requests.Requests().call(shops[0], {"topic": "echo", "data": "aGk=", "all": True}))[
-        "results"
-    ]
+    *within, last = a.command("call", topic="large", data="aGk=", all=True, timeout=DEADLINE)["results"]
 
-    assert first == {"to": "one", "result": "replied", "reply_base64": "aGk="}
-    assert second["result"] == "replied" and "left out" in second["error"] and "reply_base64" not in second
+    encoded = base64.b64encode(reply).decode()
+    assert [row.pop("reply_base64") == encoded for row in within] == [True] * 32
+    assert within == [{"to": name, "result": "replied"} for name in names[:-1]]
+    assert last["result"] == "replied" and "left out" in last["error"] and "reply_base64" not in last

@@ -1,69 +1,46 @@
 """The command `gossip`: what it says, and how an agent is configured."""
 
 import base64
-import io
 import json
 import os
 import re
 import select
 import signal
 import subprocess
-import threading
+import sys
+import tempfile
 import tomllib
+from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
-from unittest.mock import patch
 
 import gossip
 import pytest
-from cli import COMMAND, KEYS, environment, key_file, start_command
-from gossip_agent.cli.completion import subcommands
-from gossip_agent.cli.main import main
-from gossip_agent.cli.parser import build, parse
-from gossip_agent.output.lines import BACKLOG, Lines
-from gossip_agent.output.terminal import clean
-from support import DEADLINE, PACKAGE, ROOT, eventually
+from cli import COMMAND, DONE, EVENTS, KEYS, UNREACHABLE, USAGE, environment, key_file, run, start_command
+from conftest import MakeNode
+from support import DEADLINE, PACKAGE, ROOT, eventually, reserved_port
+
+from .effects import Seeds, changed_by, meta_of, start, warnings_of
+from .fakes import fake_agent, member, snapshot
+from .test_surface import OPTIONS, completions
 
 EXAMPLE = ROOT / "examples" / "agent.toml"
 
-
-SUBCOMMANDS = [
-    [], ["agent"], ["members"], ["watch"], ["send"], ["broadcast"], ["ping"], ["explain"], ["forget"], ["doctor"], ["join"],
-    ["meta"], ["leave"], ["metrics"], ["demo"], ["keys"], ["keys", "generate"], ["keys", "list"], ["keys", "install"], ["keys", "use"],
-    ["keys", "remove"], ["keys", "rotate"], ["completion"], ["man"], ["map"], ["topics"], ["request"], ["dashboard"],
-]  # fmt: skip
-
-
-@pytest.mark.parametrize("words", SUBCOMMANDS, ids=" ".join)
-def test_help_reads_well(words: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("COLUMNS", "100")
-    with pytest.raises(SystemExit) as ended:
-        main([*words, "--help"])
-    out = capsys.readouterr().out
-    assert ended.value.code == 0
-    assert "None" not in out and "SUPPRESS" not in out
-    statuses = {int(status) for status in re.findall(r"^  (\d+) ", out, re.MULTILINE)}
-    own = {
-        "": set(), "keys": set(), "agent": {0, 1, 2, 130, 143}, "demo": {0, 1, 2, 130, 143}, "request": {*range(8), 130},
-        **{name: {0, 1, 2, 130} for name in ("keys generate", "completion", "man")},
-    }  # fmt: skip
-    assert statuses == own.get(" ".join(words), {0, 1, 2, 3, 4, 130})
-    assert "\t" not in out
-    assert max(map(len, out.splitlines())) <= 100
-    if not words:
-        assert re.findall(r"^(\w+):$", out, re.MULTILINE) == ["run", "inspect", "send", "administer", "options"]
-        assert sorted(re.findall(r"^  ([a-z]+) ", out, re.MULTILINE)) == sorted(subcommands(build()))
+MODULE, FUNCTION = tomllib.loads((PACKAGE / "pyproject.toml").read_text())["project"]["scripts"]["gossip"].split(":")
+PYTHON_ENTRANCES = {
+    "module": [sys.executable, "-m", "gossip"],
+    # As the script that pip installs.
+    "script": [sys.executable, "-c", f"import sys; from {MODULE} import {FUNCTION}; sys.exit({FUNCTION}())"],
+}
 
 
-def test_the_manual_names_everything() -> None:
-    from gossip_agent.config.settings import ACCESS
-    from gossip_agent.output.lines import SIGNS
-
+def test_the_manual_names_everything(tmp_path: Path) -> None:
     manual = (ROOT / "docs" / "agent.md").read_text()
     named = set(re.findall(r"`([^`\n]+)`", manual))
-    for name in (*SIGNS, *ACCESS, "GOSSIP_AGENT"):
+    for name in (*EVENTS, *completions(tmp_path, "agent", "--http", ""), "GOSSIP_AGENT"):
         assert name in named or f"--http {name}" in named, name
-    for words in SUBCOMMANDS[1:]:
-        assert f"gossip {' '.join(words)}" in manual or words[-1] in named, words
+    for command in ("keys", *OPTIONS):
+        assert f"gossip {command}" in manual or command.split()[-1] in named, command
 
 
 def test_the_version() -> None:
@@ -72,10 +49,15 @@ def test_the_version() -> None:
     assert done.stdout == f"gossip {gossip.__version__}\n"
 
 
-def test_the_entry_point_is_the_same() -> None:
-    project = tomllib.loads((PACKAGE / "pyproject.toml").read_text())["project"]
-    assert project["scripts"] == {"gossip": "gossip_agent.cli.main:main"}
-    assert any(need.startswith("rich") for need in project["optional-dependencies"]["cli"])
+@pytest.mark.parametrize("entrance", PYTHON_ENTRANCES)
+def test_the_python_package_has_the_command(tmp_path: Path, entrance: str) -> None:
+    def outcome(*words: str) -> tuple[int, str, str]:
+        command = [*PYTHON_ENTRANCES[entrance], *words]
+        done = subprocess.run(command, capture_output=True, text=True, env=environment(tmp_path), timeout=DEADLINE)
+        return done.returncode, done.stdout, done.stderr.partition(" ")[0]
+
+    assert outcome("--version") == (DONE, f"gossip {gossip.__version__}\n", "")
+    assert outcome("members", "--agent", str(tmp_path / "none")) == (UNREACHABLE, "", "gossip:")
 
 
 @pytest.mark.parametrize(
@@ -124,23 +106,15 @@ def test_the_entry_point_is_the_same() -> None:
     ],
 )
 def test_what_cannot_work_is_said_in_one_line(
-    arguments: list[str], environ: dict[str, str], text: str,
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch,
-) -> None:  # fmt: skip
-    for name in [name for name in os.environ if name.startswith("GOSSIP_")]:
-        monkeypatch.delenv(name)
-    for name, value in environ.items():
-        monkeypatch.setenv(name, value)
-    try:
-        status = main(arguments)
-    except SystemExit as ended:
-        status = int(ended.code or 0)
-    out, err = capsys.readouterr()
-    assert status == 2
-    assert out == "" and err.startswith("gossip: ") and err.count("\n") == 1
-    assert text in err
+    tmp_path: Path, arguments: list[str], environ: dict[str, str], text: str
+) -> None:
+    done = run(tmp_path, *arguments, **environ)
+
+    assert done.returncode == 2
+    assert done.stdout == "" and done.stderr.startswith("gossip: ") and done.stderr.count("\n") == 1
+    assert text in done.stderr
     for secret in ("secret!", "c2VjcmV0", "short"):
-        assert secret not in err
+        assert secret not in done.stderr
 
 
 @pytest.mark.parametrize(
@@ -164,23 +138,26 @@ def test_what_cannot_work_is_said_in_one_line(
         ("[[pool]]\nid = 1\ntoken_file = 'x'\n", "has no setting 'token_file'; move it to [agent]"),
     ],
 )
-def test_what_is_wrong_in_a_file_is_named(
-    tmp_path: Path, toml: str, text: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_what_is_wrong_in_a_file_is_named(tmp_path: Path, toml: str, text: str) -> None:
     path = tmp_path / "agent.toml"
     path.write_text(toml)
-    assert main(["agent", "--check", "--config", str(path)]) == 2
-    err = capsys.readouterr().err
-    assert text.replace("FILE", str(path)) in err and err.count("\n") == 1
+
+    done = run(tmp_path, "agent", "--check", "--config", str(path))
+
+    assert done.returncode == 2
+    assert text.replace("FILE", str(path)) in done.stderr and done.stderr.count("\n") == 1
 
 
-def test_options_may_come_between_the_addresses_to_join(capsys: pytest.CaptureFixture[str]) -> None:
-    arguments = parse(["join", "a", "--pool", "1", "b", "c", "--json", "--", "d"])
-    assert (arguments.seeds, arguments.pool, arguments.json) == (["a", "b", "c", "d"], 1, True)
-    assert parse(["join", "a", "--json"]).seeds == ["a"]
-    with pytest.raises(SystemExit):
-        parse(["join", "a", "--jsn", "b"])
-    assert "unrecognized arguments: --jsn" in capsys.readouterr().err
+def test_options_may_come_between_the_addresses_to_join(tmp_path: Path) -> None:
+    answer = {"pool": 1, "joined": ["10.0.0.1:7946"], "failed": {}}
+    with fake_agent(lambda *_: answer) as fake:
+        for line in ("a --pool 1 b c --json -- d", "a --json"):
+            assert json.loads(run(tmp_path, "join", *line.split(), GOSSIP_AGENT=fake.address).stdout) == answer
+        mistyped = run(tmp_path, "join", "a", "--jsn", "b", GOSSIP_AGENT=fake.address)
+
+    sent = [(body["seeds"], body.get("pool")) for body in fake.bodies("join")]
+    assert sent == [(["a", "b", "c", "d"], 1), (["a"], None)]
+    assert mistyped.returncode == USAGE and "unrecognized arguments: --jsn" in mistyped.stderr
 
 
 @pytest.mark.slow
@@ -209,27 +186,25 @@ def test_a_non_blocking_standard_input_is_read_to_its_end(tmp_path: Path) -> Non
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("unbuffered", ["", "1"])
-def test_a_full_non_blocking_output_is_named(unbuffered: str, tmp_path: Path) -> None:
+def test_a_full_non_blocking_output_is_named(tmp_path: Path) -> None:
     reader, writer = os.pipe2(os.O_NONBLOCK)
     with open(reader, "rb"), open(writer, "wb", buffering=0) as full:
         while full.write(bytes(4096)):
             pass
         done = subprocess.run(
             [*COMMAND, "keys", "generate"], stdout=full, stderr=subprocess.PIPE, text=True, timeout=DEADLINE,
-            env=environment(tmp_path, PYTHONUNBUFFERED=unbuffered), check=False,
+            env=environment(tmp_path), check=False,
         )  # fmt: skip
     assert done.returncode == 1
     assert done.stderr == "gossip: the output cannot be written: resource temporarily unavailable\n"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("unbuffered", ["", "1"])
-def test_help_that_cannot_be_written_is_an_error(unbuffered: str, tmp_path: Path) -> None:
+def test_help_that_cannot_be_written_is_an_error(tmp_path: Path) -> None:
     with open(os.devnull) as unwritable:
         done = subprocess.run(
             [*COMMAND, "agent", "--help"], stdout=unwritable, stderr=subprocess.PIPE, text=True, timeout=DEADLINE,
-            env=environment(tmp_path, PYTHONUNBUFFERED=unbuffered), check=False,
+            env=environment(tmp_path), check=False,
         )  # fmt: skip
     assert (done.returncode, done.stderr) == (1, "gossip: the output cannot be written: bad file descriptor\n")
 
@@ -238,21 +213,20 @@ def test_an_error_that_cannot_be_written_keeps_its_exit_status(tmp_path: Path) -
     with open(os.devnull) as unwritable:
         done = subprocess.run(
             [*COMMAND, "members", "--agent", str(tmp_path / "none")], stderr=unwritable, timeout=DEADLINE,
-            env=environment(tmp_path, PYTHONUNBUFFERED=""), check=False,
+            env=environment(tmp_path), check=False,
         )  # fmt: skip
     assert done.returncode == 3
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("unbuffered", ["", "1"])
-def test_a_closed_pipe_does_not_hide_a_failure(unbuffered: str, tmp_path: Path) -> None:
+def test_a_closed_pipe_does_not_hide_a_failure(tmp_path: Path) -> None:
     reader, writer = os.pipe()
     os.close(reader)
     node = gossip.Gossip(gossip.Config(name="without-pools", bind_addr="127.0.0.1", bind_port=0))
     with node, open(writer, "wb") as closed:
         done = subprocess.run(
             [*COMMAND, "doctor", f"127.0.0.1:{node.address[1]}", "--as", "1", "--timeout", "0.1"], stdout=closed,
-            stderr=subprocess.PIPE, text=True, timeout=DEADLINE, env=environment(tmp_path, PYTHONUNBUFFERED=unbuffered),
+            stderr=subprocess.PIPE, text=True, timeout=DEADLINE, env=environment(tmp_path),
             check=False,
         )  # fmt: skip
     assert (done.returncode, done.stderr) == (1, "")
@@ -264,109 +238,106 @@ def test_ctrl_c_ends_a_command_whose_output_is_not_read(tmp_path: Path) -> None:
         while full.write(bytes(4096)):
             pass
         os.set_blocking(writer, True)
-        variables = environment(tmp_path, PYTHONUNBUFFERED="")
-        process = start_command(tmp_path, "keys", "generate", stdout=full, env=variables)
+        process = start_command(tmp_path, "keys", "generate", stdout=full)
         eventually(lambda: "(sleeping)" in Path(f"/proc/{process.pid}/status").read_text())
         process.send_signal(signal.SIGINT)
         assert (process.wait(), process.log()) == (130, "")
 
 
-def test_the_example_of_a_configuration_is_right(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["agent", "--check", "--config", str(EXAMPLE)]) == 0
-    assert capsys.readouterr().out == "the configuration is valid: node (host name), pools 1\n"
+def test_the_example_of_a_configuration_is_right(tmp_path: Path) -> None:
+    done = run(tmp_path, "agent", "--check", "--config", str(EXAMPLE))
+
+    assert (done.returncode, done.stdout) == (DONE, "the configuration is valid: node (host name), pools 1\n")
 
 
-def test_flags_go_before_the_environment_and_that_before_the_file(tmp_path: Path) -> None:
-    from gossip_agent.config.settings import load
+def test_flags_go_before_the_environment_and_that_before_the_file(tmp_path: Path, make_node: MakeNode) -> None:
+    first, second = (Seeds(make_node, "file", "e1", "e2", "f", pools={7: []}) for _ in range(2))
 
-    file = tmp_path / "agent.toml"
-    file.write_text(
-        "[node]\nname = 'file'\nbind_port = 1\nthreads = 3\n[agent]\nhttp = 'off'\n"
-        "[[pool]]\nid = 7\nmeta = 'file'\nseeds = ['file']\nprobe_interval = '1500ms'\ngossip_nodes = 5\n"
-    )
-    environ = {"GOSSIP_NAME": "environment", "GOSSIP_SEEDS": "e1, e2", "GOSSIP_META": "environment"}
-    arguments = ["agent", "--config", str(file), "--name", "flag", "--bind", ":2", "--pool", "7,gossip_nodes=6"]
-    settings = load(parse(arguments), environ)
-    [pool] = settings.pools
-    assert (settings.config.name, settings.config.bind_port, settings.config.threads) == ("flag", 2, 3)
-    assert (settings.http, pool.seeds, pool.meta) == ("off", ("e1", "e2"), b"environment")
-    assert (pool.id, pool.probe_interval, pool.gossip_nodes) == (7, 1.5, 6)
+    def text(threads: int = 3, probe_interval: str = "'1500ms'", gossip_nodes: int = 5) -> str:
+        return (
+            f"[node]\nname = 'file'\nbind_port = 1\nthreads = {threads}\n[agent]\nhttp = 'off'\n[[pool]]\nid = 7\n"
+            f"meta = 'file'\nseeds = ['{first['file']}', '{second['file']}']\n"
+            f"probe_interval = {probe_interval}\ngossip_nodes = {gossip_nodes}\n"
+        )
 
-    assert load(parse([*arguments, "--seed", "f"]), environ).pools[0].seeds == ("f",)
-    assert load(parse(["agent", "--bind", "[::1]:5"]), {}).config.bind_addr == ("::1",)
+    (file := tmp_path / "agent.toml").write_text(text())
+    options = ["--config", str(file), "--name", "flag", "--pool", "7,gossip_nodes=6"]
+    environ = {"GOSSIP_NAME": "environment", "GOSSIP_META": "environment"}
+    with reserved_port() as port:
+        seeds = f"{first['e1']}, {first['e2']}"
+        a = start(tmp_path, *options, "--bind", f"127.0.0.1:{port}", GOSSIP_SEEDS=seeds, **environ)
+
+    assert (a.ready["name"], a.endpoint[1], a.ready["pools"], a.ready["dashboard"]) == ("flag", port, [7], None)
+    assert meta_of(a, 7) == "environment"
+    first.assert_joined(a, "e1", "e2", id=7)
+    assert changed_by(a, file, text(probe_interval="1.5", gossip_nodes=9)) == []
+    assert changed_by(a, file, text(threads=4, probe_interval="2")) == ["threads", "probe_interval of pool 7"]
+
+    b = start(tmp_path, *options, "--seed", second["f"], GOSSIP_SEEDS=f"{second['e1']}, {second['e2']}", **environ)
+    second.assert_joined(b, "f", id=7)
 
 
 @pytest.mark.parametrize("mode", [0o600, 0o640, 0o400, 0o660])
-def test_a_key_file_may_be_shared_with_a_group(
-    public_path: Path, mode: int, capsys: pytest.CaptureFixture[str]
+def test_a_key_file_may_be_shared_with_a_group(public_path: Path, mode: int) -> None:
+    warnings = warnings_of(public_path, "--key-file", key_file(public_path, KEYS[0], mode=mode))
+
+    assert ("its group can change it" in str(warnings)) == (mode == 0o660)
+
+
+@pytest.fixture
+def open_key_file() -> Iterator[str]:
+    """All users can read it. It is on a disk, because a file in a container's memory counts as private."""
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
+        Path(folder).chmod(0o755)
+        yield key_file(Path(folder), KEYS[0], mode=0o644)
+
+
+def test_a_key_file_that_others_can_read_is_refused_on_a_host(
+    tmp_path: Path, open_key_file: str, node: gossip.Gossip
 ) -> None:
-    assert main(["agent", "--check", "--key-file", key_file(public_path, KEYS[0], mode=mode)]) == 0
-    assert ("its group can change it" in capsys.readouterr().err) == (mode == 0o660)
+    with suppress(gossip.ConfigError):
+        node.register_pool(gossip.PoolConfig.lan(1, key_file=open_key_file))
+        pytest.skip("this machine is a container; tests/workers/test_open_key_files.py imitates a host")
+
+    done = run(tmp_path, "agent", "--check", "--key-file", open_key_file)
+
+    text = f"key file {open_key_file} has mode 0644: other users could read or change it; run: chmod 600"
+    assert done.returncode == USAGE and text in done.stderr
 
 
-@pytest.mark.parametrize(
-    ("access", "status", "text"),
-    [
-        ("open", 2, "other users could read or change it; run: chmod 600"),
-        ("open_in_container", 0, "it is open to all users of this container"),
-    ],
-)
-def test_a_key_file_that_others_can_read_is_refused_outside_a_container(
-    tmp_path: Path, access: str, status: int, text: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    """The library's verdict depends on the machine. `tests/workers/test_open_key_files.py` checks the real one."""
-    path = key_file(tmp_path, KEYS[0], mode=0o644)
-    with patch("gossip_agent.config.files.secret_access", return_value=access):
-        assert main(["agent", "--check", "--key-file", path]) == status
-    assert f"key file {path} has mode 0644: {text}" in capsys.readouterr().err
+def test_a_key_file_that_others_can_read_gets_a_warning_in_a_container(tmp_path: Path, open_key_file: str) -> None:
+    [warning] = warnings_of(tmp_path, "--key-file", open_key_file, container="docker")
+
+    assert f"key file {open_key_file} has mode 0644: it is open to all users of this container" in warning
 
 
-def test_a_generated_key_is_one_for_a_key_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_generated_key_is_one_for_a_key_file(tmp_path: Path) -> None:
     path = tmp_path / "key"
     for bits in (128, 192, 256):
-        assert main(["keys", "generate", "--bits", str(bits)]) == 0
-        text = capsys.readouterr().out
-        assert len(base64.b64decode(text)) * 8 == bits
-        path.write_text(text)
+        done = run(tmp_path, "keys", "generate", "--bits", str(bits))
+        assert done.returncode == DONE and len(base64.b64decode(done.stdout)) * 8 == bits
+        path.write_text(done.stdout)
         path.chmod(0o600)
-        assert main(["agent", "--check", "--key-file", str(path)]) == 0
-        capsys.readouterr()
+        assert run(tmp_path, "agent", "--check", "--key-file", str(path)).returncode == DONE
 
 
-def test_a_slow_reader_delays_nothing_else() -> None:
-    class Stuck(io.StringIO):
-        def write(self, text: str) -> int:
-            assert released.wait(DEADLINE)
-            return super().write(text)
+def test_text_of_others_cannot_move_the_cursor(tmp_path: Path) -> None:
+    members = [member("plain é 日本"), member("\x1b[2J\r\n\x9b\u202e\udcff\0")]
+    with fake_agent(lambda *_: snapshot(members)) as fake:
+        _, *rows = run(tmp_path, "members", "--agent", fake.address).stdout.splitlines()
 
-    released, stream = threading.Event(), Stuck()
-    lines = Lines(True, stream)
-    for number in range(BACKLOG + 100):
-        lines.put({"time": "now", "event": "log", "number": number})
-    assert 90 <= lines.dropped <= 100
-    released.set()
-    lines.close(DEADLINE)
-    written = [json.loads(line) for line in stream.getvalue().splitlines()]
-    assert [event["number"] for event in written if "number" in event][:BACKLOG] == list(range(BACKLOG))
-    assert any("lines dropped" in event.get("text", "") for event in written)
-
-
-def test_text_of_others_cannot_move_the_cursor() -> None:
-    assert clean("plain é 日本") == "plain é 日本"
-    assert clean("\x1b[2J\r\n\x9b\u202e\udcff\0") == r"\x1b[2J\r\n\x9b\u202e\udcff\x00"
+    assert [re.split("  +", row)[1] for row in rows] == ["plain é 日本", r"\x1b[2J\r\n\x9b\u202e\udcff\x00"]
 
 
 @pytest.mark.parametrize("words", [["ping", "--app", "shop", "web2"], ["explain", "web2", "--app=shop"]])
-def test_a_command_without_app_says_that_it_needs_an_agent(
-    words: list[str], capsys: pytest.CaptureFixture[str]
-) -> None:
-    with pytest.raises(SystemExit):
-        parse(words)
-    assert "this command needs an agent" in capsys.readouterr().err
+def test_a_command_without_app_says_that_it_needs_an_agent(tmp_path: Path, words: list[str]) -> None:
+    done = run(tmp_path, *words)
+
+    assert done.returncode == USAGE and "this command needs an agent" in done.stderr
 
 
 @pytest.mark.parametrize("words", [["demo", "--app=shop"], ["--app=shop", "members"]])
-def test_other_commands_do_not_ask_for_an_agent(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit):
-        parse(words)
-    assert "needs an agent" not in capsys.readouterr().err
+def test_other_commands_do_not_ask_for_an_agent(tmp_path: Path, words: list[str]) -> None:
+    done = run(tmp_path, *words)
+
+    assert done.returncode == USAGE and "needs an agent" not in done.stderr

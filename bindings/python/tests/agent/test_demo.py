@@ -5,13 +5,13 @@ import os
 import re
 import shlex
 import signal
+import socket
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
-from cli import environment, get, run, run_here, start_command
-from support import DEADLINE
+from cli import get, run, start_command
+from support import eventually, reserved_port
 
 
 @pytest.mark.slow
@@ -22,7 +22,7 @@ def test_the_suggested_commands_reach_the_demo(tmp_path: Path) -> None:
     (_, variable), *commands = (shlex.split(demo.line()) for _ in range(6))
     control = variable.removeprefix("GOSSIP_AGENT=")
 
-    done = {words[1]: run_here(tmp_path, *words[1:], GOSSIP_AGENT=control) for words in commands}
+    done = {words[1]: run(tmp_path, *words[1:], GOSSIP_AGENT=control) for words in commands}
 
     assert [result.stderr for result in done.values() if result.returncode] == []
     assert "flags/dark-mode" in done["map"].stdout and "services/web" in done["map"].stdout
@@ -62,36 +62,24 @@ def test_the_demo_runs_without_a_place_for_its_socket(tmp_path: Path) -> None:
     assert "GOSSIP_AGENT" not in done.stderr
 
 
-# Presses Ctrl-C before the demo's first write, and keeps the agent from ending until that write has failed.
-INTERRUPTED = """
-import os, runpy, signal, threading
-from gossip import Gossip
-from gossip_agent.cli.demo import Cluster
-
-has_left, has_played = threading.Event(), threading.Event()
-leave, play = Gossip.leave, Cluster.play
-
-def leave_slowly(*arguments):
-    leave(*arguments)
-    has_left.set()
-    has_played.wait()
-
-def play_late(*arguments):
-    os.kill(os.getpid(), signal.SIGINT)
-    has_left.wait()
-    try:
-        return play(*arguments)
-    finally:
-        has_played.set()
-
-Gossip.leave, Cluster.play = leave_slowly, play_late
-runpy.run_module("gossip", run_name="__main__")
-"""
-
-
 def test_a_write_that_fails_after_ctrl_c_is_not_reported(tmp_path: Path) -> None:
-    command = [sys.executable, "-c", INTERRUPTED, "demo"]
+    reader, writer = os.pipe2(os.O_NONBLOCK)
+    with open(reader, "rb") as errors, reserved_port() as port:
+        # The demo names its dashboard before its first write to the map. A full pipe holds it there.
+        with open(writer, "wb", buffering=0) as full:
+            while full.write(bytes(4096)):
+                pass
+            os.set_blocking(writer, True)
+            demo = start_command(tmp_path, "demo", "--port", str(port), stderr=full)
+        demo.says(".* ready .*")
+        demo.send_signal(signal.SIGINT)
 
-    done = subprocess.run(command, env=environment(tmp_path), capture_output=True, text=True, timeout=DEADLINE)
+        def has_left() -> bool:
+            with socket.socket() as client:
+                return client.connect_ex(("127.0.0.1", port)) != 0
 
-    assert done.returncode == 0 and "failed" not in done.stderr, done.stderr
+        eventually(has_left)
+        os.set_blocking(reader, True)
+        said = errors.read().strip(b"\0").decode()
+
+    assert demo.wait() == 0 and "failed" not in said, said

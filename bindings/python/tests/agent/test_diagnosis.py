@@ -1,19 +1,19 @@
 """What agents tell of the other members, why a member is suspected, and what is wrong with the way to it."""
 
 import json
-import shutil
 import signal
 import socket
-import subprocess
-import sys
+from contextlib import closing
 from pathlib import Path
-from unittest import mock
 
 import pytest
-from cli import FAST_POOL, KEYS, StartAgent, environment, key_file, run, run_here
+from cli import FAST_POOL, KEYS, StartAgent, key_file, run
 from conftest import MakeNode
-from gossip_agent.output.lines import render
 from support import DEADLINE, eventually, pool_config
+
+from .fakes import rendered
+from .namespace import Namespace
+from .namespace import namespace as namespace
 
 FORGETFUL = f"{FAST_POOL},gossip_to_the_dead_time=0.4,reconnect_interval=0.2"
 """A pool that forgets the dead after a moment, and looks for those who are missing as often."""
@@ -71,7 +71,7 @@ def test_explain(agent: StartAgent, make_node: MakeNode) -> None:
     b.register_pool(pool_config()).join([a.endpoint], timeout=DEADLINE)
     a.event("join", name="b\x1b[31m")
 
-    done = a.tell_apart("explain", "b\x1b[31m")
+    done = a.tell("explain", "b\x1b[31m")
     assert done.returncode == 0 and done.stderr == ""
     first, *_, last = done.stdout.splitlines()
     assert first.startswith(r"b\u{1b}[31m (127.0.0.1:") and last.startswith("conclusion: ")
@@ -98,7 +98,7 @@ def test_doctor_by_an_agent(agent: StartAgent, make_node: MakeNode) -> None:
     a.event("join", name="b")
     address = "{}:{}".format(*b.address)
 
-    well = a.tell_apart("doctor", "b", "--timeout", "15")
+    well = a.tell("doctor", "b", "--timeout", "15")
     assert well.returncode == 0, well.stdout + well.stderr
     assert well.stdout.splitlines()[-1].startswith("healthy: ")
     answer = json.loads(a.tell("doctor", address, "--timeout", "15", "--json").stdout)
@@ -141,60 +141,52 @@ def test_doctor_without_an_agent(tmp_path: Path, make_node: MakeNode) -> None:
     # It has not joined the pool.
     assert len(pool) == 1
 
-    bare = run_here(tmp_path, "doctor", address, "--as", "3,preset=local", "--timeout", "15", "--json")
+    bare = run(tmp_path, "doctor", address, "--as", "3,preset=local", "--timeout", "15", "--json")
     assert bare.returncode == 1 and list(json.loads(bare.stdout)["findings"]) == ["keys_missing_here"]
-    # The system's resolver would send a query.
-    with mock.patch("socket.getaddrinfo", side_effect=socket.gaierror(socket.EAI_NONAME, "Not known")):
-        nowhere = run_here(tmp_path, "doctor", "node.invalid", "--as", "1")
-    assert (nowhere.returncode, nowhere.stdout, nowhere.stderr) == (1, "", "gossip: node.invalid: not known\n")
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
-        closed = run_here(tmp_path, "doctor", f"127.0.0.1:{free.getsockname()[1]}", "--as", "1")
+        closed = run(tmp_path, "doctor", f"127.0.0.1:{free.getsockname()[1]}", "--as", "1")
     assert closed.returncode == 1 and "not_listening: " in closed.stdout
     for arguments, text in (
         (["--as", "x"], "--as is 'x', must begin with an id"),
         (["--as", "1,labl=x"], "--as '1,labl=x' has no setting 'labl'; did you mean 'label'?"),
         (["--as", "1", "--agent", "127.0.0.1:1"], "cannot be combined with --as"),
     ):
-        done = run_here(tmp_path, "doctor", address, *arguments)
+        done = run(tmp_path, "doctor", address, *arguments)
         assert (done.returncode, done.stdout) == (2, "") and text in done.stderr, done.stderr
 
 
-def test_doctor_keeps_its_diagnosis_if_the_other_family_cannot_be_used(tmp_path: Path) -> None:
-    # A host with an IPv6 route may have only a link-local address, to which no node can bind.
-    with (
-        mock.patch("gossip_agent.cli.doctor._routes", return_value=[("127.0.0.1", "127.0.0.1"), ("fe80::5", "::1")]),
-        socket.socket() as free,
-    ):
-        free.bind(("127.0.0.1", 0))
-        done = run_here(tmp_path, "doctor", f"127.0.0.1:{free.getsockname()[1]}", "--as", "1")
-    assert done.returncode == 1 and "not_listening: " in done.stdout, done.stderr
+@pytest.mark.slow
+@pytest.mark.usefixtures("namespace")
+def test_doctor_names_a_host_that_does_not_resolve(tmp_path: Path) -> None:
+    done = run(tmp_path, "doctor", "node.invalid", "--as", "1")
 
-
-BOTH_FAMILIES = """
-import gossip
-from gossip_agent.cli.main import main
-
-for address in ("127.0.0.1", "::1"):
-    with gossip.Gossip(gossip.Config(name="b", bind_addr=address, bind_port=0)) as node:
-        node.register_pool(gossip.PoolConfig.local(1))
-        main(["doctor", f"localhost:{node.address[1]}", "--as", "1,preset=local", "--timeout", "15", "--json"])
-"""
+    assert (done.returncode, done.stdout, done.stderr) == (1, "", "gossip: node.invalid: name or service not known\n")
 
 
 @pytest.mark.slow
-def test_doctor_finds_a_node_that_listens_on_one_family_of_its_host_name(tmp_path: Path) -> None:
-    (tmp_path / "hosts").write_text("::1 localhost\n127.0.0.1 localhost\n")
-    script = 'ip link set lo up; ip address replace ::1/128 dev lo; mount --bind "$0" /etc/hosts; exec "$@"'
-    apart = ["unshare", "-rmn", "sh", "-euc", script, str(tmp_path / "hosts")]
-    if not shutil.which("unshare") or subprocess.run([*apart, "true"], capture_output=True, check=False).returncode:
-        pytest.skip("cannot make a network namespace with IPv6")
-    done = subprocess.run(
-        [*apart, sys.executable, "-c", BOTH_FAMILIES],
-        capture_output=True, text=True, timeout=DEADLINE, env=environment(tmp_path), check=False,
-    )  # fmt: skip
-    found = [(one["address"].rpartition(":")[0], one["healthy"]) for one in map(json.loads, done.stdout.splitlines())]
-    assert found == [("127.0.0.1", True), ("[::1]", True)], done.stderr
+def test_doctor_keeps_its_diagnosis_if_the_other_family_cannot_be_used(namespace: Namespace, tmp_path: Path) -> None:
+    # A host with an IPv6 route may have only a link-local address, to which no node can bind.
+    card = "ip link add eth0 up type veth peer name far; ip link set far up"
+    namespace.shell(f"{card}; ip address add fe80::5/64 dev eth0 nodad; ip route add fd00::/64 dev eth0", needs="IPv6")
+    namespace.hosts.write_text("127.0.0.1 both\nfd00::9 both\n")
+
+    done = run(tmp_path, "doctor", "both:7946", "--as", "1")
+
+    assert done.returncode == 1 and "not_listening: " in done.stdout, done.stderr
+
+
+@pytest.mark.slow
+def test_doctor_finds_a_node_that_listens_on_one_family_of_its_host_name(
+    namespace: Namespace, agent: StartAgent, tmp_path: Path
+) -> None:
+    namespace.shell("ip address replace ::1/128 dev lo", needs="IPv6")
+    namespace.hosts.write_text("::1 localhost\n127.0.0.1 localhost\n")
+    for host in ("127.0.0.1", "[::1]"):
+        with closing(agent("b", "--bind", f"{host}:0", pool="1,preset=local")) as b:
+            options = ["--as", "1,preset=local", "--timeout", "15", "--json"]
+            found = json.loads(run(tmp_path, "doctor", f"localhost:{b.endpoint[1]}", *options).stdout)
+        assert (found["address"], found["healthy"]) == (f"{host}:{b.endpoint[1]}", True)
 
 
 def test_a_step_of_a_migration_is_told(agent: StartAgent, make_node: MakeNode, tmp_path: Path) -> None:
@@ -206,5 +198,5 @@ def test_a_step_of_a_migration_is_told(agent: StartAgent, make_node: MakeNode, t
 
     told = a.event("migrated", kind="key", step="require", by="b")
     assert told["pool"] == 1
-    line = render(told, colour=False)
+    line = rendered(tmp_path, told)
     assert line.endswith("key: require, requested by b")

@@ -1,14 +1,12 @@
 """The option `--header` of `gossip call` and `gossip request`."""
 
 import json
+from pathlib import Path
 
 import gossip
 import pytest
-from cli import StartAgent
+from cli import USAGE, StartAgent, run
 from conftest import MakeNode
-from gossip_agent.cli.payload import headers_of
-from gossip_agent.daemon.fields import headers_field
-from gossip_agent.status import USAGE, Failure
 from support import eventually
 
 
@@ -35,13 +33,16 @@ def test_the_handler_gets_the_headers(agent: StartAgent, make_node: MakeNode) ->
         (["a=" + "v" * 20000], "16384"),
     ],
 )
-def test_a_bad_header_is_an_invalid_option(options: list[str], text: str) -> None:
-    with pytest.raises(Failure, match=text) as raised:
-        headers_of(options)
-    assert raised.value.status == USAGE and "secret" not in str(raised.value)
+def test_a_bad_header_is_an_invalid_option(tmp_path: Path, options: list[str], text: str) -> None:
+    headers = [word for option in options for word in ("--header", option)]
+
+    done = run(tmp_path, "call", "report", "", *headers, "--agent", str(tmp_path / "none"))
+
+    assert done.returncode == USAGE and text in done.stderr and "secret" not in done.stderr
 
 
 @pytest.mark.parametrize("headers", [["a"], {"a": 1}, "a=1", None])
-def test_the_route_refuses_other_json(headers: object) -> None:
-    with pytest.raises(ValueError, match="headers must be an object"):
-        headers_field({"headers": headers})
+def test_the_route_refuses_other_json(agent: StartAgent, headers: object) -> None:
+    status, error = agent().post("call", topic="report", data="", headers=headers)
+
+    assert status == 409 and "headers must be an object" in error

@@ -1,29 +1,35 @@
-"""The type of each field in the JSON of the agent and its commands. Scripts rely on them, so fields may only be added."""
+"""The type of each field in the JSON of the agent and its commands. Scripts rely on them, so fields may only be added.
 
-import asyncio
+`json_keys.txt` has a line for each kind of object, with its fields in their order.
+"""
+
 import json
 import os
 import signal
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime
+from http.client import HTTPConnection
 from pathlib import Path
 from types import NoneType
 from typing import Any
 
 import gossip
 import pytest
-from cli import KEYS, AgentProcess, StartAgent, key_file, run, start_command
+from cli import FAST_POOL, KEYS, AgentProcess, StartAgent, fingerprint, get, key_file, run, start_command
 from connect.hosts import Host, new_address
 from connect.hosts import host as host
-from gossip_agent.state import View
-from gossip_agent.state.view import _Hooks
 from rig.process import Process
-from support import DEADLINE, eventually, pool_config
+from support import DEADLINE, eventually
+
+from . import fakes
+from .effects import pool_of
 
 # A shape is a type, a tuple of alternatives, a list with the shape of its items, or a dict with those of its fields.
 # The field "*" stands for all fields. A list with several shapes has exactly these items.
 Shape = Any
+
+ORDERS = set(Path(__file__).with_name("json_keys.txt").read_text().splitlines())
 
 TIME = datetime
 TEXT_OR_NULL, INT_OR_NULL, FLOAT_OR_NULL = (str, NoneType), (int, NoneType), (float, NoneType)
@@ -69,6 +75,8 @@ EVENTS: dict[str, Shape] = {
     "leaving": {**STAMP, "name": str},
     "ping": {**IN_POOL, "name": str, "rtt_ms": float, "smooth_ms": float},
     "numbers": {**STAMP, "pools": {"*": NUMBERS}, "port": COUNTERS},
+    "subscribed": {**IN_POOL, "subject": str, "prefix": bool},
+    "publications_lost": IN_POOL,
     "publication": {
         **IN_POOL,
         **dict.fromkeys(("subject", "sender", "data_base64", "text"), str),
@@ -166,6 +174,8 @@ def mismatches(value: Any, shape: Shape, path: str = "") -> Iterator[str]:
         if all(found):
             yield from found[0]
     elif isinstance(shape, dict) and isinstance(value, dict):
+        if "*" not in shape and (order := " ".join(value)) not in ORDERS:
+            yield f"{path} has fields, or an order of fields, that json_keys.txt lacks: {order}"
         for name, inner in (dict.fromkeys(value, shape["*"]) if "*" in shape else shape).items():
             if name in value:
                 yield from mismatches(value[name], inner, f"{path}.{name}")
@@ -207,11 +217,13 @@ def check_command(agent: AgentProcess, shape: Shape, *words: str, input: str | N
 
 
 def objects(lines: str | bytes) -> list[dict[str, Any]]:
+    assert lines.isascii()
     return [json.loads(line) for line in lines.splitlines()]
 
 
 def page(agent: AgentProcess, path: str) -> Any:
-    return json.loads(agent.get(path)[2])
+    [value] = objects(agent.get(path)[2])
+    return value
 
 
 def dead_rows(agent: AgentProcess) -> list[dict[str, Any]]:
@@ -342,23 +354,99 @@ def test_commands_and_routes(agent: StartAgent, node: gossip.Gossip, tmp_path: P
     check_events(a.seen)
 
 
-def test_events_that_need_a_troubled_network(node: gossip.Gossip) -> None:
-    async def published() -> list[dict[str, Any]]:
-        view = View(node)
-        own, hooks = view.register_pool(pool_config()).local_node, _Hooks(view, 1)
-        with view.subscribe() as subscriber:
-            hooks.notify_restart(own)
-            hooks.notify_conflict(own, own)
-            hooks.notify_isolated()
-            hooks.notify_declared_dead()
-            hooks.notify_ping_complete(own, 0.001, b"")
-            hooks.notify_healed(1, 0)
-            events: list[dict[str, Any]] = []
-            while (event := await subscriber.get()) and event["event"] != "healed":
-                events.append(event)
-        view.close()
-        return [*events, event or {}]
+def test_routes_whose_json_no_command_prints(agent: StartAgent, tmp_path: Path) -> None:
+    a = agent("a", "--key-file", key_file(tmp_path, *KEYS[:2]), pool="1,map_size=1MiB")
+    sizes = dict.fromkeys(("pool", "map_size", "live", "deletions", "needed", "reclaimed", "free"), int)
+    entry = {"key": "k", "data": "b24=", "expires": None}
 
-    events = json.loads(json.dumps(asyncio.run(published())))
+    check(a.command("load", entries=[entry]), {"pool": int, "loaded": int, "expired": int, "complete": bool})
+    check(a.command("room", entries=[{"key": "l", "size": 2, "expires": None}]), {**sizes, "complete": bool})
+    check(
+        a.command("publish", subject="s", data="", more=[""]), {"pool": int, "subject": str, "bytes": int, "count": int}
+    )
+    check(
+        a.command("call", topic="t", data="", all=True), {"pool": int, "topic": str, "results": list, "took_ms": float}
+    )
+    check(json.loads(get(a.ready["control"], "/doctor", method="POST", body='{"pool":1,"to":"a"}')[2]), DIAGNOSIS)
+
+
+def test_commands_for_one_agent(agent: StartAgent, tmp_path: Path) -> None:
+    a = agent("a", "--key-file", key_file(tmp_path, *KEYS[:2]), pool="1,map_size=1MiB")
+    forgotten = {"pool": int, "to": NoneType, "without": [str], "has_reached_all": bool, "still_waits": TEXT_OR_NULL}
+
+    check_command(a, {"url": str, "token": str}, "dashboard")
+    check_command(a, {**RING, "to_do": NoneType}, "keys", "use", fingerprint(KEYS[1]))
+    check_command(a, {**RING, "to_do": NoneType}, "keys", "remove", fingerprint(KEYS[0]))
+    check_command(a, forgotten, "forget", "--accept-loss")
+    with follow(a, "watch", "--all") as watcher:
+        check(json.loads(watcher.line()), {"event": str, **SNAPSHOT})
+
+
+def test_the_fake_agent_of_other_tests_has_the_real_fields() -> None:
+    def fields(value: dict[str, Any]) -> set[str]:
+        return {*value, *(f"pool.{name}" for name in value["pools"][0])}
+
+    assert fields(fakes.snapshot()) >= fields(SNAPSHOT)
+    assert (fakes.member("a").keys(), fakes.member("a", "dead").keys()) == (LIVE.keys(), GONE.keys())
+
+
+@pytest.mark.slow
+def test_events_that_need_a_troubled_network(agent: StartAgent) -> None:
+    a = agent("a", GOSSIP_TOKEN="t" * 16)
+    watcher = follow(a, "watch", "--all")
+    watcher.line()
+    connection = HTTPConnection(*a.endpoint, timeout=DEADLINE)
+    connection.request("POST", "/control/subscribe", '{"subject":"s"}', {"Authorization": f"Bearer {'t' * 16}"})
+
+    with closing(connection), connection.getresponse() as response:
+        subscription = (json.loads(line) for line in response if line.strip())
+        check(next(subscription), EVENTS["subscribed"])
+        b = agent("b", "--seed", a.address)
+        watcher.says('.*"event":"ping".*')
+        b.command("publish", subject="s", data="")
+        check(next(subscription), EVENTS["publication"])
+
+        b.process.freeze()
+        a.event("isolated")
+        b.process.resume()
+        a.event("healed")
+        b.close()
+        check(next(subscription), EVENTS["publications_lost"])
+
+    def restart() -> AgentProcess:
+        return agent("b", "--seed", a.address, "--bind", b.address)
+
+    # Only a member that returns within seconds counts as restarted, and the machine may be too busy for that.
+    def is_restart_seen() -> bool:
+        with closing(restart()) as again:
+            again.event("join", name="a")
+            eventually(lambda: len(pool_of(a)["members"]) == 2)
+            return any(each["event"] == "restart" for each in a.snapshot()["events"])
+
+    eventually(is_restart_seen)
+    b = restart()
+    b.event("join", name="a")
+    with closing(agent("b", "--seed", a.address)):
+        a.event("conflict", name="b")
+    a.process.freeze()
+    b.event("fail", name="a")
+    a.process.resume()
+    watcher.says('.*"event":"declared_dead".*')
+
+    _, *events = objects(watcher.output().rpartition("\n")[0])
     assert {"restart", "conflict", "isolated", "declared_dead", "ping", "healed"} <= {each["event"] for each in events}
     check_events(events)
+
+
+def test_events_of_a_member_that_stalls_and_of_an_agent_that_waits(agent: StartAgent) -> None:
+    patient = f"{FAST_POOL},suspicion_mult=1000"
+    a = agent("a", pool=f"{patient},min_members=2")
+    b = agent("b", "--seed", a.address, pool=patient)
+    a.event("serving")
+
+    b.process.freeze()
+    a.event("suspect", name="b")
+    b.process.resume()
+    a.event("refuted", name="b")
+
+    check_events(a.seen)

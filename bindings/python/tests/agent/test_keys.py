@@ -1,22 +1,21 @@
 """Keys of running agents: rotated in one call, and never put back by a file that is read again."""
 
+import base64
 import json
 import re
 import signal
-import socket
 import threading
 from pathlib import Path
 
 import gossip
 import pytest
-from cli import FAST_POOL, KEYS, AgentProcess, StartAgent, key_file, run_here
+from cli import FAST_POOL, KEYS, AgentProcess, StartAgent, fingerprint, key_file, read_keys, run
 from conftest import MakeNode
-from gossip_agent.cli import client
-from gossip_agent.config.keys import fingerprint, read_keys
-from gossip_agent.config.settings import Settings
-from gossip_agent.daemon.key_files import KeyFiles
-from gossip_agent.status import Failure
 from support import DEADLINE, eventually, pool_config
+
+from .fakes import fake_agent, refuse
+from .namespace import Namespace
+from .namespace import namespace as namespace
 
 OLD, NEW, OTHER = KEYS
 
@@ -51,7 +50,7 @@ def test_one_call_rotates_the_key_of_every_member_and_writes_it_to_the_key_files
     for each in (a, b, c):
         eventually(lambda each=each: len(each.tell("members", "--json").stdout.splitlines()) == 4)  # type: ignore[misc]
 
-    done = a.tell_apart("keys", "rotate")
+    done = a.tell("keys", "rotate")
 
     assert done.returncode == 0, done.stderr
     [new] = program.keyring.keys()
@@ -140,8 +139,6 @@ def test_reloads_in_the_middle_of_a_rotation_put_nothing_back(agent: StartAgent,
 
 @pytest.mark.slow
 def test_a_key_that_no_file_would_keep_is_not_made(agent: StartAgent, tmp_path: Path) -> None:
-    import base64
-
     a = agent("a", GOSSIP_KEY=base64.b64encode(OLD).decode())
     refused = a.tell("keys", "rotate")
     assert (
@@ -425,39 +422,31 @@ def test_after_a_leak_the_new_key_is_sent_to_nobody(agent: StartAgent, tmp_path:
     assert ring(a) == ring(b) == [fingerprint(NEW)] and stranger.keyring.keys() == [OLD]
 
 
-def test_an_agent_of_an_earlier_version_is_not_asked_for_what_would_send_the_key(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    asked = []
+def test_an_agent_of_an_earlier_version_is_not_asked_for_what_would_send_the_key(tmp_path: Path) -> None:
+    with fake_agent(refuse) as fake:
+        run(tmp_path, "keys", "rotate", "--never-send", key_file(tmp_path, NEW), "--agent", fake.address)
+        run(tmp_path, "keys", "rotate", "--until", "accept", "--agent", fake.address)
 
-    def refuse(*_: object, **fields: object) -> None:
-        asked.append(fields["action"])
-        raise Failure("it knows rotate alone")
-
-    monkeypatch.setattr(client.Agent, "command", refuse)
-    run_here(tmp_path, "keys", "rotate", "--never-send", key_file(tmp_path, NEW), "--agent", "a.sock")
-    run_here(tmp_path, "keys", "rotate", "--until", "accept", "--agent", "a.sock")
-    assert asked == ["rotate_held", "rotate_until"]
+    assert [body["action"] for body in fake.bodies("keys")] == ["rotate_held", "rotate_until"]
 
 
-def test_keys_go_to_no_program_that_only_listens_at_the_port(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        monkeypatch.setattr(client, "DEFAULT", "{}:{}".format(*listener.getsockname()))
-        monkeypatch.setattr(client, "found_sockets", list)
-        listener.setblocking(False)
-        file = key_file(tmp_path, NEW)
-        for words in (["rotate"], ["rotate", file], ["install", file], ["use", "abcd"], ["remove", "abcd"]):
-            done = run_here(tmp_path, "keys", *words, GOSSIP_TOKEN="a token of some length")
-            assert done.returncode == 3 and "name it with --agent" in done.stderr
-        with pytest.raises(BlockingIOError):
-            listener.accept()
+@pytest.mark.slow
+def test_keys_go_to_no_program_that_only_listens_at_the_port(namespace: Namespace, tmp_path: Path) -> None:
+    listener, file = namespace.listener("127.0.0.1", 7946), key_file(tmp_path, NEW)
+    for words in (["rotate"], ["rotate", file], ["install", file], ["use", "abcd"], ["remove", "abcd"]):
+        done = run(tmp_path, "keys", *words, GOSSIP_TOKEN="a token of some length")
+        assert done.returncode == 3 and "name it with --agent" in done.stderr
+    assert listener.finish() == "False\n"
 
 
-def test_keys_are_not_sent_to_another_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(client.Agent, "_connection", lambda *_: pytest.fail("the command tried to connect"))
+@pytest.mark.slow
+def test_keys_are_not_sent_to_another_machine(namespace: Namespace, tmp_path: Path) -> None:
+    namespace.shell("ip address add 203.0.113.5/32 dev lo")
+    listener = namespace.listener("203.0.113.5", 7946)
     for action in ("install", "rotate"):
-        done = run_here(tmp_path, "keys", action, key_file(tmp_path, NEW), "--agent", "203.0.113.5:1")
+        done = run(tmp_path, "keys", action, key_file(tmp_path, NEW), "--agent", "203.0.113.5:7946")
         assert done.returncode == 2 and "unencrypted" in done.stderr
+    assert listener.finish() == "False\n"
 
 
 def test_an_unencrypted_pool_has_no_key_to_rotate(agent: StartAgent) -> None:
@@ -496,22 +485,36 @@ def test_a_blocked_rotation_does_not_continue_with_a_spare_key(
     assert ring(a)[0] not in (fingerprint(OLD), fingerprint(OTHER))
 
 
-def test_keys_that_were_changed_by_hand_are_not_mistaken_for_a_rotation(node: gossip.Gossip, tmp_path: Path) -> None:
-    config, latest = pool_config(keys=[OLD]), bytes([9]) * 32
-    pool = node.register_pool(config)
-    files = KeyFiles(Settings(node.config, (config,), key_files={1: key_file(tmp_path, OLD)}))
-    pool.keyring.add(NEW)
-    pool.keyring.use(NEW)
-    pool.keyring.remove(OLD)
+@pytest.mark.slow
+def test_keys_that_were_changed_by_hand_are_not_mistaken_for_a_rotation(
+    agent: StartAgent, tmp_path: Path, make_node: MakeNode
+) -> None:
+    a, latest = agent("a", "--key-file", key_file(tmp_path, OLD)), bytes([9]) * 32
 
-    pool.migrate(key=latest, until="accept", timeout=DEADLINE)
-    files.follow(pool)
-    assert files.unfinished(pool) == latest
+    def install(key: bytes) -> None:
+        a.command("keys", action="install", key=base64.b64encode(key).decode())
 
-    pool.keyring.use(latest)
-    pool.keyring.remove(NEW)
-    pool.keyring.add(OTHER)
-    assert files.unfinished(pool) is None
+    def replace(old: bytes, new: bytes) -> None:
+        a.command("keys", action="use", fingerprint=fingerprint(new))
+        a.command("keys", action="remove", fingerprint=fingerprint(old))
+
+    install(NEW)
+    replace(OLD, NEW)
+    with make_node("b") as node:
+        pool = node.register_pool(pool_config(keys=[NEW]))
+        pool.join([a.endpoint], timeout=DEADLINE)
+        pool.migrate(key=latest, until="accept", timeout=DEADLINE)
+        a.event("migrated", step="accept")
+    a.event("leave", name="b")
+    rotate = ("keys", "rotate", "--until", "accept", "--json")
+    assert json.loads(a.tell(*rotate).stdout)["new"] == fingerprint(latest)
+
+    replace(NEW, latest)
+    install(OTHER)
+    # For a minute, the pool accepts only the key of the last rotation. So a refusal shows another key too.
+    done = a.tell(*rotate)
+    if "a migration is in progress" not in done.stderr:
+        assert json.loads(done.stdout)["new"] not in map(fingerprint, [*KEYS, latest])
 
 
 @pytest.mark.slow

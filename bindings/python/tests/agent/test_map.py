@@ -9,11 +9,11 @@ from pathlib import Path
 
 import gossip
 import pytest
-from cli import COMMAND, FAST_POOL, AgentProcess, StartAgent, environment, get, run_here
+from cli import COMMAND, FAST_POOL, AgentProcess, StartAgent, environment, get, run
 from conftest import MakeNode
-from gossip_agent.cli.parser import parse
-from gossip_agent.config.settings import load
 from support import DEADLINE, eventually, pool_config
+
+from .effects import start
 
 TOKEN, READ_TOKEN = "t" * 16, "r" * 16
 
@@ -69,9 +69,9 @@ def test_values_require_the_token(agent: StartAgent, writer: gossip.Pool) -> Non
     writer.map["password"] = b"hunter2"
     a = joined(agent, writer)
     for token in (READ_TOKEN, TOKEN):
-        listed = run_here(a.folder, "map", "--json", "--agent", a.address, GOSSIP_TOKEN=token)
+        listed = run(a.folder, "map", "--json", "--agent", a.address, GOSSIP_TOKEN=token)
         assert json.loads(listed.stdout)["text"] == ("hunter2" if token == TOKEN else None)
-        got = run_here(a.folder, "map", "--get", "password", "--agent", a.address, GOSSIP_TOKEN=token)
+        got = run(a.folder, "map", "--get", "password", "--agent", a.address, GOSSIP_TOKEN=token)
         assert (got.returncode, got.stdout) == ((0, "hunter2") if token == TOKEN else (4, ""))
     for path in ("/map.json", "/members.json"):
         assert b"hunter2" not in a.get(path)[2] and a.get(path)[0] == 200
@@ -94,9 +94,10 @@ def test_large_maps_and_values_come_in_bounded_pages(agent: StartAgent, writer: 
 
 
 def test_sizes_may_have_a_binary_unit(tmp_path: Path) -> None:
-    for text in ("67108864", "64MiB", "64 mib", "65536KiB"):
-        assert load(parse(["agent", "--pool", f"1,map_size={text}"]), {}).pools[0].map_size == 64 << 20
-    assert "a size such as 512KiB, 64MiB" in run_here(tmp_path, "agent", "--check", "--pool", "1,map_size=64MB").stderr
+    texts = ("67108864", "64MiB", "64 mib", "65536KiB")
+    a = start(tmp_path, *(f"--pool={id},map_size={text}" for id, text in enumerate(texts, 1)))
+    assert [pool["map_size"] for pool in a.snapshot()["pools"]] == [64 << 20] * 4
+    assert "a size such as 512KiB, 64MiB" in run(tmp_path, "agent", "--check", "--pool", "1,map_size=64MB").stderr
 
 
 def test_it_sets_and_deletes_entries(agent: StartAgent, writer: gossip.Pool, tmp_path: Path) -> None:
@@ -108,10 +109,10 @@ def test_it_sets_and_deletes_entries(agent: StartAgent, writer: gossip.Pool, tmp
 
     assert a.tell("map", "--set", "dark", "--ttl", "2h", "on").returncode == 0
     assert a.tell("map", "--set", "empty", "").returncode == 0
-    assert a.tell_apart("map", "--set", "piped", input="a line\n").returncode == 0
+    assert a.tell("map", "--set", "piped", input="a line\n").returncode == 0
     assert a.tell("map", "--delete", "old").returncode == 0
     remote = ("map", "--set", "large", "--file", str(tmp_path / "large"), "--agent", a.address)
-    assert run_here(a.folder, *remote, GOSSIP_TOKEN=TOKEN).returncode == 0
+    assert run(a.folder, *remote, GOSSIP_TOKEN=TOKEN).returncode == 0
 
     wanted = {"dark": b"on", "empty": b"", "large": large, "piped": b"a line\n", "settings": b"2"}
     eventually(lambda: writer.map.copy() == wanted)
@@ -136,7 +137,7 @@ def test_changes_and_dumps_require_the_token(agent: StartAgent, writer: gossip.P
     (file := tmp_path / "map.json").write_text('{"key":"k","text":"v"}')
     for arguments in (["--set", "k", "v"], ["--delete", "password"], ["--load", str(file)], ["--dump"]):
         for token in ("wrong", READ_TOKEN):
-            done = run_here(a.folder, "map", *arguments, "--agent", a.address, GOSSIP_TOKEN=token)
+            done = run(a.folder, "map", *arguments, "--agent", a.address, GOSSIP_TOKEN=token)
             assert (done.returncode, done.stdout) == (4, "")
     assert json.loads(a.get("/map.jsonl")[2].splitlines()[1])["value_base64"] is None
     assert get(a.endpoint, "/control/set", "Content-Length: 100000", method="POST")[0] == 413

@@ -5,8 +5,8 @@ import signal
 from pathlib import Path
 
 import pytest
-from cli import StartAgent, run, run_here
-from support import PACKAGE, ROOT
+from cli import StartAgent, run
+from support import ROOT
 
 
 @pytest.mark.slow
@@ -18,11 +18,11 @@ def test_the_map_survives_a_restart_and_a_check_beside_the_agent_touches_nothing
         '\ufeff[[pool]]\nid = 1\nmap_size = "1MiB"\nmap_file = " volume/flags.map "\n', encoding="utf-8"
     )
     check = ("agent", "--check", "--config", str(config))
-    assert run_here(tmp_path, *check).returncode == 0 and not list(volume.iterdir())
+    assert run(tmp_path, *check).returncode == 0 and not list(volume.iterdir())
     first = agent("a", "--config", str(config), pool="")
     before = (volume / "flags.map").stat().st_ino, volume.stat().st_mtime_ns
 
-    assert run_here(tmp_path, *check).returncode == 0
+    assert run(tmp_path, *check).returncode == 0
     assert ((volume / "flags.map").stat().st_ino, volume.stat().st_mtime_ns) == before
     second = run(tmp_path, "agent", "--bind", "127.0.0.1:0", "--config", str(config))
     assert second.returncode == 1 and "is in use by another process" in second.stderr
@@ -43,31 +43,6 @@ def test_an_agent_that_ends_without_its_save_says_so(agent: StartAgent, tmp_path
     assert f"{tmp_path}/map" in running.warning("the pool has ended without saving its map")
 
 
-SLOW_LOG = """
-import logging, time
-
-def delay(record):
-    if "has ended without saving" in record.getMessage():
-        time.sleep(0.3)
-    return True
-
-logging.getLogger("gossip.pool.1").addFilter(delay)
-"""
-
-
-@pytest.mark.slow
-def test_the_last_warning_is_printed_even_if_the_log_thread_is_slow(agent: StartAgent, tmp_path: Path) -> None:
-    (tmp_path / "sitecustomize.py").write_text(SLOW_LOG)
-    pool = f"1,map_size=1MiB,map_file={tmp_path}/map"
-    running = agent("a", "--set", "leave_timeout=100ms", pool=pool, PYTHONPATH=f"{PACKAGE / 'src'}:{tmp_path}")
-    (tmp_path / "map.tmp-0123456789abcdef").mkdir()
-    assert running.tell("map", "--set", "flag", "on").returncode == 0
-
-    running.stop(signal.SIGINT)
-
-    assert f"{tmp_path}/map" in running.warning("the pool has ended without saving its map")
-
-
 def test_a_relative_path_in_the_configuration_ignores_the_working_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -76,7 +51,7 @@ def test_a_relative_path_in_the_configuration_ignores_the_working_directory(
     (tmp_path / "pool.map").write_text("another file")
     monkeypatch.chdir(tmp_path)
 
-    assert run_here(tmp_path, "agent", "--check", "--config", "etc/agent.toml").returncode == 0
+    assert run(tmp_path, "agent", "--check", "--config", "etc/agent.toml").returncode == 0
 
 
 @pytest.mark.parametrize(
@@ -94,7 +69,7 @@ def test_a_relative_path_in_the_configuration_ignores_the_working_directory(
 def test_a_check_finds_what_would_fail_the_start(tmp_path: Path, pools: list[str], cause: str) -> None:
     (tmp_path / "damaged").touch()
 
-    done = run_here(tmp_path, "agent", "--check", *(f"--pool={pool.format(tmp_path)}" for pool in pools))
+    done = run(tmp_path, "agent", "--check", *(f"--pool={pool.format(tmp_path)}" for pool in pools))
 
     assert done.returncode == 2 and cause in done.stderr and "map_file" in done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["damaged"]
@@ -109,4 +84,4 @@ def test_the_examples_put_the_file_where_it_lasts(tmp_path: Path) -> None:
     [mount] = re.findall(rf"name: {claim}, mountPath: (\S+)\}}", manifest)
 
     assert f"map_file={mount}/" in pool
-    assert run_here(tmp_path, "agent", "--check", "--pool", pool.replace(mount, str(tmp_path))).returncode == 0
+    assert run(tmp_path, "agent", "--check", "--pool", pool.replace(mount, str(tmp_path))).returncode == 0

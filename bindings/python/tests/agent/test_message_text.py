@@ -1,39 +1,45 @@
 """Messages may contain secrets, so their text stays out of output that goes to a log."""
 
-import io
 import json
+import re
 from pathlib import Path
 
 import pytest
 from cli import StartAgent, environment, start_command
 from conftest import MakeNode
-from gossip_agent.output.lines import Lines
 from support import DEADLINE, ROOT, eventually, pool_config
 
+from .terminal import Terminal
+
 SECRET = "the next gossip key"
-MESSAGE = {
-    "time": "2030-01-31T12:00:00+00:00", "event": "message", "pool": 1, "sender": "b", "source": "127.0.0.1:1",
-    "reliable": False, "size": 300, "text": SECRET,
-}  # fmt: skip
-
-
-class Terminal(io.StringIO):
-    def isatty(self) -> bool:
-        return True
+FIELDS = {"time", "event", "pool", "sender", "source", "reliable", "size", "text"}
 
 
 @pytest.mark.parametrize("message_text", ["auto", "always", "never"])
 @pytest.mark.parametrize("output", ["terminal", "log", "json"])
-def test_where_the_text_of_a_message_is_printed(output: str, message_text: str) -> None:
-    stream = Terminal() if output == "terminal" else io.StringIO()
-    lines = Lines(output == "json", stream, message_text)
+def test_where_the_text_of_a_message_is_printed(
+    tmp_path: Path, make_node: MakeNode, output: str, message_text: str
+) -> None:
+    pool = make_node("b").register_pool(pool_config(suspicion_mult=1000))
+    words = ["agent", "--name", "a", "--bind", "127.0.0.1:0", "--seed", pool.local_node.endpoint]
+    words += ["--message-text", message_text, *(["--json"] if output == "json" else [])]
+    pattern = '.*"event":"message".*' if output == "json" else ".*300 bytes from b.*"
 
-    lines.put(MESSAGE)
-    lines.close(DEADLINE)
+    def send() -> None:
+        pool.wait_for(2, timeout=DEADLINE)
+        pool.send("a", SECRET.encode().ljust(300, b"."), reliable=True, timeout=DEADLINE)
 
-    line = stream.getvalue()
+    if output == "terminal":
+        with Terminal(tmp_path, *words) as terminal:
+            send()
+            [line] = re.findall(pattern, terminal.read(lambda text: re.search(f"{pattern}\n", text)))
+    else:
+        with start_command(tmp_path, *words) as process:
+            send()
+            line = process.says(pattern)
+
     assert (SECRET in line) == {"auto": output != "log", "always": True, "never": False}[message_text]
-    assert json.loads(line).keys() == MESSAGE.keys() if output == "json" else "300 bytes from b" in line
+    assert output != "json" or json.loads(line).keys() == FIELDS
 
 
 @pytest.mark.slow

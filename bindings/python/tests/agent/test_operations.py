@@ -9,12 +9,10 @@ from pathlib import Path
 
 import gossip
 import pytest
-from cli import StartAgent
-from gossip_agent.cli.manual import plain_page
-from gossip_agent.cli.parser import build
-from gossip_agent.dashboard.app import LIVE
-from gossip_agent.output.lines import SIGNS
+from cli import EVENTS, ROUTES, StartAgent
 from support import DEADLINE, ROOT, pool_config
+
+from .terminal import screen_of
 
 
 @pytest.mark.slow
@@ -46,10 +44,11 @@ def test_the_alerts_fire_for_a_troubled_topic_only(node: gossip.Gossip, tmp_path
     subprocess.run(["promtool", "test", "rules", "test.yml"], cwd=tmp_path, check=True)
 
 
-def test_the_plain_man_page_has_every_route_and_event_and_no_troff() -> None:
-    text = plain_page(build())
+def test_the_plain_man_page_has_every_route_and_event_and_no_troff(tmp_path: Path) -> None:
+    # There is no `man` on this path.
+    text = "\n".join(screen_of(tmp_path, 100, "man", PATH=str(tmp_path)))
 
-    assert [word for word in (*LIVE, *SIGNS, "--without-lost", "/control/request") if word not in text] == []
+    assert [word for word in (*ROUTES, *EVENTS, "--without-lost", "/control/request") if word not in text] == []
     assert "\\" not in text and not re.search(r"^\s*\.[A-Za-z]", text, re.MULTILINE)
 
 

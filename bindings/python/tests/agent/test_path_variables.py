@@ -1,13 +1,14 @@
 """Paths in the agent's variables, as an environment file may deliver them."""
 
+from pathlib import Path
+
 import pytest
-from gossip_agent.cli.parser import parse
-from gossip_agent.config.settings import load
-from gossip_agent.status import Failure
+from cli import USAGE, run
 
 
 @pytest.mark.parametrize("variable", ["GOSSIP_KEY_FILE", "GOSSIP_TOKEN_FILE", "GOSSIP_CONFIG"])
 @pytest.mark.parametrize(("path", "flaw"), [("/etc/a  # why", "a comment"), ('"/etc/a"', "quotes")])
-def test_a_comment_or_quotes_are_refused(variable: str, path: str, flaw: str) -> None:
-    with pytest.raises(Failure, match=f"{variable} has {flaw}"):
-        load(parse(["agent"]), {variable: path})
+def test_a_comment_or_quotes_are_refused(tmp_path: Path, variable: str, path: str, flaw: str) -> None:
+    done = run(tmp_path, "agent", "--check", **{variable: path})
+
+    assert done.returncode == USAGE and f"{variable} has {flaw}" in done.stderr

@@ -10,14 +10,25 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import COMMAND, AgentProcess, StartAgent, environment, run_here, serving, start_command
+from cli import (
+    COMMAND,
+    DONE,
+    FAILED,
+    INTERRUPTED,
+    REFUSED,
+    UNREACHABLE,
+    USAGE,
+    AgentProcess,
+    StartAgent,
+    environment,
+    run,
+    start_command,
+)
 from conftest import MakeNode
-from gossip_agent.cli.parser import parse
-from gossip_agent.dashboard import Access
-from gossip_agent.dashboard.http import HttpError
-from gossip_agent.status import DONE, FAILED, INTERRUPTED, REFUSED, UNREACHABLE, USAGE
 from rig.process import Process
 from support import DEADLINE, eventually
+
+from .fakes import Json, Reply, fake_agent, refuse
 
 PATIENT = "1,suspicion_mult=100"
 """A member that is declared dead on a busy machine would cause *publications lost*."""
@@ -58,7 +69,7 @@ def test_a_program_receives_what_the_command_publishes(agent: StartAgent, make_n
             return event.subject, event.data, event.sender, dict(event.headers)
 
         for subject in SUBJECTS:
-            assert run_here(a.folder, *publish, "--", subject, "-secret").returncode == DONE
+            assert run(a.folder, *publish, "--", subject, "-secret").returncode == DONE
             assert received() == (subject, b"-secret", "a", {})
 
         done = a.tell("publish", "room\x1b", "--header", "X-Id=a=secret", "secret")
@@ -157,24 +168,25 @@ def test_both_commands_need_the_token_even_if_reading_is_open(agent: StartAgent)
     a = agent("a", "--http", "open", GOSSIP_TOKEN=TOKEN, GOSSIP_READ_TOKEN=READ_TOKEN)
 
     def over_tcp(*words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
-        return run_here(a.folder, *words, "--agent", a.address, **variables)
+        return run(a.folder, *words, "--agent", a.address, **variables)
 
     long = "x" * 200_000
-    for words in (("publish", "room", "x"), ("publish", "room", long), ("subscribe", "room")):
-        without, reading = over_tcp(*words), over_tcp(*words, GOSSIP_TOKEN=READ_TOKEN)
+    for words in (("publish", "room", "x"), ("publish", "room", "-"), ("subscribe", "room")):
+        without, reading = over_tcp(*words, input=long), over_tcp(*words, input=long, GOSSIP_TOKEN=READ_TOKEN)
         assert without.returncode == REFUSED and "the token is missing" in without.stderr
         assert reading.returncode == REFUSED and "allows only reading" in reading.stderr
-    assert over_tcp("publish", "room", long, GOSSIP_TOKEN=TOKEN).returncode == DONE
+    assert over_tcp("publish", "room", "-", input=long, GOSSIP_TOKEN=TOKEN).returncode == DONE
 
 
-def test_an_older_agent_is_named_as_the_reason(node: gossip.Gossip, tmp_path: Path) -> None:
-    async def control(command: str, body: dict[str, Any]) -> Any:
-        raise HttpError(404, f"there is no command {command!r}; the commands are: send")
+def test_an_older_agent_is_named_as_the_reason(tmp_path: Path) -> None:
+    def answer(path: str, body: Json) -> Reply:
+        if len(body.get("data", "")) > 65536:
+            return Reply(b"the body is too long\n", 413)
+        return Reply(f"there is no command '{path.rpartition('/')[2]}'; the commands are: send\n".encode(), 404)
 
-    with serving(node, Access(trusted=True)) as served:
-        served.app._control = control
-        for words in (("publish", "room", "x"), ("publish", "room", "x" * (1 << 20)), ("subscribe", "room")):
-            done = run_here(tmp_path, *words, "--agent", "{}:{}".format(*served.address))
+    with fake_agent(answer) as fake:
+        for words in (("publish", "room", "x"), ("publish", "room", "-"), ("subscribe", "room")):
+            done = run(tmp_path, *words, "--agent", fake.address, input="x" * (1 << 20))
             assert done.returncode == FAILED and "is too old for this command" in done.stderr
 
 
@@ -192,7 +204,7 @@ def test_an_older_agent_is_named_as_the_reason(node: gossip.Gossip, tmp_path: Pa
     ],
 )
 def test_mistakes_are_refused_without_an_agent(words: list[str], status: int, text: str, tmp_path: Path) -> None:
-    done = run_here(tmp_path, *words, "--agent", str(tmp_path / "absent.sock"), input="x" * ((1 << 20) + 1))
+    done = run(tmp_path, *words, "--agent", str(tmp_path / "absent.sock"), input="x" * ((1 << 20) + 1))
 
     assert done.returncode == status and text in done.stderr
 
@@ -208,7 +220,9 @@ def test_mistakes_are_refused_without_an_agent(words: list[str], status: int, te
         ("room --", "room", None),
     ],
 )
-def test_a_subject_and_data_may_look_like_options(line: str, subject: str, data: str | None) -> None:
-    arguments = parse(["publish", *line.split()])
+def test_a_subject_and_data_may_look_like_options(tmp_path: Path, line: str, subject: str, data: str | None) -> None:
+    with fake_agent(refuse) as fake:
+        run(tmp_path, "publish", *line.split(), input="the input", GOSSIP_AGENT=fake.address)
 
-    assert (arguments.subject, arguments.message) == (subject, data)
+    [body] = fake.bodies("publish")
+    assert (body["subject"], base64.b64decode(body["data"]).decode()) == (subject, data or "the input")

@@ -4,16 +4,11 @@ import json
 import re
 from pathlib import Path
 
-import gossip
 import pytest
-from cli import StartAgent, get, run_here, serving
-from gossip_agent.cli import client
-from gossip_agent.dashboard import Access
-from gossip_agent.dashboard.app import LIVE
-from gossip_agent.status import DONE, FAILED, REFUSED
-from support import pool_config
+from cli import DONE, FAILED, REFUSED, ROUTES, StartAgent, get, run
 
-from .test_agent import on_a_terminal
+from .namespace import namespace as namespace
+from .terminal import on_a_terminal
 
 TOKEN = "a-token-of-some-length"
 PROBES = ("/healthz", "/readyz")
@@ -25,7 +20,7 @@ def test_only_the_probes_are_open_by_default(agent: StartAgent) -> None:
     token = link["token"]
 
     assert link["url"] == a.url == f"{a.ready['dashboard']}?token={token}"
-    assert {route for route in LIVE if get(a.endpoint, route)[0] != 401} == set(PROBES)
+    assert {route for route in ROUTES if get(a.endpoint, route)[0] != 401} == set(PROBES)
     assert get(a.endpoint, "/control/explain", "Content-Length: 0", method="POST")[0] == 401
     assert a.get("/metrics")[0] == get(a.endpoint, f"/metrics?token={token}")[0] == 200
     for wrong in ("", token[:-1], "%ff%00"):
@@ -37,13 +32,13 @@ def test_only_the_probes_are_open_by_default(agent: StartAgent) -> None:
 def test_commands_read_through_the_socket_or_with_the_token(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a")
 
-    assert run_here(tmp_path, "members").returncode == DONE
-    assert run_here(tmp_path, "members", GOSSIP_AGENT=a.url).returncode == DONE
-    assert "all users can see a command line" in run_here(tmp_path, "members", "--agent", a.url).stderr
-    without = run_here(tmp_path, "members", "--agent", a.address)
+    assert run(tmp_path, "members").returncode == DONE
+    assert run(tmp_path, "members", GOSSIP_AGENT=a.url).returncode == DONE
+    assert "all users can see a command line" in run(tmp_path, "members", "--agent", a.url).stderr
+    without = run(tmp_path, "members", "--agent", a.address)
     assert without.returncode == REFUSED and "--token-file" in without.stderr
     for command in ("dashboard", "leave"):
-        assert run_here(tmp_path, command, GOSSIP_AGENT=a.url).returncode == REFUSED
+        assert run(tmp_path, command, GOSSIP_AGENT=a.url).returncode == REFUSED
 
 
 def test_the_token_for_commands_is_in_no_url(agent: StartAgent) -> None:
@@ -78,17 +73,13 @@ def test_an_agent_that_cannot_give_out_its_token_says_so(agent: StartAgent) -> N
     assert "--read-token-file" in agent("a", "--control", "off").warning("the commands are unavailable")
 
 
-def test_a_token_goes_only_to_a_named_agent(
-    node: gossip.Gossip, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    with serving(node, Access("token", TOKEN)) as served:
-        served.call(lambda: served.view.register_pool(pool_config()))
-        address = "{}:{}".format(*served.address)
-        monkeypatch.setattr(client, "DEFAULT", address)
-        monkeypatch.setattr(client, "found_sockets", list)
+@pytest.mark.slow
+@pytest.mark.usefixtures("namespace")
+def test_a_token_goes_only_to_a_named_agent(agent: StartAgent, tmp_path: Path) -> None:
+    address = agent("a", "--bind", "127.0.0.1:7946", "--control", "off", GOSSIP_TOKEN=TOKEN).address
 
-        unnamed = run_here(tmp_path, "members", GOSSIP_TOKEN=TOKEN)
+    unnamed = run(tmp_path, "members", GOSSIP_TOKEN=TOKEN)
 
-        assert unnamed.returncode == REFUSED and "a token is needed" in unnamed.stderr
-        assert "GOSSIP_TOKEN" not in unnamed.stderr and f"--agent {address}" in unnamed.stderr
-        assert run_here(tmp_path, "members", "--agent", address, GOSSIP_TOKEN=TOKEN).returncode == DONE
+    assert unnamed.returncode == REFUSED and "a token is needed" in unnamed.stderr
+    assert "GOSSIP_TOKEN" not in unnamed.stderr and f"--agent {address}" in unnamed.stderr
+    assert run(tmp_path, "members", "--agent", address, GOSSIP_TOKEN=TOKEN).returncode == DONE

@@ -1,6 +1,5 @@
 """`gossip publish --lines`, and the manual's command for curl."""
 
-import asyncio
 import base64
 import json
 import shlex
@@ -13,42 +12,41 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import StartAgent, run_here, serving, start_command
-from gossip_agent.daemon.publications import Publications
-from gossip_agent.dashboard import Access
-from gossip_agent.dashboard.http import HttpError
-from gossip_agent.status import DONE, FAILED, UNREACHABLE, USAGE
+from cli import DONE, FAILED, UNREACHABLE, USAGE, StartAgent, run, start_command
 from support import DEADLINE, ROOT, reserved_port
 
 from agent.test_publications import PATIENT, TOKEN, patient_pool
+
+from .fakes import Json, Reply, fake_agent
 
 MIB = 1 << 20
 
 
 class Recording:
-    """Stands in for an agent that publishes only the first line of each batch. It first raises the `errors`."""
+    """Stands in for an agent that publishes only the first line of each batch. It first answers with the `errors`."""
 
-    def __init__(self, folder: Path, address: str) -> None:
+    def __init__(self, folder: Path, address: str = "") -> None:
         self.folder, self.address = folder, address
         self.published: list[str] = []
-        self.errors: list[Exception] = []
+        self.errors: list[Reply] = []
 
-    async def __call__(self, command: str, body: dict[str, Any]) -> dict[str, int]:
+    def __call__(self, path: str, body: Json) -> Reply | Json:
         if "subject" not in body:
-            raise ValueError("subject must be text")
+            return Reply(b"subject must be text\n", 409)
         if self.errors:
-            raise self.errors.pop()
-        self.published.append(base64.b64decode(body["data"]).decode())
-        return {"pool": 1, "count": 1}
+            return self.errors.pop()
+        data = base64.b64decode(body["data"])
+        self.published.append(data.decode(errors="surrogateescape"))
+        return {"pool": 1, "subject": body["subject"], "bytes": len(data), "count": 1}
 
     def publish(self, text: str, *options: str) -> "subprocess.CompletedProcess[str]":
-        return run_here(self.folder, "publish", "log", *options, "--lines", "--agent", self.address, input=text)
+        return run(self.folder, "publish", "log", *options, "--lines", "--agent", self.address, input=text)
 
 
 @pytest.fixture
-def recording(node: gossip.Gossip, tmp_path: Path) -> Iterator[Recording]:
-    with serving(node, Access("open", trusted=True), body=2 * MIB) as served:
-        served.app._control = recording = Recording(tmp_path, "{}:{}".format(*node.address))
+def recording(tmp_path: Path) -> Iterator[Recording]:
+    with fake_agent(recording := Recording(tmp_path)) as fake:
+        recording.address = fake.address
         yield recording
 
 
@@ -68,7 +66,7 @@ def test_a_line_that_is_too_long_stops_the_command(recording: Recording, size: i
 
 
 def test_a_busy_agent_gets_a_line_again_until_the_timeout(recording: Recording) -> None:
-    busy = HttpError(503, "try again", {"Retry-After": "1"})
+    busy = Reply(b"try again\n", 503, headers={"Retry-After": "1"})
     recording.errors.append(busy)
     assert recording.publish("a\nb\n").returncode == DONE
     recording.errors.append(busy)
@@ -76,11 +74,9 @@ def test_a_busy_agent_gets_a_line_again_until_the_timeout(recording: Recording) 
     assert recording.published == ["a", "b"]
 
 
-def test_a_batch_ends_before_the_first_item_that_fails(node: gossip.Gossip) -> None:
+def test_a_batch_ends_before_the_first_item_that_fails(agent: StartAgent) -> None:
     data, *more = (base64.b64encode(item).decode() for item in (b"a", b"bc", bytes(MIB + 1), b"d"))
-    publications = Publications()
-    with publications._threads:
-        answer = asyncio.run(publications.publish(patient_pool(node), {"subject": "s", "data": data, "more": more}))
+    answer = agent().command("publish", subject="s", data=data, more=more)
     assert (answer["count"], answer["bytes"]) == (2, 3)
 
 

@@ -2,15 +2,14 @@
 
 import base64
 import os
+import shutil
 import signal
-import sys
-from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from cli import KEYS, StartAgent, key_file, run_here
-from gossip_agent.cli.main import main
-from gossip_agent.status import DONE, FAILED, USAGE
+from cli import DONE, FAILED, KEYS, USAGE, StartAgent, key_file, run, start_command, under
+
+from .namespace import WITHOUT_PRIVILEGES
 
 KEY = base64.b64encode(bytes(range(224, 256))).decode()
 KEY_WITH_SLASHES = "/k3Tq8Zr+Lw0//Vb7Hn2Xc5Ym9Pd4Sf6Gj1Ka/Ue3Io="
@@ -53,17 +52,14 @@ def assert_hidden(secret: str, output: str) -> None:
         *((line, KEY) for line in OTHER_PLACES),
     ],
 )
-def test_a_misplaced_secret_is_not_printed(
-    line: str, secret: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_misplaced_secret_is_not_printed(tmp_path: Path, line: str, secret: str) -> None:
     words = line.format(secret).split()
-    if words[0].startswith("GOSSIP_"):
-        monkeypatch.setenv(*words.pop(0).split("=", 1))
+    variables = dict([words.pop(0).split("=", 1)]) if words[0].startswith("GOSSIP_") else {}
 
-    with suppress(SystemExit):
-        assert main(words) == USAGE
+    done = run(tmp_path, *words, **variables)
 
-    assert_hidden(secret, "".join(capsys.readouterr()))
+    assert done.returncode == USAGE
+    assert_hidden(secret, done.stdout + done.stderr)
 
 
 @pytest.mark.parametrize(
@@ -77,13 +73,13 @@ def test_a_misplaced_secret_is_not_printed(
 def test_a_secret_in_the_configuration_file_is_not_printed(tmp_path: Path, table: str, secret: str) -> None:
     (file := tmp_path / "agent.toml").write_text(f'{table} = "{secret}"\n')
 
-    assert_hidden(secret, run_here(tmp_path, "agent", "--check", "--config", str(file)).stderr)
+    assert_hidden(secret, run(tmp_path, "agent", "--check", "--config", str(file)).stderr)
 
 
 def test_a_missing_key_file_is_still_named(tmp_path: Path) -> None:
     path = str(tmp_path / "shop.key")
 
-    assert path in run_here(tmp_path, "agent", "--check", "--key-file", path).stderr
+    assert path in run(tmp_path, "agent", "--check", "--key-file", path).stderr
 
 
 def test_a_failed_reload_logs_no_key(agent: StartAgent, tmp_path: Path) -> None:
@@ -98,9 +94,8 @@ def test_a_failed_reload_logs_no_key(agent: StartAgent, tmp_path: Path) -> None:
 
 
 def append_output(file: Path, *words: str) -> int:
-    with file.open("a") as output, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(sys, "stdout", output)
-        return main(words)
+    with file.open("a") as output:
+        return start_command(file.parent, *words, stdout=output).wait()
 
 
 @pytest.mark.parametrize(
@@ -116,12 +111,15 @@ def test_a_generated_key_goes_to_a_private_file(tmp_path: Path, content: str, be
     assert file.stat().st_mode & 0o777 == after and len(base64.b64decode(file.read_text().split()[-1])) == 32
 
 
-def test_no_key_goes_to_a_file_that_stays_open(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="gives a file to another user")
+def test_no_key_goes_to_a_file_that_stays_open(tmp_path: Path) -> None:
     (file := tmp_path / "key").touch()
     file.chmod(0o644)
-    monkeypatch.setattr(os, "fchmod", lambda *_: None)
+    os.chown(file, 65534, 65534)
 
-    assert append_output(file, "keys", "generate") == FAILED and file.read_text() == ""
+    with under(*WITHOUT_PRIVILEGES):
+        assert append_output(file, "keys", "generate") == FAILED and file.read_text() == ""
 
 
 def test_the_url_of_the_dashboard_goes_to_a_private_file(agent: StartAgent, tmp_path: Path) -> None:

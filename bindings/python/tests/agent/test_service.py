@@ -4,17 +4,18 @@ import re
 import signal
 import socket
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 
 import gossip
 import pytest
-from cli import FAST_POOL, AgentProcess, StartAgent, get
+from cli import FAST_POOL, USAGE, AgentProcess, StartAgent, get, run
 from conftest import MakeNode
-from gossip_agent.cli.parser import parse
-from gossip_agent.config.settings import load
-from gossip_agent.output.lines import render
-from gossip_agent.status import Failure
 from support import DEADLINE, Recorder, bound, config, eventually, pool_config
+
+from .effects import ready_timeout_of, start
+from .fakes import rendered
+from .namespace import namespace as namespace
 
 
 def readiness(a: AgentProcess) -> tuple[int, bytes]:
@@ -54,26 +55,30 @@ def test_a_first_node_is_ready_at_the_deadline_and_says_so(agent: StartAgent) ->
 
 
 def test_the_deadline_in_a_file(tmp_path: Path) -> None:
-    arguments = parse(["agent", "--config", str(file := tmp_path / "agent.toml")])
+    options = ["--config", str(file := tmp_path / "agent.toml")]
     for value in ("120", "120.0", '" 2min"'):
         file.write_text(f"[agent]\nready_timeout = {value}")
-        assert load(arguments, {}).ready_timeout == 120
+        assert ready_timeout_of(tmp_path, *options) == 120
     for value in ("0", "true", '""', "nan"):
         file.write_text(f"[agent]\nready_timeout = {value}")
-        with pytest.raises(Failure, match="ready_timeout in .agent. .* must be more than 0"):
-            load(arguments, {})
+        done = run(tmp_path, "agent", "--check", *options)
+        assert done.returncode == USAGE and re.search("ready_timeout in .agent. .* must be more than 0", done.stderr)
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("namespace")
 @pytest.mark.parametrize(
-    "seed", ["dns+localhost:7946", "dnssrv+_gossip._tcp.localhost", "dnssrvnoa+_gossip._tcp.localhost"]
+    "seed", ["dns+seed.invalid:7946", "dnssrv+_gossip._tcp.invalid", "dnssrvnoa+_gossip._tcp.invalid"]
 )
-def test_seeds_may_have_a_prefix(seed: str) -> None:
+def test_seeds_may_have_a_prefix(tmp_path: Path, seed: str) -> None:
     for arguments, environ in (
         (["--seed", seed], {}),
         (["--pool", f"1,seed={seed}"], {}),
         ([], {"GOSSIP_SEEDS": seed}),
     ):
-        assert load(parse(["agent", *arguments]), environ).pools[0].seeds == (seed,)
+        # The pool names the seeds that it can't resolve.
+        with closing(start(tmp_path, *arguments, **environ)) as a:
+            a.warning(seed)
 
 
 def test_it_reports_that_it_was_declared_dead(agent: StartAgent, make_node: MakeNode) -> None:
@@ -85,7 +90,7 @@ def test_it_reports_that_it_was_declared_dead(agent: StartAgent, make_node: Make
     pool.wait_for(lambda pool: len(pool) == 1, timeout=DEADLINE)
     a.process.send_signal(signal.SIGCONT)
 
-    assert "had declared this node dead" in render(a.event("declared_dead", pool=1), colour=False)
+    assert "had declared this node dead" in rendered(a.folder, a.event("declared_dead", pool=1))
     assert 'gossip_agent_declared_dead_total{pool="1"} 1\n' in a.tell("metrics").stdout
 
 
@@ -109,7 +114,7 @@ def test_running_commands_finish_before_it_leaves(agent: StartAgent) -> None:
     a = agent("a", pool=f"{FAST_POOL},tcp_timeout={DEADLINE}")
     with socket.create_server(("127.0.0.1", 0)) as slow, ThreadPoolExecutor(1) as thread:
         slow.settimeout(DEADLINE)
-        joining = thread.submit(a.tell_apart, "join", "{}:{}".format(*slow.getsockname()))
+        joining = thread.submit(a.tell, "join", "{}:{}".format(*slow.getsockname()))
         with slow.accept()[0]:
             a.process.send_signal(signal.SIGINT)
             a.event("leaving")

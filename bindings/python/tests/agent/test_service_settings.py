@@ -62,8 +62,6 @@ def test_calls_follow_the_settings_of_the_file(agent: StartAgent, make_node: Mak
         pool.serve("ping", lambda _: b"")
     eventually(lambda: len(a.tell("call", "ping", "", "--all").stdout.splitlines()) == 2)
 
-    with servers.holding(
-        lambda key: a.tell_apart("call", "work", "", "--key", key, "--timeout", "60", "--json")
-    ) as held:
+    with servers.holding(lambda key: a.tell("call", "work", "", "--key", key, "--timeout", "60", "--json")) as held:
         assert {a.tell("call", "work", "").stdout.strip() for _ in range(12)} == {"idle"}
     assert (held.result().returncode, json.loads(held.result().stdout)["reason"]) == (6, "declined")

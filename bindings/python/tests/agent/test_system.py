@@ -2,40 +2,33 @@
 
 import base64
 import configparser
-import errno
 import json
 import os
+import resource
+import select
+import shlex
+import shutil
 import signal
 import socket
 import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from cli import COMMAND, FAST_POOL, KEYS, StartAgent, environment, key_file, run, run_here
+from cli import COMMAND, FAST_POOL, KEYS, UNREACHABLE, StartAgent, environment, key_file, run, under
 from conftest import MakeNode
-from gossip_agent.config import control_socket
-from gossip_agent.daemon.systemd import notify
-from gossip_agent.output.writer import Output
 from rig.process import Process
 from support import DEADLINE, ROOT, bound, eventually, pool_config
+
+from .effects import systemd
+from .namespace import WITHOUT_PRIVILEGES
+from .namespace import namespace as namespace
 
 pytestmark = pytest.mark.slow
 
 IS_ROOT = os.geteuid() == 0
-
-
-@contextmanager
-def systemd(folder: Path) -> Iterator[socket.socket]:
-    """The socket that services tell their state to."""
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as told:
-        told.bind(str(folder / "notify"))
-        told.settimeout(DEADLINE)
-        yield told
 
 
 def test_a_reload_and_signs_of_life_are_told(agent: StartAgent, tmp_path: Path) -> None:
@@ -55,19 +48,29 @@ def test_a_reload_and_signs_of_life_are_told(agent: StartAgent, tmp_path: Path) 
         assert next(states) == b"STOPPING=1"
 
 
-@pytest.mark.parametrize(
-    ("usec", "pid", "period"), [("3000000", None, 1.5), ("3000000", "0", None), ("x", None, None), ("0", None, None)]
-)
-def test_the_period_of_the_watchdog(
-    usec: str, pid: str | None, period: float | None, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    from gossip_agent.daemon.systemd import watchdog_period
+def test_the_watchdog_is_fed_twice_in_its_period(agent: StartAgent, tmp_path: Path) -> None:
+    with systemd(tmp_path) as told:
+        agent("a", NOTIFY_SOCKET=told.getsockname(), WATCHDOG_USEC="1000000")
+        assert told.recv(100) == b"READY=1"
 
-    monkeypatch.setenv("WATCHDOG_USEC", usec)
-    monkeypatch.delenv("WATCHDOG_PID", raising=False)
-    if pid:
-        monkeypatch.setenv("WATCHDOG_PID", pid)
-    assert watchdog_period() == period
+        def next_interval() -> float:
+            begun = time.monotonic()
+            assert told.recv(100) == b"WATCHDOG=1"
+            return time.monotonic() - begun
+
+        # A busy machine distorts some intervals.
+        eventually(lambda: all(0.45 < next_interval() < 0.55 for _ in range(2)), every=0)
+
+
+@pytest.mark.parametrize(("usec", "more"), [("1000", {"WATCHDOG_PID": "0"}), ("x", {}), ("0", {})])
+def test_the_watchdog_of_another_process_or_without_a_period_is_not_fed(
+    agent: StartAgent, tmp_path: Path, usec: str, more: dict[str, str]
+) -> None:
+    with systemd(tmp_path) as told:
+        a = agent("a", NOTIFY_SOCKET=told.getsockname(), WATCHDOG_USEC=usec, **more)
+        assert told.recv(100) == b"READY=1" and a.tell("members").returncode == 0
+        a.process.send_signal(signal.SIGINT)
+        assert told.recv(100) == b"STOPPING=1"
 
 
 def test_a_credential_is_known_to_stay_as_it_is(agent: StartAgent, tmp_path: Path) -> None:
@@ -126,15 +129,10 @@ def test_sockets_of_a_socket_unit_are_taken(tmp_path: Path, make_node: MakeNode)
     assert process.wait() == 0
 
 
-def test_no_child_gets_the_variables_of_a_socket_unit(monkeypatch: pytest.MonkeyPatch) -> None:
-    from gossip_agent.daemon.systemd import take_sockets
+def test_the_sockets_of_another_process_are_not_taken(agent: StartAgent) -> None:
+    a = agent("a", LISTEN_PID="0", LISTEN_FDS="1", LISTEN_FDNAMES="1", LISTEN_PIDFDID="1")
 
-    # Those of another process; in a container the tests may be process 1.
-    monkeypatch.setenv("LISTEN_PID", "0")
-    for name in ("LISTEN_FDS", "LISTEN_FDNAMES", "LISTEN_PIDFDID"):
-        monkeypatch.setenv(name, "1")
-    assert take_sockets() == []
-    assert not [name for name in os.environ if name.startswith("LISTEN_")]
+    assert a.get("/healthz")[0] == 200
 
 
 def test_an_agent_runs_without_the_control_socket_that_it_cannot_have(agent: StartAgent, tmp_path: Path) -> None:
@@ -177,30 +175,34 @@ def test_an_agent_whose_configuration_came_by_a_pipe_ends_after_a_reload(agent: 
     assert a.stop() == 0
 
 
-def test_a_name_in_the_path_of_systemds_socket_may_have_an_at_sign(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_name_in_the_path_of_systemds_socket_may_have_an_at_sign(agent: StartAgent, tmp_path: Path) -> None:
     folder = tmp_path / "user@1000"
     folder.mkdir()
     with systemd(folder) as told:
-        monkeypatch.setenv("NOTIFY_SOCKET", str(folder / "notify"))
-        notify("READY=1")
+        agent("a", NOTIFY_SOCKET=str(folder / "notify"))
         assert told.recv(100) == b"READY=1"
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as abstract:
         abstract.bind(b"\0" + str(folder).encode())
         abstract.settimeout(DEADLINE)
-        monkeypatch.setenv("NOTIFY_SOCKET", f"@{folder}")
-        notify("READY=1")
+        agent("b", NOTIFY_SOCKET=f"@{folder}")
         assert abstract.recv(100) == b"READY=1"
 
 
-def test_signs_of_life_go_on_after_a_moment_without_descriptors(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(*_: object) -> None:
-        raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+def test_signs_of_life_go_on_after_a_moment_without_descriptors(agent: StartAgent, tmp_path: Path) -> None:
+    with systemd(tmp_path) as told:
+        a = agent("a", NOTIFY_SOCKET=told.getsockname(), WATCHDOG_USEC="20000")
+        assert [told.recv(100) for _ in range(2)] == [b"READY=1", b"WATCHDOG=1"]
+        usual = resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE)
 
-    monkeypatch.setenv("NOTIFY_SOCKET", "/run/nothing")
-    monkeypatch.setattr(socket, "socket", refuse)
-    notify("WATCHDOG=1")
+        resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE, (3, usual[1]))
+        # Either the signs stop, or the agent needs no new descriptor for them.
+        for _ in range(50):
+            if not select.select([told], [], [], 0.5)[0]:
+                break
+            told.recv(100)
+        resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE, usual)
+
+        assert [told.recv(100) for _ in range(20)] == [b"WATCHDOG=1"] * 20
 
 
 @pytest.mark.skipif(not IS_ROOT, reason="makes a network")
@@ -215,7 +217,7 @@ def test_an_agent_that_starts_before_the_network_tells_its_address_later(tmp_pat
     assert json.loads(process.line())["event"] in ("ready", "join", "log")
 
     def endpoint() -> str:
-        told = run_here(tmp_path, "members", "--json", "--agent", control).stdout
+        told = run(tmp_path, "members", "--json", "--agent", control).stdout
         return str(json.loads(told)["endpoint"]) if told else ""
 
     eventually(lambda: endpoint() == "127.0.0.1:7946")
@@ -240,7 +242,7 @@ def test_closed_standard_streams_do_no_harm(tmp_path: Path, make_node: MakeNode)
     process.terminate()
     assert process.wait() == 0
     for stream in ("<&-", ">&-", "2>&-"):
-        command = f"exec {sys.executable} -m gossip --version {stream}"
+        command = f"exec {shlex.join(COMMAND)} --version {stream}"
         assert subprocess.run(["sh", "-c", command], env=environment(tmp_path), check=False).returncode == 0
 
 
@@ -254,122 +256,25 @@ def test_a_command_says_that_its_output_was_not_written(tmp_path: Path) -> None:
     assert (done.returncode, done.stderr) == (1, "gossip: the output cannot be written: no space left on device\n")
 
 
-def test_commands_find_the_socket_of_a_service_from_any_login(
-    agent: StartAgent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    a = agent("a")
-    for name in ("RUNTIME_DIRECTORY", "XDG_RUNTIME_DIR"):
-        monkeypatch.delenv(name, raising=False)
-    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "login"))
-    monkeypatch.setattr(
-        control_socket, "USUAL", [(tmp_path / "none", "*"), (tmp_path.parent, f"{tmp_path.name}/agent-*.sock")]
-    )
-    assert control_socket.found_sockets() == [Path(a.ready["control"])]
+@pytest.mark.usefixtures("namespace")
+def test_commands_find_the_socket_of_a_service_from_any_login(agent: StartAgent, tmp_path: Path) -> None:
+    agent("service", RUNTIME_DIRECTORY="/run/gossip-shop")
+
+    with under("env", "-u", "RUNTIME_DIRECTORY"):
+        done = run(tmp_path, "members", "--json", XDG_RUNTIME_DIR=str(tmp_path / "login"))
+
+    assert json.loads(done.stdout)["name"] == "service"
 
 
-@pytest.mark.skipif(not IS_ROOT, reason="changes the user")
-def test_a_command_after_su_skips_the_runtime_directory_of_the_first_user(tmp_path: Path) -> None:
-    program = (
-        "import os; from gossip_agent.config import control_socket as c; from gossip_agent.cli.main import main\n"
-        "main(['keys', 'generate']); c.USUAL.clear(); os.setuid(65534); print(c.found_sockets())\n"
-        "main(['leave', '--agent', os.environ['RUNTIME_DIRECTORY'] + '/agent-1.sock'])"
-    )
-    tmp_path.chmod(0o700)
-    done = subprocess.run(
-        [sys.executable, "-c", program], env=environment(tmp_path / "gossip"), capture_output=True, text=True
-    )
-    assert done.stdout.endswith("\n[]\n") and "run the command as the agent's user" in done.stderr, done.stderr
+@pytest.mark.skipif(not IS_ROOT or not shutil.which("setpriv"), reason="gives a folder to another user")
+@pytest.mark.usefixtures("namespace")
+def test_a_command_after_su_skips_the_runtime_directory_of_the_first_user(agent: StartAgent, tmp_path: Path) -> None:
+    (first := tmp_path / "first").mkdir(0o700)
+    control = agent("a", RUNTIME_DIRECTORY=str(first / "gossip")).ready["control"]
+    os.chown(first, 65534, 65534)
 
+    with under(*WITHOUT_PRIVILEGES):
+        unnamed, named = run(first / "gossip", "members"), run(first / "gossip", "leave", "--agent", control)
 
-# A full disk
-
-
-@pytest.mark.skipif(not IS_ROOT, reason="mounts a small file system")
-def test_lines_lost_to_a_full_disk_are_counted_and_the_next_is_whole(tmp_path: Path) -> None:
-    disk = tmp_path / "disk"
-    disk.mkdir()
-    mount = ["mount", "-t", "tmpfs", "-o", "size=64k", "none", str(disk)]
-    if subprocess.run(mount, capture_output=True, check=False).returncode != 0:
-        pytest.skip("cannot mount")
-    try:
-        (disk / "ballast").write_bytes(b"x" * 40960)
-        with open(disk / "log", "w") as log:
-            from gossip_agent.output.lines import Lines
-
-            lines = Lines(True, log)
-            for number in range(2000):
-                lines.put({"time": "now", "event": "log", "number": number})
-            lines.close(DEADLINE)
-            lost = lines.dropped
-            assert 0 < lost < 2000
-            (disk / "ballast").unlink()
-            again = Lines(True, log)
-            again._output = lines._output
-            again.put({"time": "now", "event": "log", "number": 2000})
-            again.close(DEADLINE)
-        written = [json.loads(line) for line in (disk / "log").read_text().splitlines()]
-        assert [event["number"] for event in written] == [*range(2000 - lost), 2000]
-    finally:
-        subprocess.run(["umount", str(disk)], check=True)
-
-
-def test_lines_after_a_failure_say_how_many_are_missing(monkeypatch: pytest.MonkeyPatch) -> None:
-    import io
-
-    from gossip_agent.output.lines import Lines
-
-    class Full(io.StringIO):
-        full = 3
-
-        def write(self, text: str) -> int:
-            if self.full:
-                self.full -= 1
-                raise OSError(28, "No space left on device")
-            return super().write(text)
-
-    stream = Full()
-    lines = Lines(True, stream)
-    for number in range(5):
-        lines.put({"time": "now", "event": "log", "number": number})
-    lines.close(DEADLINE)
-    first, warning, last = map(json.loads, stream.getvalue().splitlines())
-    assert (first["number"], last["number"], lines.dropped) == (3, 4, 3)
-    assert warning["text"] == "3 lines dropped: no space left on device"
-
-
-def test_a_log_may_be_emptied_while_it_is_written(tmp_path: Path) -> None:
-    """As `logrotate` does with `copytruncate`."""
-    path = tmp_path / "log"
-    with open(path, "w") as stream:
-        output = Output(stream)
-        output.write("before")
-        os.truncate(path, 0)
-        output.write("after")
-    assert path.read_text() == "after\n"
-
-
-def test_a_file_that_was_emptied_begins_with_a_whole_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The disk is full in the middle of a line, and then the operator empties the log."""
-    real, room = os.write, 12
-
-    def write(descriptor: int, data: bytes) -> int:
-        nonlocal room
-        if room == 0:
-            raise OSError(28, "No space left on device")
-        written = real(descriptor, data[:room])
-        room -= written
-        return written
-
-    path = tmp_path / "log"
-    with open(path, "w") as stream:
-        output = Output(stream)
-        monkeypatch.setattr(os, "write", write)
-        output.write("first line")
-        output.write("second line")
-        with pytest.raises(OSError):
-            output.write("third line")
-        assert path.read_text() == "first line\ns"
-        os.truncate(path, 0)
-        room = 1000
-        output.write("fourth line")
-    assert path.read_text() == "fourth line\n"
+    assert unnamed.returncode == UNREACHABLE and "no agent answers at 127.0.0.1:7946" in unnamed.stderr
+    assert named.returncode == UNREACHABLE and "run the command as the agent's user" in named.stderr

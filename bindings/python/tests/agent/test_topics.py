@@ -1,27 +1,28 @@
 """`gossip topics` and `gossip request`."""
 
-import asyncio
 import json
 import signal
 import subprocess
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 
 import gossip
 import pytest
-from cli import COMMAND, AgentProcess, StartAgent, environment, run_here
+from cli import COMMAND, AgentProcess, StartAgent, environment, run
 from conftest import MakeNode
-from gossip_agent.cli.topics import HEAD
-from gossip_agent.daemon.requests import RUNNING, Requests
-from gossip_agent.dashboard.http import HttpError
-from gossip_agent.output.table import fit
-from gossip_agent.state import topics
 from rig.pausing import await_stop
 from support import DEADLINE, eventually
 
+from .effects import pool_of
+from .fakes import TIME, fake_agent, snapshot
+from .terminal import screen_of
+
 POOL = "1,suspicion_mult=100"
+RUNNING = 16
+"""The limit of an agent's concurrent requests."""
 ODD = "a\x1b[2J\nb"
 
 
@@ -79,8 +80,8 @@ def test_the_longest_data_passes_through_pipes_unchanged(a: AgentProcess, shop: 
 
 def test_a_reader_sees_topics_but_makes_no_request(a: AgentProcess, shop: gossip.Pool, tmp_path: Path) -> None:
     assert shop.stats().links_inbound == 0, "an agent that nobody asks sends nothing"
-    assert run_here(tmp_path, "request", "shop", "echo", "--agent", a.address).returncode == 4
-    assert "echo" in run_here(tmp_path, "topics", GOSSIP_AGENT=a.url).stdout
+    assert run(tmp_path, "request", "shop", "echo", "--agent", a.address).returncode == 4
+    assert "echo" in run(tmp_path, "topics", GOSSIP_AGENT=a.url).stdout
     assert a.get("/topics.json?pool=2")[0] == 404
     assert shop.stats().served_replied == 0
 
@@ -109,70 +110,32 @@ def test_trouble_comes_first_and_a_frozen_member_is_unknown(
     ]
 
 
-def test_waiting_requests_are_limited_and_leave_threads_for_other_commands(shop: gossip.Pool) -> None:
-    async def fill() -> None:
-        requests, body = Requests(), {"to": "shop", "topic": "hang", "data": "", "timeout": DEADLINE}
-        running = [asyncio.create_task(requests.run(shop, body)) for _ in range(RUNNING)]
-        await asyncio.sleep(0)
-        await asyncio.to_thread(eventually, lambda: shop.stats().requests_open == RUNNING)
-        with pytest.raises(HttpError, match="already running"):
-            await requests.run(shop, body)
-        assert not any(task.done() for task in running)
+def test_waiting_requests_are_limited_and_leave_room_for_other_commands(a: AgentProcess, shop: gossip.Pool) -> None:
+    body = {"to": "shop", "topic": "wait", "data": "", "timeout": DEADLINE}
+    released = threading.Event()
+    shop.serve("wait", lambda _: bytes(released.wait(DEADLINE)))
 
-    asyncio.run(fill())
+    with ThreadPoolExecutor(RUNNING) as threads, ExitStack() as stack:
+        stack.callback(released.set)
+        running = [threads.submit(a.post, "request", **body) for _ in range(RUNNING)]
+        eventually(lambda: pool_of(a)["stats"]["requests_open"] == RUNNING)
 
+        status, error = a.post("request", **body)
 
-def report(mean: float, *failing: str) -> dict[str, Any]:
-    counts = {"topic": "t", "replied": 100, "failed": 0, "not_taken": 0, "late": 0}
-    topic = {**counts, "trouble": None, "period": 50.0, "mean": mean, "longest": mean, "unfinished": 0, "overdue": 0}
-    return {"topics": [topic], "failing": [{**counts, "late": 20, "member": name} for name in failing]}
+        assert status == 503 and "already running" in error
+        assert a.tell("explain", "shop").returncode == 0
+        assert not any(request.done() for request in running)
 
 
-def test_members_are_compared_and_callers_are_heard() -> None:
-    answers = {"a": report(0.001, "b", "c"), "b": report(0.02), "c": report(0.3), "d": report(0.001, "b")}
+def test_the_table_fits_a_narrow_terminal(tmp_path: Path) -> None:
+    row = {
+        "member": "m" * 60, "topic": "t" * 255, "state": "overloaded", "troubled": True, "reason": "n" * 40,
+        "rate": 120.0, "replied": 1000, "failed": 1000, "not_taken": 1000, "late": 1000, "unfinished": 1024, "overdue": 0,
+        "mean_ms": 250.0, "longest_ms": 1000.0, "seconds": 60.0,
+    }  # fmt: skip
+    pages = {"/members.json": snapshot(), "/topics.json": {"time": TIME, "pool": 1, "members": 1, "topics": [row]}}
 
-    rows = topics.table({**answers, "go": topics.UNSUPPORTED})
+    with fake_agent(lambda path, _: pages[path]) as fake:
+        head, line = screen_of(tmp_path, 80, "topics", "--agent", fake.address)
 
-    states = ["b calls_fail", "c calls_fail", "c slow", "a ok", "b ok", "d ok", "go unknown"]
-    assert [f"{row['member']} {row['state']}" for row in rows] == states
-    assert rows[0]["reason"] == "40 of 240 calls from a, d did not succeed" and rows[2]["rate"] == 2
-
-
-def test_clients_share_a_survey_and_an_older_member_is_left_alone(
-    shop: gossip.Pool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    asked = []
-
-    def reports(pool: gossip.Pool, members: list[gossip.Member], timeout: float) -> list[object]:
-        asked.append([member.name for member in members])
-        return [gossip.NotTakenError("", "unknown_topic") if name == "a" else report(0) for name in asked[-1]]
-
-    async def ask() -> dict[str, Any]:
-        survey = topics.Survey(shop)
-        await asyncio.gather(*(survey.get() for _ in range(5)))
-        return await survey.get()
-
-    monkeypatch.setattr(topics, "topic_reports", reports)
-
-    assert [row["state"] for row in asyncio.run(ask())["topics"]] == ["ok", "unknown"]
-    assert asked == [["a", "shop"], ["shop"]]
-
-
-def test_the_table_fits_a_narrow_terminal() -> None:
-    row = [
-        "1",
-        "m" * 60,
-        "t" * 255,
-        "overloaded",
-        "120.0/s",
-        "1000",
-        "1000",
-        "1000",
-        "1000",
-        "1024",
-        "250 ms",
-        "1.0 s",
-        "n" * 40,
-    ]
-
-    assert max(map(len, fit(HEAD, [row], columns=80))) <= 80
+    assert max(len(head), len(line)) <= 80 and "overloaded" in line

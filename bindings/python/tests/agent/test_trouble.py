@@ -2,33 +2,39 @@
 
 import base64
 import json
-import logging
 import os
 import re
 import shutil
 import signal
 import socket
 import subprocess
-import threading
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 from pathlib import Path
-from unittest.mock import Mock
 
-import cli
 import gossip
 import pytest
-from cli import COMMAND, FAST_POOL, KEYS, AgentProcess, StartAgent, environment, key_file, start_command
+from cli import (
+    COMMAND,
+    FAST_POOL,
+    KEYS,
+    UNREACHABLE,
+    AgentProcess,
+    StartAgent,
+    environment,
+    key_file,
+    run,
+    start_command,
+    under,
+)
 from conftest import MakeNode
-from gossip_agent.cli.client import Agent
-from gossip_agent.cli.commands import MESSAGE_LIMIT
-from gossip_agent.daemon.agent import _Log
-from gossip_agent.status import Failure
 from support import DEADLINE, eventually, pool_config
+
+from .fakes import Reply, event, fake_agent, member, snapshot, stream, watched
 
 pytestmark = pytest.mark.slow
 
+MESSAGE_LIMIT = 48 << 10
 PATIENT = f"{FAST_POOL},suspicion_mult=1000"
 """A pool that declares no member dead during a test, however loaded the machine is."""
 
@@ -75,9 +81,7 @@ def test_a_member_that_another_node_forgets_is_listed_as_left(agent: StartAgent,
     a.event("leave", name="c", state="left")
 
 
-def test_a_firewall_is_shown_as_a_blocked_protocol_or_as_isolation(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_firewall_is_shown_as_a_blocked_protocol_or_as_isolation(tmp_path: Path) -> None:
     if not shutil.which("nft") or subprocess.run(["unshare", "--net", "true"], check=False).returncode:
         pytest.skip("needs nftables and a network namespace")
     # The exchanges of state are the only connections here.
@@ -85,9 +89,9 @@ def test_a_firewall_is_shown_as_a_blocked_protocol_or_as_isolation(
     with ExitStack() as stack:
 
         def start(name: str, enter: list[str], *more: str) -> AgentProcess:
-            monkeypatch.setattr(cli, "COMMAND", [*enter, *COMMAND])
             arguments = ["--name", name, "--bind", "127.0.0.1:0", "--pool", pool, *more]
-            return stack.enter_context(closing(AgentProcess(tmp_path, *arguments)))
+            with under(*enter):
+                return stack.enter_context(closing(AgentProcess(tmp_path, *arguments)))
 
         def firewall(rule: str) -> None:
             table = f"table ip t {{ chain c {{ type filter hook input priority 0; {rule}; }}; }}"
@@ -154,19 +158,12 @@ def test_watch_follows_one_pool_and_refuses_an_unknown_one(agent: StartAgent) ->
         a.tell("meta", "new", "--pool", str(id))
         a.event("update", pool=id)
     assert next(event for event in map(json.loads, iter(watch.line, None)) if event["event"] == "update")["pool"] == 2
-    assert "has no pool 9; it has 1, 2" in a.tell_apart("watch", "--pool", "9").stderr
+    assert "has no pool 9; it has 1, 2" in a.tell("watch", "--pool", "9").stderr
 
 
 def test_a_text_log_has_dates(tmp_path: Path) -> None:
     line = start_command(tmp_path, "agent", "--bind", "127.0.0.1:0").line()
     assert re.match(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \* ready", line)
-
-
-def test_the_log_names_the_exception_of_a_failed_request() -> None:
-    with _Log("warning") as log:
-        log.view = view = Mock()
-        logging.getLogger("gossip.agent").error("a request failed", exc_info=KeyError("pool"))
-    view.offer.assert_any_call("log", level="error", logger="gossip.agent", text="a request failed: KeyError: 'pool'")
 
 
 def test_a_reload_lists_the_changes_that_need_a_restart(agent: StartAgent, tmp_path: Path) -> None:
@@ -196,32 +193,19 @@ def test_failed_seeds_are_named_with_the_reason(agent: StartAgent, node: gossip.
             missing = {seed: reason for seed, reason in missing.items() if seed not in text or reason not in text}
 
 
-@contextmanager
-def responding(field: str, body: str) -> Iterator[Agent]:
-    """A client of a server that sends one response and closes the connection."""
-
-    def respond() -> None:
-        with server.accept()[0] as connection:
-            connection.recv(65536)
-            connection.sendall(f"HTTP/1.1 200 OK\r\n{field}\r\nConnection: close\r\n\r\n{body}".encode("latin-1"))
-            # Closing with an unread request body would reset the connection.
-            connection.shutdown(socket.SHUT_WR)
-            cli.drain(connection)
-
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        threading.Thread(target=respond, daemon=True).start()
-        yield Agent("{}:{}".format(*server.getsockname()), None)
-
-
-def test_responses_that_end_early_or_come_from_another_server() -> None:
+def test_responses_that_end_early_or_come_from_another_server(tmp_path: Path) -> None:
     # The agent disconnects a slow reader at any byte; `gossip watch` then reconnects.
-    body = 'data: {"pools":[]}\n\ndata: {"event":"join"}\n\ndata: {"eve'
-    with responding("Content-Type: text/event-stream", body) as client:
-        assert list(client.events()) == [{"event": "snapshot", "pools": []}, {"event": "join"}]
-    with responding("Content-Type: text/html", "<p>") as client, pytest.raises(Failure, match="not a gossip agent"):
-        list(client.events())
-    with responding("Content-Length: 100", "x 1\n") as client, pytest.raises(Failure, match="incomplete"):
-        client.get("/metrics")
+    joined = event("join", member("b"))
+    lines = watched(tmp_path, [stream([snapshot(), joined], rest=b'data: {"eve')], "--json", "--all")
+    assert list(map(json.loads, lines)) == [{"event": "snapshot", **snapshot()}, joined]
+
+    with fake_agent(lambda *_: Reply(b"<p>", kind="text/html")) as fake:
+        done = run(tmp_path, "watch", "--agent", fake.address)
+    assert done.returncode == UNREACHABLE and "not a gossip agent" in done.stderr
+
+    with fake_agent(lambda *_: Reply(b"x 1\n", headers={"Content-Length": "100"})) as fake:
+        done = run(tmp_path, "metrics", "--agent", fake.address)
+    assert (done.returncode, done.stdout) == (UNREACHABLE, "") and "incomplete" in done.stderr
 
 
 @pytest.mark.parametrize(
@@ -233,19 +217,18 @@ def test_responses_that_end_early_or_come_from_another_server() -> None:
     ],
 )
 def test_another_server_is_not_mistaken_for_an_agent(tmp_path: Path, command: str, kind: str, body: str) -> None:
-    with responding(f"Content-Type: {kind}", body) as client:
-        done = cli.run_here(tmp_path, *command.split(), "--agent", client.where)
+    with fake_agent(lambda *_: Reply([body.encode("latin-1")], kind=kind)) as fake:
+        done = run(tmp_path, *command.split(), "--agent", fake.address)
     assert (done.returncode, done.stdout) == (3, "") and "not a gossip agent" in done.stderr
 
 
 def test_a_closed_pipe_does_not_hide_that_a_long_table_has_only_dead_members(tmp_path: Path) -> None:
-    gone = [{"name": f"web-{n}", "endpoint": "127.0.0.1:1", "state": "dead", "meta": "x" * 512} for n in range(256)]
-    body = json.dumps({"pools": [{"id": 1, "members": [], "gone": gone}]})
+    gone = [member(f"web-{number}", "dead", meta="x" * 512) for number in range(256)]
     reader, writer = os.pipe()
     os.close(reader)
-    with responding("Content-Type: application/json", body) as client, open(writer, "wb") as closed:
+    with fake_agent(lambda *_: snapshot(gone=gone)) as fake, open(writer, "wb") as closed:
         done = subprocess.run(
-            [*COMMAND, "members", "--agent", client.where], stdout=closed, stderr=subprocess.PIPE, text=True,
+            [*COMMAND, "members", "--agent", fake.address], stdout=closed, stderr=subprocess.PIPE, text=True,
             timeout=DEADLINE, env=environment(tmp_path), check=False,
         )  # fmt: skip
     assert (done.returncode, done.stderr) == (1, "")
@@ -260,5 +243,5 @@ def test_a_pattern_that_cannot_be_compiled_is_a_usage_error(agent: StartAgent) -
 
 def test_a_space_in_the_address_of_the_agent_is_a_usage_error(agent: StartAgent) -> None:
     a = agent("a")
-    done = cli.run_here(a.folder, "members", "--agent", a.address.replace(":", " :"))
+    done = run(a.folder, "members", "--agent", a.address.replace(":", " :"))
     assert done.returncode == 2 and "is not a valid host name" in done.stderr

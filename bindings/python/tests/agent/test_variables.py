@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from cli import StartAgent, run_here
+from cli import StartAgent, run
 
 
 @pytest.mark.parametrize(
@@ -23,7 +23,7 @@ from cli import StartAgent, run_here
     ],
 )
 def test_a_check_names_the_variable_but_not_its_value(tmp_path: Path, name: str, warning: str) -> None:
-    done = run_here(tmp_path, "agent", "--check", **{name: "c2VjcmV0"})
+    done = run(tmp_path, "agent", "--check", **{name: "c2VjcmV0"})
 
     assert done.returncode == 0 and warning in done.stderr and "c2VjcmV0" not in done.stdout + done.stderr
 
@@ -34,7 +34,7 @@ def test_those_of_kubernetes_and_of_the_commands_get_no_warning(tmp_path: Path, 
     variables = {f"{service}_{ending}": "7946" for ending in endings.split()}
     variables |= {f"{service}_PORT": "udp://127.0.0.9:7946", "GOSSIP_AGENT": "a.sock", "GOSSIP_NAME": "a"}
 
-    assert run_here(tmp_path, "agent", "--check", **variables).stderr == ""
+    assert run(tmp_path, "agent", "--check", **variables).stderr == ""
 
 
 def test_a_running_agent_warns_too(agent: StartAgent) -> None:
@@ -43,6 +43,6 @@ def test_a_running_agent_warns_too(agent: StartAgent) -> None:
 
 @pytest.mark.parametrize("separator", ["", "_", "-"])
 def test_a_key_that_continues_the_name_is_not_printed(tmp_path: Path, separator: str) -> None:
-    done = run_here(tmp_path, "agent", "--check", **{f"GOSSIP_KEY{separator}MDEyMzQ1Njc4OWFiY2RlZg": "="})
+    done = run(tmp_path, "agent", "--check", **{f"GOSSIP_KEY{separator}MDEyMzQ1Njc4OWFiY2RlZg": "="})
 
     assert "GOSSIP_KEY is ignored; remove" in done.stderr and "MDEy" not in done.stdout + done.stderr

@@ -6,6 +6,7 @@ import sys
 import textwrap
 from pathlib import Path
 
+import cli
 import gossip
 import pytest
 from children import preloading
@@ -180,18 +181,17 @@ def test_a_failed_save_of_keys_names_their_only_copy(host: Host, odd_volume: Com
     assert copy.name in error and len(copy.read_text().split()) == 2
 
 
-def test_a_failed_dump_keeps_its_only_copy(host: Host, odd_volume: Command) -> None:
+def test_a_failed_dump_keeps_its_only_copy(host: Host, odd_volume: Command, agent: cli.StartAgent) -> None:
     (dump := host.file.with_name("dump")).write_text("old")
+    a = agent(pool="1,map_size=1MiB")
+    a.command("set", key="new", data="")
     host.trouble("rename").touch()
-    code = """
-        from pathlib import Path
-        from gossip_agent.output.files import replace_file
-        replace_file(Path('dump'), [b'new'], None)
-    """
 
-    assert "hidden file" in run(host, odd_volume, code).stderr
+    with cli.under(*odd_volume):
+        done = a.tell("map", "--dump", "--file", str(dump))
 
-    assert [file.read_text() for file in dump.parent.iterdir()] == ["new"]
+    assert done.returncode == cli.FAILED and "hidden file" in done.stderr
+    assert [file.read_text() for file in dump.parent.iterdir()] == [a.tell("map", "--dump").stdout]
 
 
 @pytest.mark.slow

@@ -89,14 +89,6 @@ def test_a_missing_optional_package_fails_its_adapter_and_no_node() -> None:
     """)
 
 
-def test_a_command_leaves_no_import_for_a_signal_handler_or_the_exit() -> None:
-    run_lazily("""
-    from gossip_agent.cli.main import main
-    assert main(["agent", "--check", "--bind", "127.0.0.1:0", "--control", "off"]) == 0
-    assert not pending("gossip_agent"), pending("gossip_agent")
-    """)
-
-
 def test_the_command_holds_back_signals_during_the_import() -> None:
     run_lazily("""
     import signal

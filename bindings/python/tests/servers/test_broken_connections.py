@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import signal
 import socket
 import struct
 from contextlib import closing, suppress
@@ -9,9 +10,10 @@ from contextlib import closing, suppress
 import gossip
 import gossip.aio
 import pytest
+from cli import StartAgent
 from gossip.contrib.relay import Relay
-from gossip_agent.dashboard.http import Request, Response, Server
 from loops import until
+from rig.pausing import assert_quiet
 from support import eventually
 
 from servers.test_relay import both_ends, connect
@@ -46,23 +48,18 @@ def reset(client: socket.socket) -> None:
     [b"GET / HTTP/1.0\r\n\r\n", b"POST / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n"],
     ids=["response", "request"],
 )
-def test_the_agent_is_silent(errors: list[str], caplog: pytest.LogCaptureFixture, request_bytes: bytes) -> None:
-    async def handle(_: Request) -> Response:
-        return Response(b"done")
+def test_the_agent_is_silent(agent: StartAgent, request_bytes: bytes) -> None:
+    a = agent()
+    # The client is gone before the agent can respond.
+    a.process.freeze()
+    with socket.socket(socket.AF_UNIX) as client:
+        client.connect(a.ready["control"])
+        client.sendall(request_bytes)
+    a.process.resume()
 
-    async def serve() -> None:
-        client, served = socket.socketpair()
-        with client:
-            client.sendall(request_bytes)
-        server = Server(handle)
-        await server.serve_connected(served)
-        await until(lambda: errors)
-        await server.close()
-
-    asyncio.run(serve())
-    gc.collect()
-
-    assert "never retrieved" not in caplog.text
+    assert a.get("/healthz")[0] == 200 and a.stop(signal.SIGINT) == 0
+    assert a.process.log() == ""
+    assert_quiet("\n".join(line for line in a.process.output().splitlines() if '"event":"log"' in line))
 
 
 def test_the_relay_is_silent(errors: list[str], caplog: pytest.LogCaptureFixture, node: gossip.Gossip) -> None:

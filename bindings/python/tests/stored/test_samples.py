@@ -13,7 +13,7 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import StartAgent, run_here
+from cli import StartAgent, run
 from support import DEADLINE, config, eventually
 
 from stored.contents import DELETED, DUMPS, KEY_FILES, MAP_FILES, SAVED, WORKERS
@@ -142,5 +142,5 @@ def test_key_files(samples: Path, agent: StartAgent, name: str) -> None:
 def test_configurations(tmp_path: Path) -> None:
     for file in (SAMPLES / "configurations").iterdir():
         # Its pools have seeds on other hosts, and no key.
-        checked = run_here(tmp_path, "agent", "--config", str(file), "--check", GOSSIP_ALLOW_UNENCRYPTED="true")
+        checked = run(tmp_path, "agent", "--config", str(file), "--check", GOSSIP_ALLOW_UNENCRYPTED="true")
         assert checked.returncode == 0, checked.stderr
