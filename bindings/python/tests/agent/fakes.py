@@ -96,7 +96,7 @@ def member(name: str, state: str = "alive", **changes: Any) -> Json:
 def snapshot(members: Sequence[Json] = (), gone: Sequence[Json] = (), name: str = "a", **changes: Any) -> Json:
     """The content of `/members.json`, with one pool."""
     lists = ("hosts_missing", "lost", "unreachable", "udp_blocked", "tcp_blocked", "history", "publication_history")
-    pool = {
+    pool: Json = {
         "id": 1, "framing": "prefix", "label": "", "map_size": 0, "self": name, "members": [*members], "gone": [*gone],
         "encrypted": False, "health_score": 0, "isolated": False, "others_ended": False, "first_contact": None,
         "not_ready": None, "declared_dead": 0, "stats": {}, **{each: [] for each in lists},

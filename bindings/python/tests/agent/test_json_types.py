@@ -17,10 +17,11 @@ from typing import Any
 import gossip
 import pytest
 from cli import FAST_POOL, KEYS, AgentProcess, StartAgent, fingerprint, get, key_file, run, start_command
+from conftest import MakeNode
 from connect.hosts import Host, new_address
 from connect.hosts import host as host
 from rig.process import Process
-from support import DEADLINE, eventually
+from support import DEADLINE, eventually, reserved_port
 
 from . import fakes
 from .effects import pool_of
@@ -404,38 +405,42 @@ def test_events_that_need_a_troubled_network(agent: StartAgent) -> None:
         b = agent("b", "--seed", a.address)
         watcher.says('.*"event":"ping".*')
         b.command("publish", subject="s", data="")
-        check(next(subscription), EVENTS["publication"])
+        # The command adds the text.
+        check(next(subscription), {name: shape for name, shape in EVENTS["publication"].items() if name != "text"})
 
         b.process.freeze()
         a.event("isolated")
         b.process.resume()
         a.event("healed")
+        a.process.freeze()
+        eventually(lambda: "a" in [each["name"] for each in pool_of(b)["gone"]])
+        a.process.resume()
+        watcher.says('.*"event":"declared_dead".*')
         b.close()
         check(next(subscription), EVENTS["publications_lost"])
 
-    def restart() -> AgentProcess:
-        return agent("b", "--seed", a.address, "--bind", b.address)
-
-    # Only a member that returns within seconds counts as restarted, and the machine may be too busy for that.
-    def is_restart_seen() -> bool:
-        with closing(restart()) as again:
-            again.event("join", name="a")
-            eventually(lambda: len(pool_of(a)["members"]) == 2)
-            return any(each["event"] == "restart" for each in a.snapshot()["events"])
-
-    eventually(is_restart_seen)
-    b = restart()
-    b.event("join", name="a")
-    with closing(agent("b", "--seed", a.address)):
-        a.event("conflict", name="b")
-    a.process.freeze()
-    b.event("fail", name="a")
-    a.process.resume()
-    watcher.says('.*"event":"declared_dead".*')
-
     _, *events = objects(watcher.output().rpartition("\n")[0])
-    assert {"restart", "conflict", "isolated", "declared_dead", "ping", "healed"} <= {each["event"] for each in events}
-    check_events(events)
+    assert {"isolated", "declared_dead", "ping", "healed"} <= {each["event"] for each in events}
+    # Unlike the agent, `watch` puts the kind before the time.
+    assert all(list(each)[:2] == ["event", "time"] for each in events)
+    check_events([{"time": each["time"], **each} for each in events])
+
+
+def test_events_of_a_restart_and_of_a_name_that_is_in_use(agent: StartAgent, make_node: MakeNode) -> None:
+    a = agent("a", pool="1,suspicion_mult=1000,crash_detection=false")
+    settings = gossip.PoolConfig.lan(1, seeds=[a.address], suspicion_mult=1000, crash_detection=False)
+
+    with reserved_port() as port:
+        for kind in ("join", "restart"):
+            with closing(gossip.Gossip(gossip.Config(name="b", bind_addr="127.0.0.1", bind_port=port))) as node:
+                node.start().register_pool(settings).wait_for(2, timeout=DEADLINE)
+                a.event(kind, name="b")
+                if kind == "restart":
+                    make_node("b").register_pool(settings)
+                    a.event("conflict", name="b")
+                node.shutdown()
+
+    check_events(a.seen)
 
 
 def test_events_of_a_member_that_stalls_and_of_an_agent_that_waits(agent: StartAgent) -> None:

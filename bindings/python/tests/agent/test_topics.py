@@ -5,7 +5,7 @@ import signal
 import subprocess
 import threading
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -14,9 +14,8 @@ import pytest
 from cli import COMMAND, AgentProcess, StartAgent, environment, run
 from conftest import MakeNode
 from rig.pausing import await_stop
-from support import DEADLINE, eventually
+from support import DEADLINE
 
-from .effects import pool_of
 from .fakes import TIME, fake_agent, snapshot
 from .terminal import screen_of
 
@@ -115,16 +114,15 @@ def test_waiting_requests_are_limited_and_leave_room_for_other_commands(a: Agent
     released = threading.Event()
     shop.serve("wait", lambda _: bytes(released.wait(DEADLINE)))
 
-    with ThreadPoolExecutor(RUNNING) as threads, ExitStack() as stack:
+    with ThreadPoolExecutor(RUNNING + 1) as threads, ExitStack() as stack:
         stack.callback(released.set)
-        running = [threads.submit(a.post, "request", **body) for _ in range(RUNNING)]
-        eventually(lambda: pool_of(a)["stats"]["requests_open"] == RUNNING)
+        requests = [threads.submit(a.post, "request", **body) for _ in range(RUNNING + 1)]
 
-        status, error = a.post("request", **body)
+        status, error = next(as_completed(requests, DEADLINE)).result()
 
-        assert status == 503 and "already running" in error
+        assert status == 503 and "already running" in error, error
         assert a.tell("explain", "shop").returncode == 0
-        assert not any(request.done() for request in running)
+        assert sum(not request.done() for request in requests) == RUNNING
 
 
 def test_the_table_fits_a_narrow_terminal(tmp_path: Path) -> None:
