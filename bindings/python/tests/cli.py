@@ -1,6 +1,5 @@
 """What the tests of the command share: running it, agents that run, raw HTTP."""
 
-import asyncio
 import base64
 import hashlib
 import io
@@ -11,7 +10,6 @@ import signal
 import socket
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -20,10 +18,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
-import gossip
 import pytest
-from gossip_agent.dashboard import Access, App, Limits, Server
-from gossip_agent.state import View
 from rig.process import Drained, Process
 from support import DEADLINE, FAST, PACKAGE
 
@@ -230,62 +225,3 @@ def parsed(response: bytes) -> Response:
             assert chunks.read(2) == b"\r\n"
         body = b"".join(parts)
     return int(first.split()[1]), headers, body
-
-
-class Served:
-    """A node's pages, on a loop of their own."""
-
-    def __init__(self, node: gossip.Gossip, access: Access, limits: Limits) -> None:
-        self.node = node
-        self.address = node.address
-        self.commands: list[tuple[str, dict[str, Any]]] = []
-        self.view: View
-        self.app: App
-        self.server: Server
-        self._access, self._limits = access, limits
-        self._loop = asyncio.new_event_loop()
-        self._done = threading.Event()
-        self._ready = threading.Event()
-        self._thread = threading.Thread(target=self._run, daemon=True)
-
-    def _run(self) -> None:
-        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
-            runner.run(self._serve())
-
-    async def _serve(self) -> None:
-        async def control(command: str, body: dict[str, Any]) -> Any:
-            self.commands.append((command, body))
-            return {"done": command}
-
-        self.view = View(self.node)
-        self.app = App(self.view, control, lambda: "x 1\n")
-        self.server = Server(self.app.handler(self._access), self._limits)
-        await self.server.serve_tcp(self.node.listen_tcp())
-        watching = asyncio.create_task(self.view.watch())
-        self._ready.set()
-        await asyncio.to_thread(self._done.wait)
-        watching.cancel()
-        self.view.close()
-        await self.server.close()
-
-    def call(self, function: Callable[[], Any]) -> Any:
-        """Calls a function on the loop."""
-
-        async def called() -> Any:
-            return function()
-
-        return asyncio.run_coroutine_threadsafe(called(), self._loop).result(DEADLINE)
-
-
-@contextmanager
-def serving(node: gossip.Gossip, access: Access | None = None, **limits: Any) -> Iterator[Served]:
-    """Serves a node's pages while the block lasts."""
-    served = Served(node, access or Access("open"), Limits(**limits))
-    served._thread.start()
-    assert served._ready.wait(DEADLINE)
-    try:
-        yield served
-    finally:
-        served._done.set()
-        served._thread.join(DEADLINE)
-        assert not served._thread.is_alive()
