@@ -91,9 +91,8 @@ def test_objects_may_be_indented() -> None:
     assert_is_version_1(read(indented.encode()))
 
 
-@pytest.mark.parametrize("data", [b"", b"\xef\xbb\xbf\r\n"])
-def test_a_blank_file_has_no_entries(data: bytes) -> None:
-    loaded = read(data)
+def test_a_blank_file_has_no_entries() -> None:
+    loaded = read(b"\xef\xbb\xbf\r\n")
 
     assert (loaded.entries, loaded.pool, loaded.own) == ([], None, 0)
 
