@@ -1,26 +1,27 @@
 """The page of the agent, in a browser: what people see, and how soon."""
 
-import asyncio
 import importlib.util
 import os
 import shutil
 import signal
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from datetime import datetime
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 import gossip
 import pytest
-from cli import FAST_POOL, AgentProcess, Served, serving
+from cli import COMMAND, FAST_POOL, AgentProcess, environment
 from conftest import MakeNode
-from gossip_agent.daemon.control import diagnosed
-from gossip_agent.dashboard import Access
-from gossip_agent.output.lines import render
 from rig.pausing import freeze
+from rig.process import Drained
 from support import DEADLINE, ROOT, eventually, pool_config
+
+from .agents import OPEN, PATIENT, TOKEN, encoded, join, order, snapshot
+from .agents import served as served
+from .front import Front
 
 pytestmark = pytest.mark.slow
 
@@ -110,27 +111,30 @@ def read_token(tmp_path: Path) -> list[str]:
     return ["--read-token-file", str(file)]
 
 
-class Watched:
-    """A page, and everything that must not happen on it."""
+def url_of(agent: AgentProcess) -> str:
+    return str(order(agent, "dashboard")["url"])
 
-    def __init__(self, browser: Any, agent: AgentProcess | Served, query: str = "", **options: Any) -> None:
+
+class Watched:
+    """The page of an agent, of a proxy or at a URL, and everything that must not happen on it."""
+
+    def __init__(self, browser: Any, agent: AgentProcess | Front | str, query: str = "", **options: Any) -> None:
         # Without a GPU, each tab with an animation keeps the CPU busy. So only tests that ask for motion get it.
         options.setdefault("reduced_motion", "reduce")
         self.context = browser.new_context(viewport={"width": 1360, "height": 900}, **options)
         self.context.set_default_timeout(WAIT)
         self.page = self.context.new_page()
         self.wrong: list[str] = []
-        self.origin: str = (
-            "http://{}:{}/".format(*agent.address) if isinstance(agent, Served) else agent.ready["dashboard"]
-        )
+        url = agent if isinstance(agent, str) else agent.origin if isinstance(agent, Front) else url_of(agent)
+        self.origin, _, token = url.partition("?")
         self.page.on("console", lambda message: self.wrong.append(message.text))
         self.page.on("pageerror", lambda error: self.wrong.append(str(error)))
         self.page.on("dialog", self._asked)
         self.page.on("request", self._requested)
         self.page.add_init_script(OBSERVE)
         self.page.clock.install()
-        if isinstance(agent, AgentProcess) and "?" in agent.url:
-            query = f"?{agent.url.partition('?')[2]}{query.replace('?', '&')}"
+        if token:
+            query = f"?{token}{query.replace('?', '&')}"
         self.page.goto(self.origin + query)
         self.page.locator("#link[data-state=live]").wait_for()
 
@@ -161,9 +165,9 @@ class Watched:
         shown = self.page.evaluate("key => window.shown[key]", f"{event['name']} {state}") / 1000
         assert shown - datetime.fromisoformat(event["time"]).timestamp() < SOON
 
-    def picture(self, name: str) -> None:
+    def picture(self, name: str, full_page: bool = True) -> None:
         PICTURES.mkdir(parents=True, exist_ok=True)
-        self.page.screenshot(path=PICTURES / f"{name}.png", full_page=True)
+        self.page.screenshot(path=PICTURES / f"{name}.png", full_page=full_page)
 
     def forgive(self, *parts: str) -> None:
         """Closes the page, which has logged the requests that failed on purpose."""
@@ -176,10 +180,11 @@ class Watched:
 
 
 @pytest.fixture
-def watch(browser: Any) -> Iterator[Any]:
+def watch(browser: Any, start: Any, agent: Any) -> Iterator[Any]:
+    """Opens pages. They are closed before the agents end, so that they log no failed requests."""
     pages: list[Watched] = []
 
-    def watch(agent: AgentProcess | Served, query: str = "", **options: Any) -> Watched:
+    def watch(agent: AgentProcess | Front | str, query: str = "", **options: Any) -> Watched:
         pages.append(Watched(browser, agent, query, **options))
         return pages[-1]
 
@@ -189,11 +194,18 @@ def watch(browser: Any) -> Iterator[Any]:
 
 
 @pytest.fixture
-def served(node: gossip.Gossip) -> Iterator[Served]:
-    """The page of a node in this process, which starts sooner than an agent."""
-    with serving(node) as served:
-        served.call(lambda: served.view.register_pool(pool_config(allow_unencrypted=True)))
-        yield served
+def front(served: AgentProcess) -> Iterator[Front]:
+    with closing(Front(served)) as front:
+        yield front
+
+
+@pytest.fixture
+def two_pools(start: Any) -> Iterator[Front]:
+    """A proxy for an agent with the pools 1 and 2, which has published its own joins."""
+    a = start("a", *OPEN, "--pool", "2")
+    eventually(lambda: all(pool["members"][0]["since"] for pool in snapshot(a)["pools"]))
+    with closing(Front(a)) as front:
+        yield front
 
 
 def test_a_node_joins_crashes_and_leaves(start: Any, watch: Any) -> None:
@@ -227,12 +239,12 @@ def test_a_node_joins_crashes_and_leaves(start: Any, watch: Any) -> None:
     assert "1 alive, 0 suspect, 1 dead, 1 left" in label
 
 
-def test_what_members_say_of_themselves_is_text(served: Served, watch: Any, make_node: MakeNode) -> None:
+def test_what_members_say_of_themselves_is_text(served: AgentProcess, watch: Any, make_node: MakeNode) -> None:
     page = watch(served)
     hostile = make_node(HOSTILE)
     pool = hostile.register_pool(pool_config(meta=SCRIPT.encode()))
-    pool.join([served.address], timeout=DEADLINE)
-    pool.send(served.address, b"<b onclick=alert(3)>bold</b>", reliable=True, timeout=DEADLINE)
+    pool.join([served.endpoint], timeout=DEADLINE)
+    pool.send(served.endpoint, b"<b onclick=alert(3)>bold</b>", reliable=True, timeout=DEADLINE)
     page.page.locator("#events", has_text="<b onclick=alert(3)>bold</b>").wait_for()
 
     row = page.row(HOSTILE, "alive")
@@ -244,9 +256,8 @@ def test_what_members_say_of_themselves_is_text(served: Served, watch: Any, make
     assert page.page.locator("main img, main script, main b[onclick], dialog img").count() == 0
 
 
-def test_it_is_used_with_a_keyboard(served: Served, watch: Any) -> None:
-    served.call(lambda: served.view.register_pool(pool_config(2, label="second")))
-    page = watch(served).page
+def test_it_is_used_with_a_keyboard(start: Any, watch: Any) -> None:
+    page = watch(start("a", "--pool", "2,label=second")).page
     page.keyboard.press("Tab")
     assert page.evaluate("document.activeElement.className") == "skip"
     page.keyboard.press("Tab")
@@ -309,30 +320,29 @@ def test_it_is_stale_until_the_agent_answers_again(start: Any, watch: Any, read_
     page.wrong = [text for text in page.wrong if not any(error in text for error in cut_off)]
 
 
-def test_more_tabs_than_a_browser_has_connections_for_follow_the_agent(served: Served, watch: Any) -> None:
+def test_more_tabs_than_a_browser_has_connections_for_follow_the_agent(served: AgentProcess, watch: Any) -> None:
     first = watch(served)
     tabs = [first.page, *(first.context.new_page() for _ in range(7))]
     for tab in tabs[1:]:
         tab.goto(first.origin)
     for tab in tabs:
         tab.locator("#link[data-state=live]").wait_for()
-    served.call(lambda: served.view.publish("log", level="warning", text="to all tabs"))
+    order(served, "meta", data=encoded(b"to all tabs"))
     for tab in tabs:
         tab.locator("#events", has_text="to all tabs").wait_for()
     # The others go on after the first is closed.
     first.page.close()
-    served.call(lambda: served.view.publish("log", level="warning", text="to the others"))
+    order(served, "meta", data=encoded(b"to the others"))
     tabs[-1].locator("#events", has_text="to the others").wait_for()
 
 
-def test_an_isolated_node_says_so_above_everything_else(served: Served, watch: Any) -> None:
-    page = watch(served).page
+def test_an_isolated_node_says_so_above_everything_else(front: Front, watch: Any) -> None:
+    page = watch(front).page
     banner = page.get_by_role("alert")
     assert banner.count() == 0
-    told = served.view.pool(1).numbers
-    served.view.pool(1).numbers = lambda: {**told(), "isolated": True}  # type: ignore[method-assign]
+    front.numbers = {"isolated": True}
     banner.get_by_text("This node is isolated").wait_for()
-    served.view.pool(1).numbers = told  # type: ignore[method-assign]
+    front.numbers = {}
     banner.wait_for(state="hidden")
 
 
@@ -349,27 +359,31 @@ def test_a_node_that_is_not_ready_says_why_until_it_is(start: Any, watch: Any) -
     tiles.get_by_text("not ready").wait_for(state="detached")
 
 
-def test_a_node_that_was_declared_dead_says_so(served: Served, watch: Any) -> None:
-    page = watch(served).page
-    served.call(lambda: served.view._declared_dead(1))
+def test_a_node_that_was_declared_dead_says_so(start: Any, watch: Any, make_node: MakeNode) -> None:
+    a = start("a", pool=PATIENT)
+    page = watch(a).page
+    pool = join(make_node("b"), a)
+    freeze(a.process.pid)
+    pool.wait_for(lambda pool: len(pool) == 1, timeout=DEADLINE)
+    a.process.send_signal(signal.SIGCONT)
     page.locator("#events", has_text="other members had declared this node dead").wait_for()
     page.locator("#about", has_text="declared dead once").wait_for()
 
 
-def test_a_blocked_protocol_replaces_the_round_trip(served: Served, watch: Any) -> None:
-    page = watch(served)
-    served.call(lambda: served.view.pool(1).udp_blocked.add("a"))
+def test_a_blocked_protocol_replaces_the_round_trip(front: Front, watch: Any) -> None:
+    page = watch(front)
+    front.numbers = {"udp_blocked": ["a"]}
     page.row("a", "alive").get_by_text("UDP blocked").wait_for()
-    served.call(served.view.pool(1).udp_blocked.clear)
+    front.numbers = {}
     page.has(0, "td.rtt .warn")
 
-    served.call(lambda: served.view.pool(1).tcp_blocked.add("a"))
+    front.numbers = {"tcp_blocked": ["a"]}
     page.row("a", "alive").get_by_text("TCP blocked").wait_for()
-    served.call(served.view.pool(1).tcp_blocked.clear)
+    front.numbers = {}
     page.has(0, "td.rtt .warn")
 
 
-def test_old_links_to_failed_members_still_work(served: Served, watch: Any) -> None:
+def test_old_links_to_failed_members_still_work(served: AgentProcess, watch: Any) -> None:
     watch(served, "?state=failed").page.get_by_role("button", name="dead only").wait_for()
 
 
@@ -408,30 +422,27 @@ def test_the_map_page_shows_who_wrote_what(start: Any, watch: Any, make_node: Ma
     assert page.evaluate(TOO_WIDE) == []
 
 
-def test_the_map_page_asks_for_no_token_that_the_agent_lacks(served: Served, watch: Any) -> None:
-    served.call(lambda: served.view.register_pool(pool_config(2, map_size=16 << 20)))
-    page = watch(served, "?pool=2").page
+def test_the_map_page_asks_for_no_token_that_the_agent_lacks(start: Any, watch: Any) -> None:
+    page = watch(start("a", *OPEN, "--pool", "2,map_size=16MiB"), "?pool=2").page
     page.get_by_role("link", name="Shared map").click()
     page.get_by_text("--token-file").wait_for()
     assert page.get_by_label("Token").is_hidden()
 
 
-def test_details_and_curves_do_not_show_what_was_selected_before(served: Served, watch: Any) -> None:
-    served.call(lambda: served.view.register_pool(pool_config(2)))
-    eventually(lambda: served.call(lambda: all(served.view.pool(id).since for id in (1, 2))))
+def test_details_and_curves_do_not_show_what_was_selected_before(two_pools: Front, watch: Any) -> None:
     # As in a large pool, where the agent no longer has every join.
-    served.call(lambda: served.view._recent._kinds.clear())
-    watched = watch(served)
+    two_pools.edit_snapshot = lambda told: told.update(events=[], earlier=[])
+    watched = watch(two_pools)
     page = watched.page
-    served.call(lambda: served.view.publish("conflict", 1, name="a", endpoint="127.0.0.1:1", other="127.0.0.1:2"))
+    two_pools.publish("conflict", 1, name="a", endpoint="127.0.0.1:1", other="127.0.0.1:2")
     page.locator("#rows .name").click()
     watched.has(1, "#lately li")
     page.keyboard.press("Escape")
     for second in range(60):
         pools = {"2": {"stats": {"packets_received": second, "packets_sent": second}}}
         numbers: dict[str, Any] = {"time": f"2100-01-01T00:00:{second:02}Z", "pools": pools, "port": {}}
-        served.call(partial(served.view.publish, "numbers", **numbers))
-    served.call(lambda: served.view.publish("log", level="warning", text="all sent"))
+        two_pools.publish("numbers", **numbers)
+    two_pools.publish("log", level="warning", text="all sent")
     page.get_by_text("all sent").wait_for()
 
     page.get_by_role("tab", name="pool 2").click()
@@ -442,15 +453,12 @@ def test_details_and_curves_do_not_show_what_was_selected_before(served: Served,
     watched.has(0, "#lately li")
 
 
-def test_another_pool_shows_its_own_drops_while_the_agent_is_silent(
-    served: Served, watch: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    served.call(lambda: served.view.register_pool(pool_config(2)))
-    page, publish = watch(served).page, served.view.publish
-    monkeypatch.setattr(served.view, "publish", lambda *event, **facts: None)
+def test_another_pool_shows_its_own_drops_while_the_agent_is_silent(two_pools: Front, watch: Any) -> None:
+    page = watch(two_pools).page
+    two_pools.mute()
     packets = {"packets_received": 0, "packets_sent": 0}
     pools = {"1": {"stats": {**packets, "conflicts": 3}}, "2": {"stats": {**packets, "stalls": 5}}}
-    served.call(lambda: publish("numbers", pools=pools, port={"send_errors": 7}))
+    two_pools.publish("numbers", pools=pools, port={"send_errors": 7})
     page.get_by_text("name conflicts").wait_for()
 
     page.get_by_role("tab", name="pool 2").click()
@@ -458,7 +466,7 @@ def test_another_pool_shows_its_own_drops_while_the_agent_is_silent(
     assert page.locator("#drops b").all_inner_texts() == ["5", "7"]
 
 
-def test_only_a_click_outside_closes_the_details(served: Served, watch: Any) -> None:
+def test_only_a_click_outside_closes_the_details(served: AgentProcess, watch: Any) -> None:
     page = watch(served).page
     page.locator("#rows .name").click()
     dialog = page.locator("#details")
@@ -476,21 +484,24 @@ def test_only_a_click_outside_closes_the_details(served: Served, watch: Any) -> 
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs more loopback addresses")
-def test_a_quick_restart_is_printed_and_shown(start: Any, watch: Any) -> None:
+def test_a_quick_restart_is_printed_and_shown(start: Any, watch: Any, tmp_path: Path) -> None:
     # The old process must not be declared dead, and no other test can take the port on this address.
-    patient = f"{FAST_POOL},suspicion_mult=1000"
+    patient = f"{PATIENT},crash_detection=false"
     a = start("a", pool=patient)
     b = start("b", "--seed", a.address, pool=patient, bind="127.0.0.34:0")
     a.event("join", name="b")
     page = watch(a).page
+    options = ["--name", "c", "--bind", "127.0.0.1:0", "--pool", patient, "--seed", a.address]
+    printing = Drained(*COMMAND, "agent", *options, env=environment(tmp_path))
+    printing.says(".* join +pool 1 +b .*")
     b.stop(signal.SIGKILL)
     start("b", "--seed", a.address, pool=patient, bind=b.address)
 
-    assert render(a.event("restart"), False).split()[2:] == ["restart", "pool", "1", "b", b.address]
+    assert printing.says(".* ~ restart .*").split()[3:] == ["restart", "pool", "1", "b", b.address]
     page.locator("#events").get_by_text("restarted", exact=True).wait_for()
 
 
-def test_old_events_have_their_date_and_do_not_pile_up(served: Served, watch: Any) -> None:
+def test_old_events_have_their_date_and_do_not_pile_up(served: AgentProcess, watch: Any) -> None:
     page = watch(served).page
     shown = page.evaluate("""async () => {
       const { Events } = await import("./events.js");
@@ -516,19 +527,20 @@ def test_old_events_have_their_date_and_do_not_pile_up(served: Served, watch: An
     assert len(shown["tomorrow"]) > len(shown["today"]) == len("23:59:59")
 
 
-def test_an_open_page_shows_that_encryption_was_turned_on(served: Served, watch: Any) -> None:
-    about = watch(served).page.locator("#about")
+def test_an_open_page_shows_that_encryption_was_turned_on(start: Any, watch: Any) -> None:
+    a = start("a", "--allow-unencrypted")
+    about = watch(a).page.locator("#about")
     about.filter(has_text="· not encrypted").wait_for()
-    served.view.pool(1).pool.keyring.add(bytes(16))
+    order(a, "keys", action="install", key=encoded(bytes(16)))
     about.filter(has_text="· encrypted").wait_for()
 
 
-def crowd(served: Served, size: int, odd: dict[int, dict[str, Any]]) -> None:
+def crowd(front: Front, size: int, odd: dict[int, dict[str, Any]]) -> Any:
     """Shows a pool of members that have just joined; every 20th has failed, the one after it is suspect.
 
-    `odd` says what is different about some of them.
+    `odd` says what is different about some of them. Returns the pool.
     """
-    told = served.view.snapshot()
+    told = snapshot(front.agent)
     [pool] = told["pools"]
     [own] = pool["members"]
     states = {0: "dead", 1: "suspect"}
@@ -542,13 +554,14 @@ def crowd(served: Served, size: int, odd: dict[int, dict[str, Any]]) -> None:
     pool["gone"] = [member for member in members if member["state"] == "dead"]
     joins = [{**member, "event": "join", "pool": 1, "time": told["time"]} for member in [own, *members]]
     told["earlier"], told["events"] = joins[:50], [*joins[50:], {**joins[size // 2], "event": "fail"}]
-    served.view.snapshot = lambda: told  # type: ignore[method-assign]
+    front.edit_snapshot = lambda real: real.update(told)
+    return pool
 
 
-def test_members_in_trouble_come_first_and_a_filtered_page_has_an_address(served: Served, watch: Any) -> None:
+def test_members_in_trouble_come_first_and_a_filtered_page_has_an_address(front: Front, watch: Any) -> None:
     long_ago = {"since": "2020-01-01T00:00:00.000Z"}
-    served.call(lambda: crowd(served, 60, {39: long_ago}))
-    page = watch(served)
+    crowd(front, 60, {39: long_ago})
+    page = watch(front)
     page.has(60, "#rows tr")
 
     names = page.page.locator("#rows .name").all_text_contents()
@@ -568,7 +581,7 @@ def test_members_in_trouble_come_first_and_a_filtered_page_has_an_address(served
     page.page.clock.fast_forward(1000)
     query = page.page.evaluate("location.search")
     assert query == "?state=dead&filter=Dead+web&events=fail"
-    other = watch(served, query)
+    other = watch(front, query)
     other.has(2, "#rows tr")
     other.has(1, "#events li")
     other.page.get_by_role("button", name="dead only").click()
@@ -578,46 +591,36 @@ def test_members_in_trouble_come_first_and_a_filtered_page_has_an_address(served
 
 @pytest.mark.parametrize("read", ["open", "token"])
 def test_details_say_why_and_who_has_the_token_runs_the_doctor(
-    node: gossip.Gossip, watch: Any, make_node: MakeNode, read: str
+    start: Any, watch: Any, make_node: MakeNode, read: str
 ) -> None:
-    token = "a-token-of-some-length"
-    with serving(node, Access(read, token)) as served:
-        pool = served.call(lambda: served.view.register_pool(pool_config(allow_unencrypted=True)))
-
-        async def control(command: str, body: dict[str, Any]) -> Any:
-            assert command == "doctor"
-            return diagnosed(pool, await asyncio.to_thread(pool.doctor, body["to"], timeout=DEADLINE))
-
-        served.app._control = control
-        make_node(HOSTILE).register_pool(pool_config()).join([served.address], timeout=DEADLINE)
-        # A browser that was asked for the token sends it by itself.
-        options = {"http_credentials": {"username": "anyone", "password": token}} if read == "token" else {}
-        page = watch(served, **options)
-        page.row(HOSTILE, "alive").get_by_role("button").click()
-        dialog = page.page.get_by_role("dialog")
-        dialog.get_by_text("conclusion: ").wait_for()
-        assert f"{HOSTILE} (127.0.0.1:" in dialog.locator("#why").inner_text()
-        dialog.get_by_role("button", name="Diagnose").click()
-        if read == "open":
-            dialog.get_by_text("the token is missing or wrong").wait_for()
-            # A browser cannot send this, and the page must not blame the agent.
-            dialog.locator("#token").fill("ключ")
-            assert dialog.locator("#token:invalid").count() == 1
-            dialog.locator("#token").fill("")
-            page.page.keyboard.type(token)
-            page.page.keyboard.press("Enter")
-        dialog.get_by_text("everything that can be tried from here works").wait_for()
-        assert dialog.locator(".checks .ok").count() > 5
-        # The page polls for topics, and would report the request that the end of this block cuts off.
-        page.page.close()
-        page.wrong = [text for text in page.wrong if "401" not in text]
+    a = start("a", "--http", read, pool=PATIENT, GOSSIP_TOKEN=TOKEN)
+    join(make_node(HOSTILE), a, suspicion_mult=1000)
+    # A browser that was asked for the token sends it by itself.
+    options = {"http_credentials": {"username": "anyone", "password": TOKEN}} if read == "token" else {}
+    page = watch(a.ready["dashboard"], **options)
+    page.row(HOSTILE, "alive").get_by_role("button").click()
+    dialog = page.page.get_by_role("dialog")
+    dialog.get_by_text("conclusion: ").wait_for()
+    assert f"{HOSTILE} (127.0.0.1:" in dialog.locator("#why").inner_text()
+    dialog.get_by_role("button", name="Diagnose").click()
+    if read == "open":
+        dialog.get_by_text("the token is missing or wrong").wait_for()
+        # A browser cannot send this, and the page must not blame the agent.
+        dialog.locator("#token").fill("ключ")
+        assert dialog.locator("#token:invalid").count() == 1
+        dialog.locator("#token").fill("")
+        page.page.keyboard.type(TOKEN)
+        page.page.keyboard.press("Enter")
+    dialog.get_by_text("everything that can be tried from here works").wait_for()
+    assert dialog.locator(".checks .ok").count() > 5
+    page.forgive("401")
 
 
-def test_it_is_readable_everywhere(served: Served, watch: Any, make_node: MakeNode) -> None:
+def test_it_is_readable_everywhere(served: AgentProcess, watch: Any, make_node: MakeNode) -> None:
     nodes = [make_node(name) for name in ("ben", "cleo", "dora", "emil", "finn")]
     for number, node in enumerate(nodes):
         meta = f"role={['web', 'db', 'cache'][number % 3]} zone={'abc'[number % 3]}".encode()
-        node.register_pool(pool_config(meta=meta)).join([served.address], timeout=DEADLINE)
+        node.register_pool(pool_config(meta=meta)).join([served.endpoint], timeout=DEADLINE)
     watched = watch(served, reduced_motion="no-preference")
     page = watched.page
     for node in nodes:
@@ -646,11 +649,11 @@ def test_it_is_readable_everywhere(served: Served, watch: Any, make_node: MakeNo
 
 @pytest.mark.parametrize("size", [3, 150])
 def test_few_and_many_members_with_odd_names_are_read_on_a_phone_by_keyboard(
-    served: Served, watch: Any, size: int
+    front: Front, watch: Any, size: int
 ) -> None:
     odd = {0: {"name": HOSTILE, "meta": SCRIPT}, 1: {"name": "w" * 200, "meta": "m" * 512, "state": "dead"}}
-    served.call(lambda: crowd(served, size, odd))
-    watched = watch(served, color_scheme="light")
+    crowd(front, size, odd)
+    watched = watch(front, color_scheme="light")
     page = watched.page
     watched.has(size, "#rows tr")
     watched.has(size, "#picture .node")

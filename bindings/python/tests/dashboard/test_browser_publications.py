@@ -3,27 +3,30 @@
 from typing import Any
 
 import pytest
-from cli import Served
-from support import DEADLINE, eventually, pool_config
+from support import eventually
 
-from .test_browser import TOO_WIDE, browser, served, watch
+from .agents import control, encoded, order, pool_of
+from .front import Front
+from .test_browser import TOO_WIDE, browser, front, served, start, two_pools, watch
+from .wire import Stream, command
 
-__all__ = ["browser", "served", "watch"]
+__all__ = ["browser", "front", "served", "start", "two_pools", "watch"]
 
 pytestmark = pytest.mark.slow
 
 
-def test_the_row_appears_with_the_first_subscription(served: Served, watch: Any) -> None:
-    served.call(lambda: served.view.register_pool(pool_config(2)))
-    watched, pool = watch(served), served.node.pool(1)
+def test_the_row_appears_with_the_first_subscription(two_pools: Front, watch: Any) -> None:
+    watched, a = watch(two_pools), two_pools.agent
     page, row = watched.page, watched.page.locator("#publications")
     assert row.is_hidden()
 
-    with pool.subscribe("room") as first, pool.subscribe("room") as second:
+    subscribe = command("subscribe", pool=1, subject="room")
+    with Stream(control(a), subscribe) as first, Stream(control(a), subscribe) as second:
+        assert first.next_event()["event"] == second.next_event()["event"] == "subscribed"
 
         def shows_rates() -> bool:
-            pool.publish("room", b"hello", timeout=DEADLINE)
-            assert first.get(DEADLINE) and second.get(DEADLINE)
+            order(a, "publish", pool=1, subject="room", data=encoded(b"hello"))
+            assert first.next_event()["event"] == second.next_event()["event"] == "publication"
             return not {"–", "0.0/s"} & set(page.locator("#publication-rates b").all_text_contents())
 
         eventually(shows_rates)
@@ -40,14 +43,14 @@ def test_the_row_appears_with_the_first_subscription(served: Served, watch: Any)
     assert row.is_hidden()
 
 
-def test_drops_and_losses_stand_out(served: Served, watch: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    watched, publish = watch(served), served.view.publish
-    monkeypatch.setattr(served.view, "publish", lambda *event, **facts: None)
-    stats = served.view.pool(1).numbers()["stats"]
+def test_drops_and_losses_stand_out(front: Front, watch: Any) -> None:
+    watched = watch(front)
+    front.mute()
+    stats = pool_of(front.agent)["stats"]
     losses = {"publications_unsent": 3, "publications_unread": 5, "publications_lost_events": 7}
     assert losses.keys() <= stats.keys()
 
-    served.call(lambda: publish("numbers", pools={"1": {"stats": {**stats, **losses}}}, port={}))
+    front.publish("numbers", pools={"1": {"stats": {**stats, **losses}}}, port={})
 
     watched.has(3, "#publication-losses .some")
     assert watched.page.locator("#publication-losses b").all_inner_texts() == ["3", "5", "7"]

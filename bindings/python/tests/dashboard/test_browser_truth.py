@@ -11,12 +11,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cli import FAST_POOL, AgentProcess, Served, StartAgent, run_here
+from cli import FAST_POOL, AgentProcess, StartAgent, run
 from connect.hosts import new_address
 from rig.pausing import freeze
 from support import eventually
 
+from .front import Front
 from .test_browser import browser as browser
+from .test_browser import front as front
 from .test_browser import read_token as read_token
 from .test_browser import served as served
 from .test_browser import start as start
@@ -74,12 +76,13 @@ def test_a_page_with_a_fixed_port_and_token_recovers(worker: StartAgent, watch: 
         options = [*read_token, "--http-port", str(probe.getsockname()[1])]
     a = worker("a", *options)
     watched = watch(a)
+    url = a.url
     assert first.stop() == a.stop() == 0
     watched.page.get_by_role("alert").get_by_text("this page needs the new URL").wait_for()
 
     again = worker("again", *options)
 
-    assert again.address != a.address and again.url == a.url
+    assert again.address != a.address and again.url == url
     watched.row(again.ready["name"], "alive")
     watched.forgive("net::ERR_")
 
@@ -153,10 +156,10 @@ def test_since_is_a_lower_bound_for_members_that_the_agent_found(start: Any, wat
         watched.row(name, "alive").get_by_text(re.compile(r"^\d+ (s|min) ago$")).wait_for()
 
 
-def test_trouble_includes_warnings_and_errors(served: Served, watch: Any) -> None:
-    page = watch(served, "?events=trouble").page
+def test_trouble_includes_warnings_and_errors(front: Front, watch: Any) -> None:
+    page = watch(front, "?events=trouble").page
     for level in ("info", "warning", "error"):
-        served.call(lambda level=level: served.view.publish("log", level=level, text="look"))  # type: ignore[misc]
+        front.publish("log", level=level, text="look")
 
     page.get_by_text("error: look").wait_for()
 
@@ -172,5 +175,5 @@ def test_the_suggested_command_works_beside_other_agents(start: Any, watch: Any,
 
     _, *words = shlex.split(code.inner_text())
 
-    done = run_here(tmp_path, *words)
+    done = run(tmp_path, *words)
     assert done.stderr == "" and "b $HOME" in done.stdout

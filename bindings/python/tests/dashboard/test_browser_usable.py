@@ -4,14 +4,17 @@ from typing import Any
 
 import gossip
 import pytest
-from cli import FAST_POOL, Served
+from cli import FAST_POOL, AgentProcess
 from conftest import MakeNode
 from support import pool_config
 
+from .front import Front
 from .test_browser import browser as browser
 from .test_browser import crowd
+from .test_browser import front as front
 from .test_browser import served as served
 from .test_browser import start as start
+from .test_browser import two_pools as two_pools
 from .test_browser import watch as watch
 
 pytestmark = pytest.mark.slow
@@ -40,22 +43,18 @@ def topic(member: str) -> dict[str, Any]:
     }
 
 
-def show_topics(served: Served, *members: str) -> None:
-    async def get() -> dict[str, Any]:
-        return {"topics": [topic(member) for member in members]}
-
-    served.view.pool(1).survey.get = get  # type: ignore[method-assign]
+def show_topics(front: Front, *members: str) -> None:
+    front.pages["/topics.json"] = {"topics": [topic(member) for member in members]}
 
 
-def test_the_focus_stays_on_a_member_whose_row_moves(served: Served, watch: Any) -> None:
-    served.call(lambda: crowd(served, 6, {}))
-    member = served.view.snapshot()["pools"][0]["members"][-1]
-    watched = watch(served, "?filter=10.0.0")
+def test_the_focus_stays_on_a_member_whose_row_moves(front: Front, watch: Any) -> None:
+    member = crowd(front, 6, {})["members"][-1]
+    watched = watch(front, "?filter=10.0.0")
     page, name = watched.page, member["name"]
     watched.row(name, "alive").get_by_role("button").focus()
 
     def change(event: str, **facts: Any) -> None:
-        served.call(lambda: served.view.publish(event, 1, **{**member, **facts}))
+        front.publish(event, 1, **{**member, **facts})
 
     for event, state, place in (("fail", "dead", 0), ("join", "alive", -1)):
         change(event, state=state)
@@ -66,21 +65,20 @@ def test_the_focus_stays_on_a_member_whose_row_moves(served: Served, watch: Any)
     assert page.evaluate(FOCUS) == "members"
 
 
-def test_the_focus_stays_on_a_topic_whose_row_moves(served: Served, watch: Any) -> None:
-    show_topics(served, "ben", "cleo", "dora")
-    page = watch(served).page
+def test_the_focus_stays_on_a_topic_whose_row_moves(front: Front, watch: Any) -> None:
+    show_topics(front, "ben", "cleo", "dora")
+    page = watch(front).page
     page.locator("#topic-rows").get_by_role("button", name="dora").focus()
 
-    show_topics(served, "dora", "cleo", "ben")
+    show_topics(front, "dora", "cleo", "ben")
 
     page.locator("#topic-rows tr:first-child[data-member=dora]").wait_for()
     assert page.evaluate(FOCUS) == "dora"
     assert page.locator("#topic-rows .name").all_inner_texts() == ["dora", "cleo", "ben"]
 
 
-def test_the_focus_stays_on_a_pool_when_the_page_reconnects(served: Served, watch: Any) -> None:
-    served.call(lambda: served.view.register_pool(pool_config(2)))
-    watched = watch(served)
+def test_the_focus_stays_on_a_pool_when_the_page_reconnects(two_pools: Front, watch: Any) -> None:
+    watched = watch(two_pools.agent)
     watched.page.locator("#tab-1").evaluate("tab => { tab.focus(); tab.dataset.old = true; }")
 
     # Each new tab makes the others reconnect.
@@ -90,13 +88,10 @@ def test_the_focus_stays_on_a_pool_when_the_page_reconnects(served: Served, watc
     assert watched.page.evaluate(FOCUS) == "tab-1"
 
 
-def test_a_phone_shows_the_figures_of_topics_and_no_banner_covers_the_filter(served: Served, watch: Any) -> None:
-    show_topics(served, "web-1-4711-0a1b2c", "w" * 100)
-    view = served.view.pool(1)
-    told = view.numbers
-    trouble = {"isolated": True, "not_ready": "min_hosts needs 1 more", "hosts_missing": ["10.0.0.2"]}
-    view.numbers = lambda: {**told(), **trouble}  # type: ignore[method-assign]
-    watched = watch(served)
+def test_a_phone_shows_the_figures_of_topics_and_no_banner_covers_the_filter(front: Front, watch: Any) -> None:
+    show_topics(front, "web-1-4711-0a1b2c", "w" * 100)
+    front.numbers = {"isolated": True, "not_ready": "min_hosts needs 1 more", "hosts_missing": ["10.0.0.2"]}
+    watched = watch(front)
     page = watched.page
     page.set_viewport_size(PHONE)
     watched.has(2, "#topic-rows tr")
@@ -128,7 +123,9 @@ def test_a_phone_shows_long_values_of_the_map(start: Any, watch: Any, make_node:
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-def test_the_times_of_events_have_a_colour_whose_contrast_is_tested(served: Served, watch: Any, scheme: str) -> None:
+def test_the_times_of_events_have_a_colour_whose_contrast_is_tested(
+    served: AgentProcess, watch: Any, scheme: str
+) -> None:
     page = watch(served, color_scheme=scheme).page
     colour = "element => getComputedStyle(element).color"
 

@@ -1,116 +1,139 @@
 """Only connections that a client still needs count towards the limits."""
 
-import asyncio
 import socket
-from collections.abc import AsyncIterator
-from contextlib import ExitStack, asynccontextmanager
-from pathlib import Path
+import sys
+import threading
+import time
+from contextlib import ExitStack
 
 import pytest
-from gossip_agent.dashboard.http import Limits, Request, Response, Server
-from loops import until
-from support import DEADLINE
+from cli import AgentProcess, StartAgent
+from conftest import MakeNode
+from support import DEADLINE, eventually
+
+from .agents import OPEN, PATIENT, TOKEN, bearer, control, join, metric, sockets
+from .agents import served as served
+from .wire import Address, Stream, ask, command, connect, get, read, request
+
+CONNECTIONS, PER_SOURCE, FOLLOWERS = 128, 32, 64
+READ_TIMEOUT = 5.0
+
+needs_addresses = pytest.mark.skipif(sys.platform != "linux", reason="needs more loopback addresses")
 
 
-class Site:
-    """A server for one connection at a time, and its clients."""
-
-    def __init__(self, listener: socket.socket, stack: ExitStack) -> None:
-        self.listener, self.stack = listener, stack
-        self.server = Server(self.handle, Limits(per_source=1))
-        self.go_on = asyncio.Event()
-        self.running = 0
-
-    async def handle(self, request: Request) -> Response:
-        if request.path == "/slow":
-            await self.pause()
-        return Response(stream=self.stream(), heartbeat=b"\n") if request.path == "/stream" else Response(b"done")
-
-    async def pause(self) -> None:
-        self.running += 1
-        try:
-            await self.go_on.wait()
-        finally:
-            self.running -= 1
-
-    async def stream(self) -> AsyncIterator[bytes]:
-        yield b"first"
-        await self.pause()
-        yield b"last"
-
-    async def get(self, path: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        connection = socket.socket(self.listener.family)
-        connection.connect(self.listener.getsockname())
-        reader, writer = await asyncio.open_connection(sock=connection)
-        self.stack.callback(writer.close)
-        writer.write(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-        return reader, writer
-
-    async def status(self) -> int:
-        """Reads a whole response, and leaves the connection open."""
-        reader, _ = await self.get("/")
-        return int((await reader.read()).split()[1])
+def occupy(stack: ExitStack, address: Address, places: int = PER_SOURCE - 1) -> None:
+    """Uses up places of one client address; by default, all except one."""
+    for _ in range(places):
+        stack.enter_context(Stream(address)).wait_for("snapshot")
 
 
-@asynccontextmanager
-async def serving(kind: str, folder: Path) -> AsyncIterator[Site]:
+def both_ways(agent: AgentProcess, kind: str) -> tuple[Address, Address]:
+    """The address of this kind, and the other one, which has limits of its own."""
+    return (agent.endpoint, control(agent)) if kind == "tcp" else (control(agent), agent.endpoint)
+
+
+@pytest.mark.parametrize(("sources", "client"), [(1, "127.0.0.1"), pytest.param(4, "127.0.0.9", marks=needs_addresses)])
+def test_connections_are_bounded_in_all_and_for_one_address(served: AgentProcess, sources: int, client: str) -> None:
+    assert sources in (1, CONNECTIONS // PER_SOURCE)
+    unfinished = request("POST", "/control/explain", "Content-Length: 2", "Expect: 100-continue")
+
+    def is_refused_while_full() -> bool:
+        before, begun = metric(served, "http_refused_total"), time.monotonic()
+        with ExitStack() as stack:
+            firsts = set()
+            for number in range(sources * PER_SOURCE):
+                waiting = stack.enter_context(connect(served.endpoint, f"127.0.0.{1 + number % sources}"))
+                waiting.sendall(unfinished)
+                firsts.add(waiting.recv(1000)[:12])
+            answer = ask(served.endpoint, request("GET", "/healthz"), client)
+            if time.monotonic() - begun >= READ_TIMEOUT:
+                # The first connections have timed out, because the machine is busy.
+                return False
+        assert firsts == {b"HTTP/1.1 100"}
+        assert answer.status == 503 and "retry-after" in answer.headers
+        assert metric(served, "http_refused_total") == before + 1
+        return True
+
+    eventually(is_refused_while_full)
+    eventually(lambda: get(served.endpoint, "/healthz").status == 200)
+
+
+@needs_addresses
+def test_followers_are_bounded(served: AgentProcess) -> None:
     with ExitStack() as stack:
-        if kind == "unix":
-            site = Site(socket.create_server(str(folder / "s"), family=socket.AF_UNIX), stack)
-            await site.server.serve_unix(site.listener)
-        else:
-            site = Site(socket.create_server(("127.0.0.1", 0)), stack)
-            await site.server.serve_tcp(site.listener)
-        try:
-            async with asyncio.timeout(DEADLINE):
-                yield site
-        finally:
-            await site.server.close()
+        for address in both_ways(served, "tcp"):
+            occupy(stack, address, FOLLOWERS // 2)
+
+        answer = ask(served.endpoint, request("GET", "/events"), "127.0.0.2")
+
+        assert answer.status == 503 and "retry-after" in answer.headers and b"64 clients" in answer.body
 
 
-def test_an_answered_connection_does_not_count(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with serving("tcp", tmp_path) as site:
-            assert [await site.status() for _ in range(3)] == [200] * 3
+def test_abandoned_and_broken_clients_leave_nothing_behind(served: AgentProcess) -> None:
+    before = sockets(served)
+    for data in (b"", b"GET / HT", request("GET", "/events"), b"\x16\x03\x01\x02\x00\x01"):
+        for _ in range(5):
+            with connect(served.endpoint) as connection:
+                connection.sendall(data)
 
-    asyncio.run(main())
+    eventually(lambda: get(control(served), "/members.json").json()["port"]["connections_accepted"] >= 20)
+
+    eventually(lambda: sockets(served) <= before and metric(served, "followers") == 0, "all are gone")
+    with ExitStack() as stack:
+        occupy(stack, served.endpoint, PER_SOURCE)
 
 
-def test_refused_and_abandoned_connections_do_not_count(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with serving("unix", tmp_path) as site:
-            _, writer = await site.get("/slow")
-            await until(lambda: site.running)
-            assert await site.status() == 503
-            writer.close()
-            await writer.wait_closed()
-            assert await site.status() == 200 and site.server.refused == 1
+def test_an_answered_connection_does_not_count(served: AgentProcess) -> None:
+    with ExitStack() as stack:
+        occupy(stack, served.endpoint)
+        for _ in range(3):
+            connection = stack.enter_context(connect(served.endpoint))
+            connection.sendall(b"GET /healthz HTTP/1.0\r\n\r\n")
+            assert read(connection).status == 200 and connection.recv(1) == b""
 
-    asyncio.run(main())
+
+def test_refused_and_abandoned_connections_do_not_count(agent: StartAgent, make_node: MakeNode) -> None:
+    a = agent("a", *OPEN, pool=PATIENT)
+    is_running, may_end = threading.Event(), threading.Event()
+
+    def pause(_: object) -> bytes:
+        is_running.set()
+        may_end.wait(DEADLINE)
+        return b""
+
+    join(make_node("b"), a, suspicion_mult=1000).serve("slow", pause)
+    with ExitStack() as stack:
+        stack.callback(may_end.set)
+        occupy(stack, control(a))
+        with connect(control(a)) as slow:
+            slow.sendall(command("request", to="b", topic="slow", data="", timeout=DEADLINE))
+            assert is_running.wait(DEADLINE)
+            assert get(control(a), "/healthz").status == 503
+
+        assert metric(a, "http_refused_total") == 1
 
 
 @pytest.mark.parametrize("kind", ["tcp", "unix"])
-def test_a_silent_stream_ends_with_its_client(kind: str, tmp_path: Path) -> None:
-    async def main() -> None:
-        async with serving(kind, tmp_path) as site:
-            reader, writer = await site.get("/stream")
-            await reader.readuntil(b"first")
-            writer.close()
-            await until(lambda: not site.running)
-            assert await site.status() == 200
+def test_a_silent_stream_ends_with_its_client(agent: StartAgent, kind: str) -> None:
+    address, other = both_ways(agent("a", *OPEN, GOSSIP_TOKEN=TOKEN), kind)
+    with ExitStack() as stack:
+        occupy(stack, address)
+        with Stream(address, command("subscribe", bearer(TOKEN), subject="quiet")) as stream:
+            assert stream.next_event()["event"] == "subscribed"
 
-    asyncio.run(main())
+        eventually(lambda: get(other, "/members.json").json()["pools"][0]["stats"]["subscriptions"] == 0)
+        assert get(address, "/healthz").status == 200
 
 
 @pytest.mark.parametrize("kind", ["tcp", "unix"])
-def test_a_client_that_only_stops_sending_keeps_its_stream_and_counts(kind: str, tmp_path: Path) -> None:
-    async def main() -> None:
-        async with serving(kind, tmp_path) as site:
-            reader, writer = await site.get("/stream")
-            writer.write_eof()
-            await reader.readuntil(b"first\n")
-            assert await site.status() == 503
-            site.go_on.set()
-            assert await reader.read() == b"last"
+def test_a_client_that_only_stops_sending_keeps_its_stream_and_counts(agent: StartAgent, kind: str) -> None:
+    address, other = both_ways(agent("a", *OPEN, GOSSIP_TOKEN=TOKEN), kind)
+    with ExitStack() as stack:
+        occupy(stack, address)
+        stream = stack.enter_context(Stream(address, command("subscribe", bearer(TOKEN), subject="room")))
+        stream.connection.shutdown(socket.SHUT_WR)
+        assert stream.next_event()["event"] == "subscribed" and stream.response.readline() == b"\n"
 
-    asyncio.run(main())
+        assert get(address, "/healthz").status == 503
+        ask(other, command("publish", bearer(TOKEN), subject="room", data="aGk=")).json()
+        assert stream.next_event()["data_base64"] == "aGk="

@@ -1,6 +1,5 @@
-"""The compiled module writes entries and publications exactly as Python's own modules would."""
+"""The agent writes entries and publications exactly as Python's own modules would."""
 
-import asyncio
 import base64
 import codecs
 import itertools
@@ -11,11 +10,12 @@ from typing import Any
 
 import gossip
 import pytest
-from gossip import aio
-from gossip_agent.binding import publication_lines, value_preview
-from gossip_agent.dashboard import entries
-from gossip_agent.dashboard.http import CHUNK
-from support import DEADLINE, config, pool_config
+from cli import AgentProcess, StartAgent
+from conftest import MakeNode
+from support import DEADLINE, eventually
+
+from .agents import OPEN, PATIENT, control, join
+from .wire import Stream, command, get
 
 AWKWARD = 'a"\\/\b\f\n\r\t\x01\x1f\x7f\x80é\u2028\uffff😀'
 VALUES = [b"", AWKWARD.encode(), bytes(range(256)), "€".encode() * 100, *map(Random(0).randbytes, (1, 2, 257, 1 << 20))]
@@ -47,23 +47,43 @@ def fields_of(entry: gossip.MapEntry, with_values: bool) -> dict[str, Any]:
 
 
 @pytest.fixture
-def pool(node: gossip.Gossip) -> gossip.Pool:
-    return node.register_pool(pool_config(map_size=8 << 20))
+def served(agent: StartAgent) -> AgentProcess:
+    return agent("a", *OPEN, pool=f"{PATIENT},map_size=32MiB")
 
 
-def test_a_preview_ends_as_that_of_the_incremental_decoder() -> None:
+@pytest.fixture
+def pool(served: AgentProcess, make_node: MakeNode) -> gossip.Pool:
+    """The pool of another member."""
+    return join(make_node('é"😀'), served, map_size=32 << 20, suspicion_mult=1000)
+
+
+def await_entries(agent: AgentProcess, pool: gossip.Pool) -> list[gossip.MapEntry]:
+    """Returns the pool's entries when the agent has them too."""
+    entries = pool.map.entries()
+    eventually(lambda: get(control(agent), "/map.json?limit=0").json()["total"] == len(entries))
+    return entries
+
+
+@pytest.mark.slow
+def test_a_preview_ends_as_that_of_the_incremental_decoder(served: AgentProcess, pool: gossip.Pool) -> None:
     bounds = bytes.fromhex("417f808f909fa0bfc0c2dfe0e1edeff0f1f4f5ff")
-    for end in map(bytes, itertools.product(bounds, repeat=3)):
-        for value in (end, b"x" * 253 + end, b"x" * 253 + end + b"\x80"):
-            assert value_preview(value) == preview_of(value), value[-4:]
+    ends = map(bytes, itertools.product(bounds, repeat=3))
+    values = [value for end in ends for value in (end, b"x" * 253 + end, b"x" * 253 + end + b"\x80")]
+    pool.map.update({f"{number:05}": value for number, value in enumerate(values)})
+    await_entries(served, pool)
+
+    _, *lines = get(control(served), "/map.jsonl").body.splitlines()
+
+    for line, value in zip(lines, values, strict=True):
+        assert json.loads(line)["text"] == preview_of(value), value[-4:]
 
 
 @pytest.mark.parametrize("with_values", [True, False])
-def test_lines_and_pages_of_entries(pool: gossip.Pool, with_values: bool) -> None:
+def test_lines_and_pages_of_entries(served: AgentProcess, pool: gossip.Pool, with_values: bool) -> None:
     pool.map.update({f"{number}{AWKWARD}": value for number, value in enumerate(VALUES)})
     pool.map.update({f"many/{number}": b"x" * 100 for number in range(1000)})
     pool.map.own["mine"] = b"1"
-    found = pool.map.entries()
+    found = await_entries(served, pool)
     expected = [
         compact(
             {"version": 1, "pool": 1}
@@ -72,53 +92,43 @@ def test_lines_and_pages_of_entries(pool: gossip.Pool, with_values: bool) -> Non
         )
         for entry in found
     ]
+    address = control(served) if with_values else served.endpoint
 
-    pieces = list(entries.snapshot(pool, {}, with_values))
-    limited = b"".join(entries.snapshot(pool, {"prefix": "many/", "limit": "700"}, with_values))
-    page = entries.listing(pool, {"start": "1", "limit": "20"}, with_values)
+    whole = get(address, "/map.jsonl").body
+    limited = get(address, "/map.jsonl?prefix=many/&limit=700").body
+    page = get(address, "/map.json?start=1&limit=20").json()
 
-    assert b"".join(pieces).split(b"\n")[1:] == [*expected, b""]
-    assert len(pieces) > 2 and max(map(len, pieces)) <= 2 * CHUNK
+    assert whole.split(b"\n")[1:] == [*expected, b""]
     assert limited.splitlines()[1:] == expected[len(VALUES) :][:700]
     assert page["entries"] == [fields_of(entry, with_values) for entry in found[1:21]]
 
 
-def test_an_expiry_is_a_time_of_day(pool: gossip.Pool) -> None:
+def test_an_expiry_is_a_time_of_day(served: AgentProcess, pool: gossip.Pool) -> None:
     pool.map.put("soon", b"", ttl=3600)
-    [soon] = pool.map.entries()
+    [soon] = await_entries(served, pool)
 
-    [listed] = entries.listing(pool, {}, True)["entries"]
+    [listed] = get(control(served), "/map.json").json()["entries"]
 
     assert datetime.fromisoformat(listed["expires"]).timestamp() == pytest.approx(soon.expires_at, abs=DEADLINE)
 
 
-def test_lines_of_publications() -> None:
+def test_lines_of_publications(served: AgentProcess, pool: gossip.Pool) -> None:
     headers = {"b": AWKWARD[:4], "a": "é"}
+    with Stream(control(served), command("subscribe", subject=AWKWARD)) as stream, pool.subscribe(AWKWARD) as reference:
+        assert stream.next_event()["event"] == "subscribed"
+        eventually(lambda: pool.stats().counters["subscribers"] == 2)
+        for number, value in enumerate(VALUES):
+            pool.publish(AWKWARD, value, headers if number % 2 else None)
+            line, sent = stream.next_line(), reference.get(DEADLINE)
 
-    async def read(subscription: gossip.Subscription[Any]) -> list[bytes]:
-        events = aio.Subscription(subscription)
-        pieces: list[bytes] = []
-        async with asyncio.timeout(DEADLINE):
-            while sum(piece.count(b"\n") for piece in pieces) < len(VALUES):
-                pieces.append(await publication_lines(events, lambda: "now", 500))
-            events.close()
-            with pytest.raises(gossip.ClosedError):
-                await publication_lines(events, lambda: "now", 500)
-        return pieces
+            assert isinstance(sent, gossip.Publication)
+            time = json.loads(line)["time"]
+            assert time == datetime.fromisoformat(time).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+            assert line.removesuffix(b"\n") == compact(
+                {"time": time, "event": "publication", "pool": 1, "subject": AWKWARD, "sender": sent.sender}
+                | {"headers": dict(sent.headers), "size": len(sent.data)}
+                | {"data_base64": base64.b64encode(sent.data).decode()}
+            )
 
-    with gossip.Gossip(config('é"😀')) as node:
-        pool = node.register_pool(pool_config())
-        with pool.subscribe(AWKWARD) as subscription, pool.subscribe(AWKWARD) as reference:
-            for number, value in enumerate(VALUES):
-                pool.publish(AWKWARD, value, headers if number % 2 else None)
-            expected = [reference.get(DEADLINE) for _ in VALUES]
-            pieces = asyncio.run(read(subscription))
-
-    assert all(len(piece) - len(piece.splitlines()[-1]) <= 500 for piece in pieces)
-    for line, sent in zip(b"".join(pieces).splitlines(), expected, strict=True):
-        assert isinstance(sent, gossip.Publication)
-        assert line == compact(
-            {"time": "now", "event": "publication", "pool": 1, "subject": AWKWARD, "sender": sent.sender}
-            | {"headers": dict(sent.headers), "size": len(sent.data)}
-            | {"data_base64": base64.b64encode(sent.data).decode()}
-        )
+        assert served.stop() == 0
+        assert b'publication"' not in stream.rest()
