@@ -3,13 +3,14 @@
 import { asked, keep } from "./address.js";
 import { Picture, glyph } from "./cluster.js";
 import { Details } from "./details.js";
-import { Events, KINDS } from "./events.js";
+import { Events, KINDS, wordFor } from "./events.js";
 import { Table, isNews, isOlder, isTroubled, matcher } from "./members.js";
 import { Numbers, SECONDS } from "./numbers.js";
 import { Publications } from "./publications.js";
 import { request } from "./request.js";
+import { guardFocus } from "./rows.js";
 import { Stream } from "./stream.js";
-import { $, FAILED, STATES, clock, el, foreign, say, span, trip, visible } from "./text.js";
+import { $, FAILED, STATES, clock, el, foreign, notify, say, span, trip, visible } from "./text.js";
 import { refusal, withToken } from "./token.js";
 import { Topics } from "./topics.js";
 
@@ -40,13 +41,14 @@ const stream = new Stream(["snapshot", "numbers", "ping", "serving", ...Object.k
 let dirty = false;
 
 const pool = () => state.pools.get(state.chosen);
+const everyone = ({ members, gone, lost }) => [...members.values(), ...gone.values(), ...lost];
 /** The agent's time; it stops while the agent doesn't respond. */
 const now = () => (state.isStale ? state.frozen : Date.now() - state.skew);
 
 function find(name) {
   const shown = pool();
   const member = shown?.members.get(name) ?? shown?.gone.get(name) ?? shown?.lost.find((one) => one.name === name);
-  return member && { pool: shown.id, member, own: shown.own, isStale: state.isStale, isOlder: isOlder(member, shown) };
+  return member && { pool: shown.id, member, own: shown.own, started: state.started, isStale: state.isStale, isOlder: isOlder(member, shown) };
 }
 
 function take(event) {
@@ -98,7 +100,10 @@ function takeNumbers(event) {
     const shown = state.pools.get(Number(id));
     if (!shown) continue;
     Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, not_ready: news.not_ready, encrypted: news.encrypted, declared_dead: news.declared_dead });
-    Object.assign(shown, { hosts_missing: news.hosts_missing ?? [], lost: news.lost ?? [], others_ended: news.others_ended, first_contact: news.first_contact });
+    Object.assign(shown, { hosts_missing: news.hosts_missing ?? [], others_ended: news.others_ended, first_contact: news.first_contact });
+    // Other members have reported these. Only their names and addresses are known.
+    shown.lost = (news.lost ?? []).map(({ name, endpoint, since }) => ({ name, endpoint, since, state: "dead", meta: "", isLost: true }))
+      .filter(({ name }) => !shown.members.has(name) && !shown.gone.has(name));
     // The curves start from this when the user switches to the pool.
     shown.history = [...shown.history.slice(1 - SECONDS), [event.time, news.stats.packets_received, news.stats.packets_sent]];
     shown.publication_history = [...(shown.publication_history ?? []).slice(1 - SECONDS), [event.time, news.stats.publications_received ?? 0, news.stats.publications_sent ?? 0]];
@@ -126,12 +131,13 @@ function takeMember(shown, event) {
   const { event: kind, ...member } = event;
   const isGone = kind === "leave" || kind === "fail";
   shown[isGone ? "members" : "gone"].delete(member.name);
+  shown.lost = shown.lost.filter(({ name }) => name !== member.name);
   const to = shown[isGone ? "gone" : "members"];
   // The latest come last, and the first are forgotten, as the agent does.
   if (isGone) to.delete(member.name);
   to.set(member.name, member);
   if (shown.gone.size > GONE) shown.gone.delete(shown.gone.keys().next().value);
-  if (event.pool === state.chosen) $("announcer").textContent = `${visible(member.name)} ${KINDS[kind][0]}`;
+  if (event.pool === state.chosen) $("announcer").textContent = `${visible(member.name)} ${wordFor(event)}`;
 }
 
 /** Schedules one redraw for the next frame. Large pools are redrawn less often. */
@@ -156,29 +162,30 @@ function draw() {
   $("to-map").href = `map.html?pool=${shown.id}`;
   const about = [`at ${state.node.addresses.join(", ")}`];
   if (!state.node.addresses.includes(state.node.advertise)) about.push(`advertised as ${state.node.advertise}`);
-  about.push(shown.encrypted ? "encrypted" : "not encrypted", `up ${span(now() - Date.parse(state.started))}`);
+  about.push(shown.encrypted ? "encrypted" : "not encrypted");
+  about.push(state.isStale ? `started ${clock(local(state.started))}` : `up ${span(now() - Date.parse(state.started))}`);
   if (shown.declared_dead) about.push(`declared dead ${shown.declared_dead === 1 ? "once" : `${shown.declared_dead} times`}`);
   say($("about"), about.join(" · "));
-  const all = [...shown.members.values(), ...shown.gone.values()];
+  const all = everyone(shown);
   const words = $("filter").value;
   const matches = matcher(state.only, words);
   drawTiles(shown, all);
   picture.draw(all.filter((member) => isNews(member, now())), shown.own, matches);
   const longest = Math.max(...all.map((member) => member.rtt_ms ?? 0), 0.001);
-  table.draw(all.filter(matches), { pool: shown, now: now(), longest, isFiltered: state.only || words.trim() });
+  table.draw(all.filter(matches), { pool: shown, now: now(), local: state.isStale ? local : null, longest, isFiltered: state.only || words.trim() });
   topics.follow(state.isStale ? null : shown.id);
-  topics.draw();
+  topics.draw(shown.gone);
   events.draw(state.chosen);
   details.draw();
   $("only").hidden = !state.only;
   say($("only"), `${state.only} only ×`);
   for (const tab of $("pools").children) {
     const other = state.pools.get(Number(tab.dataset.pool));
-    say(tab.querySelector(".mark"), other.not_ready || [...other.members.values(), ...other.gone.values()].some((member) => isTroubled(member, now())) ? "!" : "");
+    say(tab.querySelector(".mark"), other.not_ready || everyone(other).some((member) => isTroubled(member, now())) ? "!" : "");
   }
 }
 
-/** Names the missing hosts, and the lost members that the table lacks because they died before the agent started. */
+/** Names the missing hosts, and the lost members that died before the agent started. */
 function drawAbsent({ hosts_missing: hosts, lost }) {
   const list = (texts) => texts.slice(0, NAMED).join(", ") + (texts.length > NAMED ? ` and ${texts.length - NAMED} more` : "");
   $("hosts-missing").hidden = !hosts.length || state.isStale;
@@ -194,8 +201,9 @@ function drawTiles(shown, all) {
     const count = all.filter((member) => member.state === one).length;
     drawTile(one, one, count, count && one !== "left" ? one : "");
   }
-  drawTile("trip", "round trip", trips.length ? trip(trips[trips.length >> 1]) : "–", "");
-  if (shown.isolated) drawTile("self", "this node", shown.others_ended ? "alone" : "isolated", "dead");
+  drawTile("trip", "round trip", trips.length && !state.isStale ? trip(trips[trips.length >> 1]) : "–", "");
+  if (state.isStale) drawTile("self", "this node", $("link").textContent, "");
+  else if (shown.isolated) drawTile("self", "this node", shown.others_ended ? "alone" : "isolated", "dead");
   else if (shown.not_ready) drawTile("self", "this node", "not ready", "suspect");
   else if (shown.health_score) drawTile("self", "this node", `degraded (${shown.health_score})`, "suspect");
   else drawTile("self", "this node", "healthy", "");
@@ -250,7 +258,7 @@ function drawTabs() {
     return tab;
   }));
   markTab();
-  if (hadFocus) $(`tab-${state.chosen}`)?.focus({ preventScroll: true });
+  if (hadFocus) $(tabs.hidden ? "pool" : `tab-${state.chosen}`).focus({ preventScroll: true });
 }
 
 function markTab() {
@@ -294,11 +302,14 @@ async function broken() {
   showConnection("lost", state.refusal ? "no access" : "no answer");
 }
 
+/** The two parts of the notice: what has happened, and what to do. */
 function whyLost() {
-  if (state.refusal) return state.refusal + (state.node ? ` This page shows the state of ${clock(state.silent)}.` : "");
-  if (!state.node) return "The agent does not answer. This page keeps trying to connect.";
-  return `The agent has not answered since ${clock(state.silent)}. This page shows the last known state and keeps trying to reconnect. `
-    + "If the agent has restarted on another port, this page needs the new URL, which gossip dashboard prints.";
+  if (!state.node) return [state.refusal ?? "The agent does not answer. This page keeps trying to connect."];
+  if (state.refusal) return [`This page has no access, and shows the state of ${clock(state.silent)}.`, state.refusal];
+  return [
+    `The agent has not answered since ${clock(state.silent)}. This page shows the last known state.`,
+    "The page keeps trying to reconnect. If the agent has restarted on another port, this page needs the new URL, which gossip dashboard prints.",
+  ];
 }
 
 /** Shows the state of the connection, and greys out the page while it is down. */
@@ -311,7 +322,7 @@ function showConnection(name, shown) {
   }
   state.isStale = isStale;
   if (name === "live") state.refusal = null;
-  else say($("stale"), whyLost());
+  else notify($("stale"), ...whyLost());
   $("stale").hidden = name === "live";
   $("pool").hidden = name === "lost" && !state.node;
   document.body.classList.toggle("stale", isStale);
@@ -374,5 +385,6 @@ $("filter").value = wishes.filter ?? "";
 state.only = wishes.state === FAILED ? "dead" : STATES.find((one) => one === wishes.state) ?? null;
 events.choose(wishes.events);
 if (wishes.sort) table.sortBy(wishes.sort.replace("-", ""), wishes.sort.startsWith("-"));
+guardFocus();
 setInterval(look, 1000);
 follow();

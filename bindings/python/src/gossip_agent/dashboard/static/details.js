@@ -1,20 +1,24 @@
 // The details of one member: its record, why it is in its state, and what the doctor finds.
 
-import { blockage } from "./members.js";
+import { blockage, stateOf } from "./members.js";
 import { request } from "./request.js";
-import { $, agentOption, el, say, shellWord, trip, visible, visibleLines } from "./text.js";
+import { enable, isEnabled } from "./rows.js";
+import { $, agentOption, clock, el, say, shellWord, trip, visible, visibleLines } from "./text.js";
 
 const PERIOD = 3000; // milliseconds between requests for the explanation
 const EVENTS = 6;
+const UNKNOWN = "not known";
 const MARKS = { ok: "✓", failed: "✗", unknown: "?" };
 
 export class Details {
-  /** `find` gives `{pool, member, own, isStale, isOlder}` for a name; `changed` is called when another member is shown, or none. */
+  /** `find` gives `{pool, member, own, started, isStale, isOlder}` for a name; `changed` is called when another member is shown, or none. */
   constructor({ find, events, local, changed }) {
     Object.assign(this, { find, events, local, changed });
     this.dialog = $("details");
     this.name = null;
-    this.asking = 0; // counts members that were opened: an answer for an earlier one is dropped
+    // What the explanation and the diagnosis describe. When that changes, they go, and late answers are dropped.
+    this.explained = null;
+    this.examined = null;
     this.askedAt = -Infinity;
     this.access = null;
     this.token = "";
@@ -31,7 +35,7 @@ export class Details {
     });
     $("doctor").addEventListener("submit", (event) => {
       event.preventDefault();
-      this.examine();
+      if (isEnabled($("examine"))) this.examine();
     });
   }
 
@@ -45,14 +49,23 @@ export class Details {
   show(name) {
     if (name === this.name) return;
     this.name = name;
-    this.asking++;
-    this.askedAt = -Infinity;
     this.latest = null;
-    $("why").textContent = "";
-    $("found").replaceChildren();
-    $("examine").disabled = false;
+    this.dropExplanation(null);
+    this.dropDiagnosis(null);
     this.draw();
     this.changed(name);
+  }
+
+  dropExplanation(subject) {
+    this.explained = { subject };
+    this.askedAt = -Infinity;
+    drawWhy("");
+  }
+
+  dropDiagnosis(subject) {
+    this.examined = { subject, state: null };
+    $("found").replaceChildren();
+    enable($("examine"), true);
   }
 
   /** Updates the dialog. */
@@ -60,16 +73,25 @@ export class Details {
     if (this.name === null) return;
     const found = this.find(this.name);
     if (!found) return this.drawUnknown();
-    const { pool, member, own, isStale, isOlder } = found;
+    const { pool, member, own, started, isStale, isOlder } = found;
+    const restart = this.events.of(pool, member.name, Infinity).find(({ event }) => ["join", "restart"].includes(event));
+    const life = [started, pool, member.endpoint, restart?.time, ["dead", "left"].includes(member.state)].join();
+    const condition = [life, stateOf(member), member.isLost].join();
+    if (condition !== this.explained.subject) this.dropExplanation(condition);
+    // A diagnosis is most useful while suspicions come and go, so these only grey it out.
+    if (life !== this.examined.subject) this.dropDiagnosis(life);
+    $("found").classList.toggle("outdated", (this.examined.state ?? member.state) !== member.state);
     say($("details-title").firstChild, visible(member.name));
     drawFacts({
-      state: member.state + (member.name === own ? ", this node" : "") + (isStale ? ", when the agent last answered" : ""),
-      since: member.since ? new Date(this.local(member.since)).toLocaleString() + (isOlder ? " or earlier" : "") : "not known",
+      state: stateOf(member) + (member.name === own ? ", this node" : "") + (isStale ? ", when the agent last answered" : ""),
+      since: member.since ? new Date(this.local(member.since)).toLocaleString() + (isOlder ? " or earlier" : "") : UNKNOWN,
       address: member.endpoint,
       "round trip": blockage(member) || (member.rtt_ms > 0 ? trip(member.rtt_ms) : "not measured"),
-      metadata: member.meta || "none",
-      incarnation: member.incarnation,
-      protocol: `uses ${member.protocol[2]}, supports ${member.protocol[0]} to ${member.protocol[1]}`,
+      ...(member.isLost ? { "round trip": UNKNOWN, metadata: UNKNOWN, incarnation: UNKNOWN, protocol: UNKNOWN } : {
+        metadata: member.meta || "none",
+        incarnation: member.incarnation,
+        protocol: `uses ${member.protocol[2]}, supports ${member.protocol[0]} to ${member.protocol[1]}`,
+      }),
     });
     const lately = this.events.of(pool, member.name, EVENTS);
     if (lately[0] !== this.latest) {
@@ -79,31 +101,34 @@ export class Details {
     }
     $("lately-title").hidden = !lately.length;
     $("doctor").hidden = member.name === own;
-    const target = member.name.startsWith("-") ? "NAME" : shellWord(member.name, "NAME");
+    // The doctor cannot look up the name of a lost member.
+    const known = member.isLost ? member.endpoint : member.name;
+    const target = known.startsWith("-") ? "NAME" : shellWord(known, "NAME");
     say($("no-doctor").lastElementChild, `gossip doctor ${target} --pool ${pool}${agentOption(this.access?.control)}`);
-    if (!isStale && performance.now() - this.askedAt > PERIOD) this.explain(pool, member.name);
+    if (member.isLost) drawWhy("This member was lost before this node started. Other members have reported only its name and address.");
+    else if (!isStale && performance.now() - this.askedAt > PERIOD) this.explain(pool, member.name);
     if (!this.access) this.ask();
   }
 
   /** A restarted agent knows nothing of the members that ended while it was down. */
   drawUnknown() {
-    this.asking++;
-    this.askedAt = -Infinity;
+    if (this.explained.subject !== null) this.dropExplanation(null);
+    this.dropDiagnosis(null);
+    say($("details-title").firstChild, visible(this.name));
     drawFacts({ state: "unknown" });
-    say($("why"), "The agent does not list this member any more. It may have ended while the agent was not running.");
+    drawWhy("The agent does not list this member any more. It may have ended while the agent was not running.");
     $("doctor").hidden = true;
-    $("examine").disabled = false;
   }
 
   async explain(pool, name) {
-    const asking = this.asking;
+    const { explained } = this;
     this.askedAt = performance.now();
     const [isDone, answer] = await request(`explain?pool=${pool}&to=${encode(name)}`);
-    // Don't replace text that the user has selected.
+    // Text that the user has selected stays until the state changes. The heading shows its time.
     const selection = getSelection();
-    const isCopied = !selection.isCollapsed && selection.containsNode($("why"), true);
-    if (asking !== this.asking || isCopied) return;
-    say($("why"), visibleLines(isDone ? answer.text : answer));
+    const isCopied = $("why").textContent !== "" && !selection.isCollapsed && selection.containsNode($("why"), true);
+    if (explained !== this.explained || isCopied) return;
+    drawWhy(visibleLines(isDone ? answer.text : answer), isDone && this.local(answer.time));
   }
 
   /** Whether this reader may run the doctor; checked again after a reconnect. */
@@ -111,11 +136,11 @@ export class Details {
     this.access = { allowed: false, with_token: false };
     const [isDone, access] = await request("doctor");
     if (isDone) this.access = access;
-    const { allowed, with_token, control } = this.access;
+    const { allowed, with_token, control, demo } = this.access;
     $("examine").hidden = !allowed && !with_token;
     $("token-field").hidden = allowed || !with_token;
     $("no-doctor").hidden = allowed || with_token || !control;
-    $("no-commands").hidden = allowed || with_token || Boolean(control) || !isDone;
+    $("no-commands").hidden = allowed || with_token || Boolean(control || demo) || !isDone;
     this.draw();
   }
 
@@ -123,10 +148,12 @@ export class Details {
     const found = this.find(this.name);
     if (!found) return;
     const { pool, member } = found;
-    const asking = this.asking;
+    const { examined } = this;
+    const begun = Date.now();
+    examined.state = null;
     this.token = $("token").value || this.token;
     const headers = { "Content-Type": "application/json", ...(this.token && { Authorization: `Bearer ${this.token}` }) };
-    $("examine").disabled = true;
+    enable($("examine"), false);
     $("found").replaceChildren(el("p", { className: "quiet", textContent: "Checking the connection. This takes a few seconds." }));
     const [isDone, answer, status] = await request("doctor", { method: "POST", headers, body: JSON.stringify({ pool, to: member.name }) });
     if (status === 401) {
@@ -134,10 +161,19 @@ export class Details {
       $("token-field").hidden = false;
       $("token").focus();
     }
-    if (asking !== this.asking) return;
-    $("examine").disabled = false;
-    $("found").replaceChildren(...(isDone ? findings(answer) : [el("p", { className: "bad", textContent: visible(answer) })]));
+    if (examined !== this.examined) return;
+    enable($("examine"), true);
+    if (!isDone) return $("found").replaceChildren(el("p", { className: "bad", textContent: visible(answer) }));
+    examined.state = member.state;
+    const when = `Checked at ${clock(begun)}, when the member's state was ${stateOf(member)}.`;
+    $("found").replaceChildren(el("p", { className: "quiet", textContent: when }), ...findings(answer));
+    this.draw();
   }
+}
+
+function drawWhy(text, time) {
+  say($("why"), text);
+  say($("why-time"), time ? `, as of ${clock(time)}` : "");
 }
 
 /** Shows these facts, and hides the others. */

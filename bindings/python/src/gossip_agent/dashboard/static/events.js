@@ -17,6 +17,8 @@ export const KINDS = {
   declared_dead: ["was dead", "bad"], log: ["log", "calm"], starting: ["starting", "warn"], ready: ["ready", "good"],
   leaving: ["leaving", "warn"], reloaded: ["reloaded", "news"],
 };
+/** The word for an event. A dead member that is forgotten counts as left, but it has not left. */
+export const wordFor = (event) => (event.forgotten ? "forgotten" : KINDS[event.event]?.[0] ?? event.event);
 const most = (kind) => (kind === "join" ? KEPT_JOINS : KEPT);
 const RUNS = ["join", "refuted", "leave", "fail", "suspect", "restart"];
 const TROUBLE = ["fail", "suspect", "refuted", "restart", "conflict", "isolated", "healed", "declared_dead"];
@@ -104,12 +106,11 @@ export class Events {
   /** One line for events of one kind. */
   line(events) {
     const [latest] = events;
-    const [kind, usualTone] = KINDS[latest.event] ?? [latest.event, ""];
-    const tone = LEVELS[latest.level] ?? usualTone;
+    const tone = LEVELS[latest.level] ?? KINDS[latest.event]?.[1] ?? "";
     const at = this.local(latest.time);
     const time = el("time", { dateTime: latest.time, title: new Date(at).toLocaleString(), textContent: clock(at) });
     const what = events.length > 1 ? together(events) : said(latest);
-    return el("li", {}, time, el("span", { className: `kind ${tone}`, textContent: visible(kind) }), el("span", { className: "what foreign" }, ...what));
+    return el("li", {}, time, el("span", { className: `kind ${tone}`, textContent: visible(wordFor(latest)) }), el("span", { className: "what foreign" }, ...what));
   }
 }
 
@@ -118,7 +119,7 @@ function runs(events) {
   const open = new Map();
   const runOf = new Map();
   for (const event of events.filter((one) => RUNS.includes(one.event))) {
-    const key = `${event.event} ${event.pool}`;
+    const key = `${wordFor(event)} ${event.pool}`;
     const time = Date.parse(event.time);
     const run = open.get(key);
     const isNext = run && run.time - time <= PAUSE;

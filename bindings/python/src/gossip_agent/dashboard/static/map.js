@@ -2,7 +2,8 @@
 
 import { asked, keep } from "./address.js";
 import { request } from "./request.js";
-import { $, agentOption, el, foreign, say, visible, visibleLines } from "./text.js";
+import { enable, guardFocus, isEnabled } from "./rows.js";
+import { $, agentOption, clock, el, foreign, notify, say, visible, visibleLines } from "./text.js";
 import { hasToken, refusal } from "./token.js";
 
 const PAGE = 100;
@@ -11,7 +12,7 @@ const TYPING = 200;
 const TIMEOUT = 15000;
 
 const { pool = "", prefix = "" } = asked();
-const state = { start: 0, token: "", turn: 0, timer: null };
+const state = { start: 0, token: "", turn: 0, timer: null, loaded: null };
 
 /** Loads the page after a delay. The response to an earlier request is then ignored. */
 function schedule(delay) {
@@ -33,7 +34,9 @@ async function load(turn) {
   // The map has shrunk, or the user has clicked past the last page.
   if (isDone && state.start > 0 && !page.entries.length) return go(Math.floor((page.total - 1) / PAGE) * PAGE);
   const problem = !isDone ? refusal(status, page) ?? `Cannot load the map: ${visible(page)}` : page.complete ? "" : "The agent has not received the whole map yet.";
-  say($("problem"), problem);
+  if (isDone) state.loaded = Date.now();
+  if (isDone || !state.loaded) notify($("problem"), problem);
+  else notify($("problem"), `This page shows the entries of ${clock(state.loaded)}, which may have changed.`, problem);
   $("problem").hidden = !problem;
   document.body.classList.toggle("stale", !isDone);
   if (isDone) draw(page);
@@ -41,15 +44,16 @@ async function load(turn) {
   if (status !== 401 || hasToken()) schedule(PERIOD);
 }
 
-function draw({ pool: id, total, values, with_token, control, entries }) {
+function draw({ pool: id, total, values, with_token, control, demo, entries }) {
   const end = state.start + entries.length;
   say($("about"), `pool ${id}`);
   $("back").href = `./?pool=${id}`;
   $("unlock").hidden = values || !with_token;
   $("no-token").hidden = values || with_token;
+  $("token-option").hidden = Boolean(demo);
   for (const hint of ["unlock", "no-token"]) say($(hint).querySelector("code"), `gossip map --pool ${id}${agentOption(control)}`);
-  $("previous").disabled = state.start === 0;
-  $("next").disabled = end >= total;
+  enable($("previous"), state.start > 0);
+  enable($("next"), end < total);
   const none = $("prefix").value ? "no key has this prefix" : "the map is empty";
   say($("range"), total ? `${(state.start + 1).toLocaleString()} to ${end.toLocaleString()} of ${total.toLocaleString()}` : none);
   // Rows are reused, so that selected text survives a refresh.
@@ -86,8 +90,8 @@ $("prefix").addEventListener("input", () => {
   keep({ pool, prefix: $("prefix").value });
   go(0, TYPING);
 });
-$("previous").addEventListener("click", () => go(state.start - PAGE));
-$("next").addEventListener("click", () => go(state.start + PAGE));
+$("previous").addEventListener("click", () => isEnabled($("previous")) && go(state.start - PAGE));
+$("next").addEventListener("click", () => isEnabled($("next")) && go(state.start + PAGE));
 $("unlock").addEventListener("submit", (event) => {
   event.preventDefault();
   state.token = $("secret").value.trim();
@@ -95,4 +99,5 @@ $("unlock").addEventListener("submit", (event) => {
   say($("refused"), "");
   schedule(0);
 });
+guardFocus();
 schedule(0);

@@ -2,7 +2,7 @@
 
 import { glyph } from "./cluster.js";
 import { arrange } from "./rows.js";
-import { $, FAILED, el, foreign, say, span, trip, visible } from "./text.js";
+import { $, FAILED, clock, el, foreign, say, span, trip, visible } from "./text.js";
 
 const ROWS = 300;
 // Seconds for which former members stay in the diagram.
@@ -22,9 +22,12 @@ export const isNews = (member, now) => !(now - Date.parse(member.since) > NEWS[m
 /** Whether the member may have had its state for longer, because the agent only found it so. */
 export function isOlder(member, pool) {
   if (member.name === pool.own) return false;
-  if (pool.lost.includes(member)) return true;
+  if (member.isLost) return true;
   return member.state === "alive" && !(Date.parse(member.since) > Date.parse(pool.first_contact) + JOINING);
 }
+
+/** The word for a member's state. */
+export const stateOf = (member) => (member.forgotten ? "forgotten" : member.state);
 
 /** Which protocol doesn't reach the member, or an empty text. */
 export const blockage = (member) => (member.udp_blocked ? "UDP blocked" : member.tcp_blocked ? "TCP blocked" : "");
@@ -38,7 +41,7 @@ export function matcher(only, words) {
     if (only && member.state !== only) return false;
     if (!wanted.length) return true;
     const { name, endpoint, meta, state } = member;
-    const text = `${name} ${visible(name)} ${endpoint} ${meta} ${state} ${state === "dead" ? FAILED : ""} ${blockage(member)}`.toLowerCase();
+    const text = `${name} ${visible(name)} ${endpoint} ${meta} ${state} ${stateOf(member)} ${state === "dead" ? FAILED : ""} ${blockage(member)}`.toLowerCase();
     return wanted.every((word) => text.includes(word));
   };
 }
@@ -71,8 +74,8 @@ export class Table {
     for (const [key, row] of this.rows) row.classList.toggle("lit", key === name);
   }
 
-  /** Shows the members that match; `longest` is the round trip that fills a bar. */
-  draw(members, { pool, now, longest, isFiltered }) {
+  /** Shows the members that match; `longest` is the round trip that fills a bar. Without `local`, times are shown as ages. */
+  draw(members, { pool, now, local, longest, isFiltered }) {
     const value = VALUES[this.sort.by];
     const sign = this.sort.down ? -1 : 1;
     const place = (member) => {
@@ -83,7 +86,7 @@ export class Table {
     members.sort((a, b) => place(a) - place(b) || sign * (compare(value(a), value(b)) || compare(a.name, b.name)));
     const drawn = members.slice(0, ROWS);
     this.rows = new Map(drawn.map(({ name }) => [name, this.rows.get(name) ?? this.add(name)]));
-    for (const member of drawn) fill(this.rows.get(member.name), member, pool, now, longest);
+    for (const member of drawn) fill(this.rows.get(member.name), member, { pool, now, local, longest });
     arrange($("rows"), [...this.rows.values()], $("members"));
     say($("more"), members.length > ROWS ? `${ROWS} of ${members.length}; filter to see others`
       : isFiltered && !members.length ? "no member matches" : "");
@@ -105,11 +108,11 @@ export class Table {
   }
 }
 
-function fill(row, member, pool, now, longest) {
+function fill(row, member, { pool, now, local, longest }) {
   const [state, who, rtt, meta, since] = row.children;
-  if (row.dataset.state !== member.state) {
+  if (state.textContent !== stateOf(member)) {
     row.dataset.state = member.state;
-    state.replaceChildren(el("span", { className: "state" }, glyph(member.state), member.state));
+    state.replaceChildren(el("span", { className: "state" }, glyph(member.state), stateOf(member)));
   }
   who.querySelector(".you").hidden = member.name !== pool.own;
   say(who.querySelector(".address"), visible(member.endpoint));
@@ -118,8 +121,9 @@ function fill(row, member, pool, now, longest) {
   rtt.lastChild.hidden = !(member.rtt_ms > 0);
   rtt.lastChild.firstChild.style.width = `${Math.max(3, (100 * (member.rtt_ms ?? 0)) / longest)}%`;
   say(meta.firstChild, visible(member.meta));
-  const age = `${span(now - Date.parse(member.since))} ago`;
   const isBound = isOlder(member, pool);
-  say(since, !member.since ? "" : isBound ? `at least ${age}` : age);
-  since.title = isBound ? "The agent does not know how long this member had been running when they first met." : "";
+  if (!member.since) say(since, "");
+  else if (local) say(since, `${clock(local(member.since))}${isBound ? " or earlier" : ""}`);
+  else say(since, `${isBound ? "at least " : ""}${span(now - Date.parse(member.since))} ago`);
+  since.title = isBound ? "The member already had this state when the agent first learnt of it." : "";
 }

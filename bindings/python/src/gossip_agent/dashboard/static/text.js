@@ -40,6 +40,12 @@ export function say(element, value) {
   if (element.textContent !== value) element.textContent = value;
 }
 
+/** Fills a notice. `brief` stays in view when the page scrolls, so it must be short; the `advice` scrolls away. */
+export function notify(notice, brief, advice = "") {
+  say(notice.firstElementChild, brief);
+  say(notice.lastElementChild, advice);
+}
+
 export function span(milliseconds) {
   const seconds = Math.max(0, Math.floor(milliseconds / 1000));
   for (const [unit, size] of [["d", 86400], ["h", 3600], ["min", 60]]) {

@@ -2,7 +2,7 @@
 
 import { request } from "./request.js";
 import { arrange } from "./rows.js";
-import { $, el, foreign, say, trip, visible } from "./text.js";
+import { $, clock, el, foreign, say, trip, visible } from "./text.js";
 
 const ROWS = 100;
 const PERIOD = 2000; // milliseconds
@@ -17,6 +17,7 @@ export class Topics {
     this.pool = null;
     this.rows = [];
     this.poolOfRows = null;
+    this.loaded = 0; // when the rows arrived
     this.drawn = new Map(); // the elements, by member and topic
     this.problem = "";
     this.turn = 0;
@@ -28,7 +29,7 @@ export class Topics {
     this.pool = pool;
     this.turn++;
     if (pool === null) return;
-    if (pool !== this.poolOfRows) this.rows = [];
+    if (pool !== this.poolOfRows) Object.assign(this, { rows: [], problem: "" });
     this.poolOfRows = pool;
     this.poll(this.turn);
   }
@@ -39,7 +40,8 @@ export class Topics {
       const [isDone, answer] = await request(`topics.json?pool=${this.pool}`, { signal: AbortSignal.timeout(TIMEOUT) });
       if (turn !== this.turn) return;
       this.problem = isDone ? "" : `Cannot refresh the topics: ${visible(answer)}`;
-      if (isDone) this.rows = answer.topics;
+      if (isDone) Object.assign(this, { rows: answer.topics, loaded: Date.now() });
+      else if (this.rows.length) this.problem += `. These figures are of ${clock(this.loaded)}.`;
       this.changed();
     }
     setTimeout(() => this.poll(turn), PERIOD);
@@ -50,7 +52,10 @@ export class Topics {
     return this.rows.some((row) => row.state !== "unknown") || (this.rows.length > 0 && !$("topics").hidden);
   }
 
-  draw() {
+  /** `gone` has the names of former members, whose last reports are no longer true. */
+  draw(gone) {
+    this.rows = this.rows.filter((row) => !gone.has(row.member));
+    $("topic-rows").classList.toggle("outdated", Boolean(this.problem));
     const isHidden = !this.isUsed && !this.problem;
     const troubled = this.rows.filter((row) => row.troubled).length;
     say($("topics-troubled"), troubled ? `${troubled} of ${this.rows.length} in trouble` : "");
