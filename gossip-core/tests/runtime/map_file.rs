@@ -71,7 +71,7 @@ fn a_shutdown_saves_and_the_next_start_restores_without_events() {
     let path = folder.0.join("map");
     fs::write(folder.0.join("map.tmp-0123456789abcdef"), "left by a process that was killed").unwrap();
     save(&path, &["first", "second", "third"]);
-    assert_eq!(folder.names(), ["map", "map.lock", "map.saver"]);
+    assert!(!folder.0.join("map.tmp-0123456789abcdef").exists());
     assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
 
     let (gossip, changes) = (node("another name"), Arc::new(Changes::default()));
@@ -84,6 +84,8 @@ fn a_shutdown_saves_and_the_next_start_restores_without_events() {
     eventually("both events have come", || changes.0.lock().unwrap().len() == 2);
     assert!(matches!(changes.0.lock().unwrap()[..], [MapChange::Reload, MapChange::Removed(_)]));
     assert!(pool.map().unwrap().is_complete() && keys(&pool) == ["first", "third"]);
+    pool.leave(PATIENCE).unwrap();
+    assert_eq!(folder.names(), ["map", "map.lock", "map.saver"]);
 }
 
 #[derive(Default)]
@@ -214,8 +216,12 @@ fn a_link_stays_and_shares_the_lock_of_its_target_until_the_pool_ends() {
     pool.shutdown(PATIENCE).unwrap();
     let unstarted = other.register_pool(with_file(&target), None).unwrap();
     unstarted.shutdown(PATIENCE).unwrap();
-    assert_eq!(keys(&gossip.register_pool(with_file(&link), None).unwrap()), ["flag"]);
-    assert!(link.is_symlink() && folder.names() == ["link", "target", "target.lock", "target.saver"]);
+    let again = gossip.register_pool(with_file(&link), None).unwrap();
+    assert_eq!(keys(&again), ["flag"]);
+    // A journal that was written during a save stays until the next save, or until a leave.
+    again.leave(PATIENCE).unwrap();
+    assert!(link.is_symlink());
+    assert_eq!(folder.names(), ["link", "target", "target.lock", "target.saver"]);
 }
 
 #[test]
