@@ -283,6 +283,28 @@ fn reloads_scripts_and_commands_beside_running_workers_change_no_roll() {
 }
 
 #[test]
+fn the_writes_of_a_new_host_that_is_ready_do_not_hasten_a_save() {
+    for_each_seed(10, |world| {
+        let config = PoolConfig { map_save_interval: SECOND * 3600, ..hosts(0) };
+        let old = world.spawn_workers(ip(1), 3, &config);
+        world.run_until(SECOND * 15, |world| are_ready(world, &old));
+        put(world, old[0], "saved");
+        let saves =
+            |world: &World| old.iter().map(|&node| world.machine(node).stats().map_saves).sum::<u64>();
+        let before = saves(world);
+        let new = world.spawn_workers(ip(2), 1, &PoolConfig { seeds: hosts(1).seeds, ..config })[0];
+        let end = world.now() + SECOND * 15;
+        while !world.is_ready(new) {
+            assert!(!world.run_some(end, 1));
+        }
+
+        ["a", "b", "c"].iter().for_each(|key| put(world, new, key));
+
+        assert_eq!(saves(world), before);
+    });
+}
+
+#[test]
 fn a_script_without_the_file_ends_no_wait() {
     for (script_host, hosts_up) in [(1, "start 1"), (3, "start 12")] {
         for_each_seed(5, |world| {

@@ -121,7 +121,8 @@ impl RollKeeper {
                 let is_welcome = self.is_author(context) && !self.is_suspended(context) || theirs.enlists;
                 // A node that has left may have taken its own host off the roll.
                 let is_welcome = is_welcome && !self.schedule.has_signed_off();
-                wait = is_welcome.then_some(ADDITION_WAIT);
+                // A current node is serving already. A save for its sake could rewrite a large file.
+                wait = (is_welcome && !theirs.is_current).then_some(ADDITION_WAIT);
                 has_changed |= is_welcome && self.add_newcomer(context, host);
             }
             (held.disk, held.until) = (host.disk, wait.map_or(Time::ZERO, |wait| context.now() + wait));

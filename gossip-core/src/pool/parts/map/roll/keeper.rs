@@ -235,6 +235,9 @@ impl RollKeeper {
         (self.is_current, self.is_enlisting) = (true, false);
         let was_waiver = std::mem::take(&mut self.roll.is_waiver);
         self.review.is_start = !self.is_vouched_for();
+        if let Some(disk) = &mut self.disk {
+            disk.note_hosts(&self.roll, true);
+        }
         self.wake();
         let drops_absent = self.is_author(context) && (was_waiver || does_without_absent);
         if drops_absent && (self.keep_only_met_hosts(context) || was_waiver) {
@@ -331,7 +334,7 @@ impl RollKeeper {
 
     pub(super) fn on_change(&mut self, now: Time) {
         if let Some(disk) = &mut self.disk {
-            disk.on_change(now, &self.roll);
+            disk.on_change(now, &self.roll, self.is_current);
         }
         self.schedule.on_change();
         self.wake();

@@ -1,7 +1,7 @@
 //! The id of a node's file, and when its roll is stored.
 //!
 //! **Save before you remove:** a stored roll promises that the map file has all that the hosts had which it doesn't name.
-//! So the roll waits for a save, unless it only adds hosts to one that this node has stored while it was current.
+//! So the roll waits for a save, unless it only adds hosts to one that has named this node while it was current.
 
 use std::time::Duration;
 
@@ -43,8 +43,8 @@ pub(super) struct OwnDisk {
     pub(super) stored: StoredRoll,
     /// The roll names this file, although a note says that it is behind.
     is_outdated: bool,
-    /// The stored roll is one under which this node has been current.
-    is_stored_current: bool,
+    /// The hosts of the latest roll, if it has named this node while it was current.
+    current_hosts: Option<Vec<u64>>,
     /// The roll in memory waits until the map file has all changes up to this time.
     needs_save: Option<Time>,
     /// The map has been asked for that save.
@@ -72,11 +72,17 @@ impl OwnDisk {
         }
     }
 
-    pub(super) fn on_change(&mut self, now: Time, roll: &Roll) {
-        let only_adds = self.is_stored_current && self.stored.roll.hosts.iter().all(|it| roll.names(it.disk));
+    pub(super) fn on_change(&mut self, now: Time, roll: &Roll, is_current: bool) {
+        let only_adds = self.current_hosts.as_ref().is_some_and(|all| all.iter().all(|it| roll.names(*it)));
         if !only_adds {
             (self.needs_save, self.is_hastened) = (Some(now), false);
         }
+        self.note_hosts(roll, is_current);
+    }
+
+    pub(super) fn note_hosts(&mut self, roll: &Roll, is_current: bool) {
+        let hosts = || roll.hosts.iter().map(|host| host.disk).collect();
+        self.current_hosts = (is_current && roll.names(self.id)).then(hosts);
     }
 
     /// Another running host has a copy of this folder.
@@ -105,7 +111,7 @@ impl RollKeeper {
             folder: file.folder,
             is_outdated: is_behind && self.roll.names(file.stored.disk),
             stored: file.stored,
-            is_stored_current: false,
+            current_hosts: None,
             needs_save: None,
             is_hastened: false,
             must_reread: false,
@@ -149,7 +155,6 @@ impl RollKeeper {
         let is_unstored = self.is_unstored(context);
         let disk = self.disk.as_mut()?;
         if !is_unstored {
-            disk.is_stored_current |= self.is_current && self.roll.names(disk.id);
             return None;
         }
         disk.needs_save.take_if(|time| saves.unsaved_since.is_none_or(|change| change > *time));
@@ -197,11 +202,11 @@ impl RollKeeper {
         // A neighbour has stored its id first.
         let former_id =
             (stored.disk != disk.stored.disk).then(|| std::mem::replace(&mut disk.id, stored.disk));
-        disk.is_stored_current = self.is_current && stored.roll.names(disk.id);
         if stored.roll.version() > self.roll.version() {
             self.roll = Roll { is_waiver: false, ..stored.roll.clone() };
             self.schedule.on_change();
         }
+        disk.note_hosts(&self.roll, self.is_current);
         let former_id = former_id.filter(|id| *id != stored.disk);
         disk.stored = stored;
         if self.is_author(context) && self.roll.remove(|host| Some(host.disk) == former_id) {
