@@ -256,12 +256,11 @@ impl Routes {
         }
     }
 
-    /// The pool that refuses a connection without an owner, if that begins like gossip. Also returns whether it is the
-    /// port's only pool.
-    pub(crate) fn refuser_of(&self, seen: &[u8]) -> Option<(PoolId, bool)> {
+    /// The pools that decide whether a connection without an owner gets a refusal: all, if it begins like gossip.
+    pub(crate) fn refusers_of(&self, seen: &[u8]) -> impl Iterator<Item = PoolId> {
         let request = if let [PoolId::MAGIC, _, request @ ..] = seen { request } else { seen };
-        let first = self.pools.keys().next().filter(|_| opening::is_stream(request))?;
-        Some((*first, self.pools.len() == 1))
+        let is_gossip = opening::is_stream(request);
+        self.pools.keys().copied().filter(move |_| is_gossip)
     }
 
     /// The owner of a datagram: rows U0 to U7 in `WIRE.md`. Never undecided.

@@ -2,6 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr, TcpStream};
 
+use tokio::sync::mpsc::Sender;
+
 use crate::base::time::Time;
 use crate::net::udp::buffers::PacketBuf;
 
@@ -46,12 +48,16 @@ pub struct InboundStream {
     /// The peer's address.
     pub peer: SocketAddr,
     /// Set if it is meant for a pool that the port doesn't have. It then still has its prefix.
-    pub(crate) stray: Option<StrayStream>,
+    pub(crate) stray: Option<Box<StrayStream>>,
 }
 
-/// A connection that a pool only has to refuse.
-#[derive(Debug, Clone, Copy)]
+/// A connection that the pools only have to refuse. They pass it on until one allows its source and isn't waiting.
+#[derive(Debug)]
 pub(crate) struct StrayStream {
     /// The port has no other pool.
     pub(crate) is_only_pool: bool,
+    /// The pools that have yet to see it.
+    pub(crate) other_pools: Vec<Sender<InboundStream>>,
+    /// A waiting pool has allowed its source.
+    pub(crate) is_allowed: bool,
 }

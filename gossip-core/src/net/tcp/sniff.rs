@@ -270,16 +270,19 @@ impl Sniffer {
         Ok(())
     }
 
-    /// Lets a pool tell the peer that its pool isn't here. Only a pool knows which sources it allows.
+    /// Lets the pools tell the peer that its pool isn't here. Only a pool knows which sources it allows.
     fn hand_to_refuser(&self, Accepted { stream, peer, .. }: Accepted) -> Option<()> {
         let (table, mut first) = (self.port_routes.table(), [0; PEEK_MAX]);
-        let (id, is_only_pool) = table.routes.refuser_of(peek(&stream, &mut first).ok()??)?;
-        // The pool's own connections need the room.
-        let streams =
-            Some(&table.pools.get(&id)?.streams).filter(|it| it.capacity() > it.max_capacity() / 2)?;
+        let pools: Vec<_> = table.routes.refusers_of(peek(&stream, &mut first).ok()??).collect();
+        let inboxes = pools.iter().filter_map(|id| Some(&table.pools.get(id)?.streams));
+        // The pools' own connections need the room.
+        let mut other_pools: Vec<_> =
+            inboxes.filter(|it| it.capacity() > it.max_capacity() / 2).cloned().collect();
+        let next = other_pools.pop()?;
         stream.set_nonblocking(true).ok()?;
         let stream = TcpStream::from_std(stream).ok()?;
-        streams.try_send(InboundStream { stream, peer, stray: Some(StrayStream { is_only_pool }) }).ok()
+        let stray = StrayStream { is_only_pool: pools.len() == 1, other_pools, is_allowed: false };
+        next.try_send(InboundStream { stream, peer, stray: Some(Box::new(stray)) }).ok()
     }
 
     fn hand_over(&self, mut connection: Accepted, owner: Owner, skip: usize) -> io::Result<()> {

@@ -40,8 +40,8 @@ impl Driver {
     /// Serves a connection that another node opened, or holds it until there is room. Not inlined, to keep
     /// its large stack frame off the path of datagrams.
     #[inline(never)]
-    pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
-        if let Some(stray) = inbound.stray {
+    pub(super) fn serve(&mut self, now: Time, mut inbound: InboundStream) {
+        if let Some(stray) = inbound.stray.take() {
             return self.refuse_stray(now, inbound, stray);
         }
         if self.is_other_host(now, inbound.peer.ip()) {
@@ -91,12 +91,18 @@ impl Driver {
 
     /// Needs no task, because a new connection has room for the notice. If that is lost, the peer's next attempt gets one.
     #[cold]
-    fn refuse_stray(&mut self, now: Time, inbound: InboundStream, stray: StrayStream) {
-        let Ok(mut stream) = inbound.stream.into_std() else { return };
+    fn refuse_stray(&mut self, now: Time, inbound: InboundStream, mut stray: Box<StrayStream>) {
+        let is_waiting = self.machine.judge_stray(now, inbound.peer).or(stray.is_allowed.then_some(true));
+        if is_waiting != Some(false)
+            && let Some(next) = stray.other_pools.pop()
+        {
+            stray.is_allowed = is_waiting.is_some();
+            let _ = next.try_send(InboundStream { stray: Some(stray), ..inbound });
+            return;
+        }
+        let (Some(is_waiting), Ok(mut stream)) = (is_waiting, inbound.stream.into_std()) else { return };
         let mut first = [0; STRAY_PEEK];
         let first = stream.peek(&mut first).ok().and_then(|len| first.get(..len)).unwrap_or_default();
-        if let Some(notice) = self.machine.refuse_stray(now, inbound.peer, first, stray.is_only_pool) {
-            let _ = stream.write(&notice);
-        }
+        let _ = stream.write(&self.machine.refuse_stray(inbound.peer, first, stray.is_only_pool, is_waiting));
     }
 }

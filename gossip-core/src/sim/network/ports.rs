@@ -121,8 +121,10 @@ impl Ports {
 }
 
 impl SimPort {
+    /// Unlike a real port, it asks only one pool.
     fn refuser(&self, first: &[u8]) -> Option<PortReceiver> {
-        let (pool, is_only_pool) = self.routes.refuser_of(first)?;
+        let mut pools = self.routes.refusers_of(first);
+        let (pool, is_only_pool) = (pools.next()?, pools.next().is_none());
         Some(PortReceiver::Refuser { id: *self.pools.get(&pool)?, is_only_pool })
     }
 

@@ -183,7 +183,8 @@ impl SimNode {
         let Some(machine) = &mut self.machine else { return };
         let Some((from, stray)) = fabric.streams.get(&stream).map(|it| (it.dialer, it.stray)) else { return };
         if let Some(is_only_pool) = stray {
-            if let Some(notice) = machine.refuse_stray(fabric.now, from, first, is_only_pool) {
+            if let Some(is_waiting) = machine.judge_stray(fabric.now, from) {
+                let notice = machine.refuse_stray(from, first, is_only_pool, is_waiting);
                 fabric.write(stream, Side::Acceptor, notice.to_vec().into());
             }
             return fabric.abort(stream, Side::Acceptor);

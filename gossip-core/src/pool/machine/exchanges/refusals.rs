@@ -21,23 +21,24 @@ impl Machine {
             && self.map.as_ref().is_none_or(|map| !map.view().is_complete())
     }
 
-    /// A connection from `peer` is meant for a pool that this node doesn't have. `first` are the bytes that have arrived.
-    /// Returns what the driver writes before it closes the connection, if the source is allowed.
+    /// A connection from `peer` is meant for a pool that this node doesn't have. Returns whether this pool is waiting, or
+    /// `None` if it doesn't allow that source.
+    pub(crate) fn judge_stray(&mut self, now: Time, peer: SocketAddr) -> Option<bool> {
+        self.at(now);
+        self.context.swim.allows(peer.ip().into()).then(|| self.is_waiting())
+    }
+
+    /// Returns what the driver writes before it closes such a connection. `first` are the bytes that have arrived.
     ///
     /// Beside other pools, this one can't tell whether the peer belongs to the application. So it only draws conclusions
     /// if it `is_only_pool`.
     pub(crate) fn refuse_stray(
         &mut self,
-        now: Time,
         peer: SocketAddr,
         first: &[u8],
         is_only_pool: bool,
-    ) -> Option<[u8; NOTICE_LEN]> {
-        self.at(now);
-        if !self.context.swim.allows(peer.ip().into()) || self.is_other_host(peer.ip()) {
-            return None;
-        }
-        let is_waiting = self.is_waiting();
+        is_waiting: bool,
+    ) -> [u8; NOTICE_LEN] {
         if is_only_pool {
             let last = first.last_chunk().and_then(|last| RefusalNotice::decode(*last));
             self.rejoin.on_stray(&self.context, peer, last.is_some_and(|notice| notice.is_waiting));
@@ -45,7 +46,7 @@ impl Machine {
         }
         let request = if let [PoolId::MAGIC, _, request @ ..] = first { request } else { first };
         let encrypts = notice::is_encrypted(request).unwrap_or_else(|| self.wire().encrypts());
-        Some(RefusalNotice { cause: Some(Mismatch::Pool), is_waiting }.encode(encrypts))
+        RefusalNotice { cause: Some(Mismatch::Pool), is_waiting }.encode(encrypts)
     }
 
     /// The node has got another pool, for which the refused connections may have been meant.
