@@ -7,7 +7,8 @@ use super::Context;
 pub enum Descent {
     /// They don't.
     Unrelated,
-    /// It comes from the `further_pool` of a pool that has neither seeds nor minimums, and so has nothing to wait for.
+    /// It comes from the `further_pool` of a pool whose settings have neither seeds nor minimums. It begins to follow that
+    /// pool if both are joining.
     Further,
     /// It comes from `further_pool`, and isn't ready before the driver has called `Machine::follow_release`.
     Follows,

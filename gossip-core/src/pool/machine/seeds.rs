@@ -35,7 +35,7 @@ impl Machine {
             self.rejoin.expect_response(&self.context, seeds);
         }
         // The first attempt can take half a minute.
-        if self.check_ready().is_err() {
+        if self.check_ready().is_err() || self.startup.has_follower_with_map {
             self.begin_own_wait();
         }
     }

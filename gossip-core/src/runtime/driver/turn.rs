@@ -65,7 +65,11 @@ impl Driver {
     }
 
     fn release_followers(&mut self) {
-        let Some(release) = self.machine.release() else { return };
+        let release = self.machine.release();
+        // A pool that has left holds no further ones.
+        if release.is_none() && self.machine.has_left() {
+            return;
+        }
         for (inputs, told) in &mut self.followers {
             if told.replace(release) != Some(release) {
                 let _ = inputs.send(Input::Release(release));

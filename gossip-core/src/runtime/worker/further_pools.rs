@@ -28,11 +28,8 @@ pub(crate) fn link_to_origin(pools: &Pools, pool: &PoolInner) -> Descent {
     let config = origin.config.config();
     let may_wait = !config.seeds.is_empty() || config.min_members > 1 || config.min_hosts > 1;
     let follower = Input::Follower { inputs: pool.resources.inputs.clone(), has_map: own.map_size > 0 };
-    if may_wait && origin.resources.inputs.send(follower).is_ok() {
-        Descent::Follows
-    } else {
-        Descent::Further
-    }
+    let is_linked = origin.resources.inputs.send(follower).is_ok();
+    if is_linked && may_wait { Descent::Follows } else { Descent::Further }
 }
 
 /// Tells the node's other pools that `pool` exists. They may have taken its members for nodes with a wrong pool id.

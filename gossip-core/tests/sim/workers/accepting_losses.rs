@@ -1,6 +1,6 @@
 //! One action on one host ends the wait of all hosts, and the reason of a waiting node names that action.
 
-use super::rolls::{Story, hosts, pods};
+use super::rolls::{Story, Then, hosts, pods};
 use super::*;
 
 /// Runs `gossip forget --accept-loss` on a host.
@@ -51,6 +51,35 @@ fn the_command_works_on_the_files_alone_and_only_for_the_next_start() {
 
         let workers = story.play("stop 1, stop 2, start 1");
         assert!(why(world, workers[0]).contains("10.5.0.2"));
+    });
+}
+
+#[test]
+fn a_command_that_has_released_another_host_leaves_no_waiver_on_its_own() {
+    for_each_seed(5, |world| {
+        let mut story = Story::new(world, &hosts(3));
+        let released = story.play(&format!("{LAST_IS_GONE}, start 2"));
+        accept_loss(story.world, 1, &hosts(3));
+        story.world.run_until(SECOND * 3, |world| are_ready(world, &released));
+
+        let workers = story.play("stop 2, start 1");
+
+        story.assert(&workers, Then::Waits, "host 2 has run last");
+    });
+}
+
+#[test]
+fn a_stored_waiver_ends_when_a_waiting_host_shows_that_the_pool_has_run_since() {
+    for_each_seed(5, |world| {
+        let mut story = Story::new(world, &hosts(3));
+        story.play(LAST_IS_GONE);
+        accept_loss(story.world, 1, &hosts(3));
+
+        let workers = story.play("start 23, stop 2, stop 3, start 2, start 1");
+
+        story.assert(&workers, Then::Waits, "host 3 has run last");
+        story.play("start 3");
+        story.assert(&workers, Then::Starts, "host 3 is back");
     });
 }
 

@@ -2,6 +2,7 @@
 
 use gossip_core::sim::link::{Latency, Quality};
 
+use super::rolls::hosts;
 use super::*;
 
 const ENTRIES: usize = 6000;
@@ -12,10 +13,23 @@ fn len(world: &World, node: HostId) -> usize {
 
 /// A worker has the only copy of the map, and is killed when the next one has a part of it. Returns both.
 fn kill_during_load(world: &mut World, config: &PoolConfig) -> (HostId, HostId) {
-    let old = world.spawn_workers(ip(1), 1, config)[0];
-    assert_eq!(wait(world, old, SECOND * 15), Readiness::Alone);
-    (0..ENTRIES).for_each(|key| world.put(old, &key.to_string(), b"", Put::default()).unwrap());
+    let old = start_source(world);
+    (old, replace_during_load(world, old, config))
+}
+
+fn large() -> PoolConfig {
+    PoolConfig { map_size: 16 << 20, ..seeded(0) }
+}
+
+fn start_source(world: &mut World) -> HostId {
+    let source = world.spawn_workers(ip(1), 1, &large())[0];
+    assert_eq!(wait(world, source, SECOND * 15), Readiness::Alone);
+    (0..ENTRIES).for_each(|key| world.put(source, &key.to_string(), b"", Put::default()).unwrap());
     world.run_for(SECOND * 5);
+    source
+}
+
+fn replace_during_load(world: &mut World, old: HostId, config: &PoolConfig) -> HostId {
     let new = world.spawn_workers(ip(1), 1, config)[0];
     let slow = delay_all(world, Duration::from_millis(50));
     let end = world.now() + SECOND * 5;
@@ -24,13 +38,13 @@ fn kill_during_load(world: &mut World, config: &PoolConfig) -> (HostId, HostId) 
     }
     world.kill(old);
     drop(slow);
-    (old, new)
+    new
 }
 
 #[test]
 fn after_the_only_source_was_killed_workers_become_ready_but_the_map_is_incomplete_until_it_is_forgotten() {
     for_each_seed(3, |world| {
-        let config = PoolConfig { map_size: 16 << 20, ..seeded(0) };
+        let config = large();
         capture::begin();
         let (old, new) = kill_during_load(world, &config);
 
@@ -54,7 +68,7 @@ fn after_the_only_source_was_killed_workers_become_ready_but_the_map_is_incomple
 #[test]
 fn a_source_that_restarts_with_an_empty_map_does_not_complete_it() {
     for_each_seed(3, |world| {
-        let config = PoolConfig { map_size: 16 << 20, ..seeded(0) };
+        let config = large();
         let (_, new) = kill_during_load(world, &config);
         world.run_until(SECOND * 60, |world| world.is_ready(new));
         let empty = world.spawn(1, &config)[0];
@@ -66,6 +80,72 @@ fn a_source_that_restarts_with_an_empty_map_does_not_complete_it() {
         world.run_for(SECOND * 60);
         assert!(!is_complete(world, new) && !is_complete(world, empty));
     });
+}
+
+#[test]
+fn a_pool_that_began_after_the_loss_does_not_complete_the_map_with_its_own_writes() {
+    for_each_seed(3, |world| {
+        let (_, new) = kill_during_load(world, &large());
+        world.run_until(SECOND * 60, |world| world.is_ready(new));
+        let [empty, loaded] = world.spawn(2, &large())[..] else { unreachable!() };
+        assert_eq!(wait(world, empty, SECOND * 15), Readiness::Alone);
+        put(world, empty, "later");
+        world.join(loaded, empty);
+        world.run_until(SECOND * 15, |world| has(world, loaded, "later") && is_complete(world, loaded));
+
+        world.join(new, loaded);
+
+        world.run_for(SECOND * 120);
+        assert!([new, empty, loaded].iter().all(|&node| !is_complete(world, node)));
+    });
+}
+
+#[test]
+fn a_member_that_had_the_map_when_the_source_died_completes_it_after_a_partition() {
+    for_each_seed(3, |world| {
+        let (old, holder) = (start_source(world), world.spawn(1, &large())[0]);
+        world.join(holder, old);
+        world.run_until(SECOND * 15, |world| len(world, holder) == ENTRIES && is_complete(world, holder));
+        let cut = world.isolate(holder);
+        world.run_for(SECOND * 60);
+        let new = replace_during_load(world, old, &large());
+        world.run_until(SECOND * 60, |world| world.is_ready(new));
+        assert!(!is_complete(world, new));
+
+        drop(cut);
+        world.join(holder, new);
+
+        world.run_for(SECOND * 60);
+        assert!([new, holder].iter().all(|&node| len(world, node) == ENTRIES && is_complete(world, node)));
+    });
+}
+
+#[test]
+fn a_forgotten_source_does_not_return_from_the_disk_of_a_host_that_was_down() {
+    for order in [[3, 1], [1, 3]] {
+        for_each_seed(3, |world| {
+            let config = PoolConfig { map_size: 16 << 20, ..hosts(3) };
+            let (old, first) = kill_during_load(world, &PoolConfig { min_hosts: 1, ..config.clone() });
+            world.run_until(SECOND * 60, |world| world.is_ready(first));
+            let third = world.spawn_workers(ip(3), 1, &config)[0];
+            world.run_for(SECOND * 30);
+            assert!(world.is_ready(third) && !is_complete(world, third));
+            stop(world, &[third]);
+            let name = world.name(old).clone();
+            world.command(first, |machine, now| machine.forget(now, &name)).unwrap();
+            world.run_for(SECOND * 5);
+            stop(world, &[first]);
+            world.run_for(SECOND * 65);
+
+            let workers = order.map(|host| {
+                world.run_for(SECOND * 15);
+                world.spawn_workers(ip(host), 1, &config)[0]
+            });
+
+            world.run_for(SECOND * 30);
+            assert!(workers.iter().all(|&node| world.is_ready(node) && is_complete(world, node)));
+        });
+    }
 }
 
 #[test]

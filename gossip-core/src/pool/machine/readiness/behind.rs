@@ -1,8 +1,10 @@
-//! The note that a map file is *behind*, because another host went on after it was last saved.
+//! The empty file `NAME.behind`, which says that another host kept running after the map file was last saved.
 //!
-//! A host whose saves fail can't change its roll either, but a full disk still takes this empty file. Such a host is no witness
-//! for its roll. The note also stands in for the roll where there is none: after an update from 0.2.0, beside members of that
-//! version, and after a rollback. `minimums.rs` says what it means then.
+//! A host whose saves fail can't store a new roll, but even a full disk has room for an empty file. A host with that note doesn't
+//! count as a witness for its roll.
+//!
+//! The note also replaces the roll where there is none: after an update from 0.2.0, while members of that version run, and after a
+//! rollback. `minimums.rs` says what it means then.
 
 use crate::base::time::Time;
 use crate::pool::context::Freshness;

@@ -39,7 +39,10 @@ impl Machine {
         clock: SystemTime,
     ) {
         let stamp = stamp_of(since_1970(clock));
-        self.with_map(|map, context| map.roll_mut().restore(context.now(), file, is_behind, stamp));
+        self.with_map(|map, context| {
+            map.roll_mut().restore(context.now(), file, is_behind, stamp);
+            map.note_restored_entries();
+        });
         if self.heeds_roll() && self.has_roll() {
             self.rejoin.hold(true);
         }
@@ -68,7 +71,7 @@ impl Machine {
 
     /// Whether an operator, or the mark of the last host, lets this node start without the hosts on its roll.
     pub(super) fn does_without_roll(&self) -> bool {
-        let is_waived = self.roll().is_some_and(|roll| roll.waiver() != Waiver::None);
+        let is_waived = self.roll().is_some_and(RollKeeper::is_waived);
         is_waived || self.rejoin.has_resumed() || self.startup.release == Some(Release::WithoutAbsentHosts)
     }
 
@@ -155,13 +158,17 @@ impl Machine {
 
     fn follow_waiver(&mut self) {
         let Some(map) = &mut self.map else { return };
-        if !map.roll_mut().take_waiver() {
-            return;
-        }
-        map.drop_sources(None);
+        let mark_ends = match map.roll_mut().take_waiver() {
+            Waiver::None | Waiver::Applied => return,
+            Waiver::New => {
+                map.drop_sources(None);
+                Time::FAR
+            }
+            Waiver::Outdated => Time::ZERO,
+        };
         // An explicit `min_hosts` still holds the start.
         if self.context.derives_min_hosts && !self.rejoin.is_ready_for_good() {
-            self.rejoin.on_mark(Time::FAR);
+            self.rejoin.on_mark(mark_ends);
             self.serve_rejoin();
         }
     }

@@ -29,7 +29,9 @@ pub(in crate::pool::machine) struct Startup {
     pub(super) has_passed_roll: bool,
     /// What the pool that this one follows has said.
     pub(super) release: Option<Release>,
-    pub(super) has_follower_with_map: bool,
+    /// That pool isn't ready now, whatever it has said before.
+    pub(super) is_first_pool_waiting: bool,
+    pub(in crate::pool::machine) has_follower_with_map: bool,
 }
 
 impl Startup {

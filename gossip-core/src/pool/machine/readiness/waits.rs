@@ -108,6 +108,7 @@ impl Machine {
     /// Runs after every input until the node is ready, so it gathers no facts if the verdict can only be to wait.
     #[inline(never)]
     fn advance_readiness(&mut self) {
+        self.follow_joining_first_pool();
         self.count_minimums();
         self.startup.namesake.take_if(|addr| self.context.swim.has_namesake_at(*addr).is_none());
         self.follow_name_holder();

@@ -25,7 +25,13 @@ impl SharedMap {
         MapSaves { unsaved_since: self.unsaved_since(), has_failed: self.has_save_failed() }
     }
 
-    fn has_loaded(&self) -> bool {
+    pub(crate) fn note_restored_entries(&mut self) {
+        if self.has_shared_entries() {
+            self.roll.on_restored_entries();
+        }
+    }
+
+    pub(super) fn has_loaded(&self) -> bool {
         self.joining.loaded == MapLoaded::Yes && !self.joining.outlook.withholds_map && !self.lacks_room()
     }
 

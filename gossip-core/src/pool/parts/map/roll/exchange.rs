@@ -1,8 +1,8 @@
-//! The last step of a comparison, in which two nodes give each other their rolls. Each has the other's entries by then, so
-//! whoever holds a roll also has the writes of the hosts that it no longer names.
+//! The last step of a comparison, in which two nodes exchange their rolls. They have exchanged their entries by then. So a
+//! node that gets a roll also has the writes of the hosts that were removed from it.
 //!
-//! **Add before you vouch:** the responder puts a new host on the roll, and responds when that is on its disk. It does the
-//! same when it removes a host that signs off.
+//! **Add before you vouch:** the responder adds a new host to the roll, and responds only when it has stored that roll. It
+//! also waits for its disk when it removes a host that signs off.
 
 use std::time::Duration;
 
@@ -64,7 +64,8 @@ impl RollKeeper {
     fn message(&self, context: &Context, is_loaded: bool) -> RollMessage {
         RollMessage {
             is_current: self.is_current,
-            is_loaded: is_loaded && !self.was_empty_at_arrival,
+            has_whole_file: self.has_whole_file(is_loaded),
+            forgotten: self.schedule.telling.as_ref().map(|it| it.forgotten.clone()).unwrap_or_default(),
             is_outdated: self.is_outdated(),
             host: self.own_host(context).zip(self.disk.as_ref().map(|disk| disk.folder)),
             roll: self.roll.clone(),
@@ -79,7 +80,6 @@ impl RollKeeper {
             signs_off: self.schedule.is_signing_off(),
             tells_all: telling.is_some() && !context.swim.has_left(),
             waives: telling.is_some_and(|telling| telling.waives),
-            forgotten: telling.map(|telling| telling.forgotten.clone()).unwrap_or_default(),
             ..self.message(context, is_loaded)
         })
     }
@@ -277,25 +277,24 @@ impl RollKeeper {
 
     /// Takes the newer of the two rolls. Returns true if the result is a third one, which no other node has yet.
     fn merge(&mut self, context: &Context, theirs: &RollMessage, is_loaded: bool) -> bool {
-        let is_whole = is_loaded && !self.was_empty_at_arrival && self.roll.lost_sources.is_empty();
-        let theirs_is_whole = theirs.is_loaded && theirs.roll.lost_sources.is_empty();
+        let had_whole_file = self.has_whole_file(is_loaded);
+        let is_cold = !self.is_current && !theirs.is_current;
+        let is_newer = theirs.roll.version() > self.roll.version();
         let mut older = theirs.roll.clone();
         let mut is_older_current = theirs.is_current;
-        if theirs.roll.version() > self.roll.version() {
+        if is_newer {
             older = std::mem::replace(&mut self.roll, older);
             is_older_current = self.is_current;
-            self.roll.is_waiver &= !theirs.is_current && !self.is_current;
-            if self.roll.is_waiver && self.waiver == Waiver::None {
+            self.roll.is_waiver &= is_cold;
+            if self.roll.is_waiver && !self.is_waived() {
                 self.waiver = Waiver::New;
+            } else if older.is_waiver && !self.roll.is_waiver && is_cold && !theirs.waives {
+                // The pool has run since the operator's action, and may have newer writes.
+                self.waiver = Waiver::Outdated;
             }
             self.on_change(context.now());
         }
-        let is_settled = is_whole || theirs_is_whole || theirs.waives || self.roll.is_waiver;
-        let has_other_sources = self.merge_lost_sources(&older, is_settled, &theirs.forgotten);
-        if has_other_sources {
-            self.amend(context);
-            self.schedule.tell(context, Telling { is_for_all: true, ..Telling::default() });
-        }
+        let has_other_sources = self.merge_lost_sources(context, theirs, (&older, is_newer), had_whole_file);
         // Two hosts may have added different ones at the same time.
         if is_older_current
             && older.version() != self.roll.version()
@@ -305,16 +304,6 @@ impl RollKeeper {
             return true;
         }
         has_other_sources
-    }
-
-    /// No entries are missing if either node had the whole map, or if an operator has said so. Returns whether the roll has changed.
-    fn merge_lost_sources(&mut self, older: &Roll, is_settled: bool, forgotten: &NodeName) -> bool {
-        let mut sources = self.roll.lost_sources.clone();
-        if sources.is_empty() {
-            sources.clone_from(&older.lost_sources);
-        }
-        sources.retain(|name| !is_settled && name != forgotten);
-        std::mem::replace(&mut self.roll.lost_sources, sources) != self.roll.lost_sources
     }
 
     fn keep_running_hosts(&mut self, context: &Context, mut older: Roll) -> bool {

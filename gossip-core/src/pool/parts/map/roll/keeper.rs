@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::exchange::HeldResponse;
+use super::lost_sources::SourceEvidence;
 use super::own_disk::OwnDisk;
 use super::review::Review;
 use super::schedule::{Schedule, Telling};
 use crate::base::compact;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::pool::api::roll::{NAMED_MAX, Roll, RolledHost, STAMP_MAX, shortened};
+use crate::pool::api::roll::{Roll, RolledHost, STAMP_MAX};
 use crate::pool::context::Context;
 use crate::swim::roster::Record;
 
@@ -35,8 +36,7 @@ pub(crate) struct RollKeeper {
     pub(super) is_enlisted: bool,
     pub(super) waiver: Waiver,
     has_offline_write: bool,
-    /// The map had no shared entry when the latest member arrived, so it has none that this member lacks.
-    pub(super) was_empty_at_arrival: bool,
+    pub(super) evidence: SourceEvidence,
     pub(super) met: BTreeMap<NodeName, MetMember>,
     pub(super) review: Review,
     pub(super) schedule: Schedule,
@@ -55,6 +55,8 @@ pub(crate) enum Waiver {
     /// The machine has yet to act on it.
     New,
     Applied,
+    /// A newer roll has replaced it, and the machine has yet to wait again.
+    Outdated,
 }
 
 /// What a member has said about itself.
@@ -112,16 +114,14 @@ impl RollKeeper {
         (self.has_news, self.review.version) = (true, None);
     }
 
-    pub(crate) fn waiver(&self) -> Waiver {
-        self.waiver
+    pub(crate) fn is_waived(&self) -> bool {
+        matches!(self.waiver, Waiver::New | Waiver::Applied)
     }
 
-    pub(crate) fn take_waiver(&mut self) -> bool {
-        let is_new = self.waiver == Waiver::New;
-        if is_new {
-            self.waiver = Waiver::Applied;
-        }
-        is_new
+    /// Returns the state on which the machine is to act.
+    pub(crate) fn take_waiver(&mut self) -> Waiver {
+        let next = if self.is_waived() { Waiver::Applied } else { Waiver::None };
+        std::mem::replace(&mut self.waiver, next)
     }
 
     pub(crate) fn take_forgotten(&mut self) -> Vec<NodeName> {
@@ -143,10 +143,6 @@ impl RollKeeper {
             self.schedule.on_arrival(name);
         }
         self.has_news |= self.is_in_use();
-    }
-
-    pub(crate) fn on_arrival(&mut self, has_shared_entries: bool) {
-        self.was_empty_at_arrival = !has_shared_entries;
     }
 
     /// Whether this member is current, and has supplied its map.
@@ -280,7 +276,7 @@ impl RollKeeper {
 
     /// An operator accepts that all starts do without the absent hosts, and that the lost sources don't return.
     pub(crate) fn waive(&mut self, context: &Context) {
-        self.roll.lost_sources.clear();
+        self.forget_all_sources();
         self.waiver = Waiver::New;
         // A pool that is ready keeps its roll. Its further pools may still be waiting.
         if self.is_current || self.is_vouched_for() {
@@ -291,28 +287,6 @@ impl RollKeeper {
             self.stamp(context);
         }
         self.schedule.tell(context, Telling { is_for_all: true, waives: true, ..Telling::default() });
-    }
-
-    /// The members whose ends have left the map incomplete.
-    pub(crate) fn lost_sources(&self) -> &[NodeName] {
-        &self.roll.lost_sources
-    }
-
-    pub(crate) fn add_lost_source(&mut self, context: &Context, name: &NodeName) {
-        let name = shortened(name.as_bytes());
-        if !self.roll.lost_sources.contains(&name) && self.roll.lost_sources.len() < NAMED_MAX {
-            self.roll.lost_sources.push(name);
-            self.amend(context);
-            self.schedule.tell(context, Telling { is_for_all: true, ..Telling::default() });
-        }
-    }
-
-    /// An operator has forgotten this member or host, and no node is to wait for its entries.
-    pub(crate) fn forget_source(&mut self, context: &Context, target: &NodeName) {
-        let forgotten = shortened(target.as_bytes());
-        self.roll.lost_sources.retain(|name| *name != forgotten);
-        self.amend(context);
-        self.schedule.tell(context, Telling { is_for_all: true, forgotten, ..Telling::default() });
     }
 
     /// Gives the changed roll the time of day as its stamp, and passes it on.

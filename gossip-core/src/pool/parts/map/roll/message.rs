@@ -9,8 +9,8 @@ use crate::pool::api::roll::{Roll, RolledHost, read_name, write_name};
 pub(crate) struct RollMessage {
     /// The sender is ready, and has met the conditions of the roll.
     pub(super) is_current: bool,
-    /// The sender has loaded the map.
-    pub(super) is_loaded: bool,
+    /// The sender has restored entries from its file, has loaded the map, and knows of no lost source.
+    pub(super) has_whole_file: bool,
     /// In a request: the sender has met the conditions of a roll that doesn't name it, and asks to be added.
     pub(super) enlists: bool,
     /// In a request: the sender was the last node of its host, and has left.
@@ -23,7 +23,7 @@ pub(crate) struct RollMessage {
     pub(super) is_stored: bool,
     /// The sender's saves were failing when its host stopped, so its file may lack writes.
     pub(super) is_outdated: bool,
-    /// A member or a host that an operator has just forgotten. Otherwise it is empty.
+    /// A member or a host whose entries no node is to wait for any longer. Otherwise it is empty.
     pub(super) forgotten: NodeName,
     /// The sender's host and [folder](super::RollFile::folder), unless it is a command or has no file.
     pub(super) host: Option<(RolledHost, u64)>,
@@ -34,7 +34,7 @@ impl RollMessage {
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         let flags = [
             self.is_current,
-            self.is_loaded,
+            self.has_whole_file,
             self.enlists,
             self.signs_off,
             self.tells_all,
@@ -55,15 +55,24 @@ impl RollMessage {
     /// Later versions may append further fields.
     pub(crate) fn read(mut bytes: &[u8]) -> Option<Box<Self>> {
         let bits = bytes.try_get_u16().ok()?;
-        let [is_current, is_loaded, enlists, signs_off, tells_all, waives, is_stored, has_host, is_outdated] =
-            std::array::from_fn(|bit| bits >> bit & 1 == 1);
+        let [
+            is_current,
+            has_whole_file,
+            enlists,
+            signs_off,
+            tells_all,
+            waives,
+            is_stored,
+            has_host,
+            is_outdated,
+        ] = std::array::from_fn(|bit| bits >> bit & 1 == 1);
         let forgotten = read_name(&mut bytes)?;
         let host =
             if has_host { Some((RolledHost::read(&mut bytes)?, bytes.try_get_u64().ok()?)) } else { None };
         let roll = Roll::read(&mut bytes)?;
         Some(Box::new(Self {
             is_current,
-            is_loaded,
+            has_whole_file,
             enlists,
             signs_off,
             tells_all,

@@ -5,11 +5,13 @@
 //! | `keeper` | the state, and what it means for a start |
 //! | `message`, `exchange` | the last step of a comparison, in which two nodes give each other their rolls |
 //! | `review` | how a ready node's roll follows the member list |
-//! | `schedule` | with whom the node compares its map for the sake of the roll |
+//! | `schedule` | the members with which the node exchanges its roll, and when |
+//! | `lost_sources` | the members whose entries the map lacks |
 //! | `own_disk` | the id of the node's file, and when the roll is stored |
 
 mod exchange;
 mod keeper;
+mod lost_sources;
 mod message;
 mod own_disk;
 mod review;

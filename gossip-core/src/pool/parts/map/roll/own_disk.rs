@@ -152,18 +152,19 @@ impl RollKeeper {
 
     /// What the driver is to store now.
     pub(crate) fn poll_store(&mut self, context: &Context, saves: MapSaves) -> Option<Box<RollChange>> {
-        let is_unstored = self.is_unstored(context);
-        let disk = self.disk.as_mut()?;
-        if !is_unstored {
+        if !self.is_unstored(context) {
             return None;
         }
+        // The running hosts use a waiver at once. The command's host wouldn't learn of that, and could use it again.
+        let is_waiver = self.roll.is_waiver && (!context.is_command() || self.met_hosts(context).is_empty());
+        let disk = self.disk.as_mut()?;
         disk.needs_save.take_if(|time| saves.unsaved_since.is_none_or(|change| change > *time));
         let is_resting = disk.failed_at.is_some_and(|at| context.now() < at + RETRY_PAUSE);
         if disk.is_storing || disk.needs_save.is_some() || is_resting {
             return None;
         }
         (disk.is_storing, disk.must_reread) = (true, false);
-        let stored = StoredRoll { disk: disk.id, roll: self.roll.clone() };
+        let stored = StoredRoll { disk: disk.id, roll: Roll { is_waiver, ..self.roll.clone() } };
         Some(Box::new(RollChange { former_disk: disk.stored.disk, stored }))
     }
 

@@ -1,12 +1,12 @@
-//! With whom a node compares its map for the sake of the roll. It asks one member at a time.
+//! Chooses the members with which a node compares its map in order to exchange rolls. It asks one member at a time.
 //!
-//! | the node | asks |
+//! | if the node | it asks |
 //! | --- | --- |
-//! | waits for hosts | each host with a file once |
+//! | waits for hosts | one member on each host with a file |
 //! | enlists | a host on the roll |
 //! | has changed the roll | each member with a file |
-//! | is current | the members with a file whose hosts it can't find on the roll |
-//! | was the last of its host, and has left | hosts that stay, until one has saved its map |
+//! | is current | each member with a file whose host seems to be missing from the roll |
+//! | has left as the last node of its host | the hosts that stay, until one of them has saved this node's map |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
