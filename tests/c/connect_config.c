@@ -61,6 +61,21 @@ static void an_own_node_has_the_variables_and_warnings_of_connect(void)
     EXPECT(GOSSIP_ERR_CONFIG, gossip_connect_config("", NULL, &config, &first, NULL));
 }
 
+static void the_first_log_after_open_gets_the_warnings(void)
+{
+    gossip_queue_t *log = open_queue(ROOMY);
+    gossip_t *node;
+    gossip_pool_t *pool;
+
+    OK(gossip_open(SETTINGS("bind_addr", "127.0.0.1", "bind_port", "0", "advertise_addr", "::1", "log_level", "off"), NULL,
+                   &node, &pool, &err));
+    OK(gossip_set_log_queue(node, GOSSIP_LOG_WARN, log, 0, &err));
+    expect_record(log, "does not listen on the family");
+    gossip_pool_free(pool);
+    gossip_free(node);
+    gossip_queue_free(log);
+}
+
 static void the_first_log_after_connect_gets_the_warnings(void)
 {
     gossip_queue_t *log = open_queue(ROOMY);
@@ -132,6 +147,7 @@ int main(void)
     start_watchdog();
     an_own_node_has_the_variables_and_warnings_of_connect();
     the_first_log_after_connect_gets_the_warnings();
+    the_first_log_after_open_gets_the_warnings();
     the_map_is_withheld_while_waiting_for("min_hosts");
     the_map_is_withheld_while_waiting_for("min_members");
     a_further_pool_refuses_reads_while_it_waits_for_min_hosts();

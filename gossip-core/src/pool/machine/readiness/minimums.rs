@@ -250,11 +250,10 @@ impl Machine {
         census
     }
 
-    /// Other nodes than workers may have different seeds, and so know of a pool that this one hasn't met.
     fn has_majority_of_maps(&self, census: &Census) -> bool {
         let context = &self.context;
         let is_seed = self.is_among_seeds() || self.is_seed_of_others_only();
-        if !context.derives_min_hosts || !context.is_worker() || !is_seed || census.count < 2 {
+        if !context.derives_min_hosts || !is_seed || census.count < 2 {
             return false;
         }
         self.hosts().len() >= if self.is_behind() { census.count } else { census.majority() }
