@@ -75,6 +75,8 @@ class Deployment:
     is_cloud: bool = False
     # The seed is one name, which lists only the running hosts.
     is_pods: bool = False
+    # Each host runs one plain node, with a fixed name, a map file and default settings. One-off containers are still workers.
+    is_plain: bool = False
     ballast: int = 0
     # The journals are deleted before the last start, so a check must fail.
     deletes_journals: bool = False
@@ -157,6 +159,22 @@ def _with_other_disks(seed: int, hosts: int, steps: list[str], is_pods: bool) ->
     return steps
 
 
+def _for_plain_nodes(hosts: int, steps: list[str]) -> Iterator[str]:
+    """A plain node locks its file, so its host has no overlapping successor and no scripts."""
+    for step in steps:
+        match step.split():
+            case ["reload" | "overlap", host]:
+                yield f"recycle {host}"
+            case ["deploy", _]:
+                yield from (f"recycle {host}" for host in range(hosts))
+            case ["hard_deploy", _]:
+                yield from (f"oom {host}" for host in range(hosts))
+            case ["cron" | "rotate", host]:
+                yield f"job {host}"
+            case _:
+                yield step
+
+
 def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
     """Odd seeds have coinciding steps. `hosts` overrides the seed's choice."""
     rng = Random(seed)
@@ -176,6 +194,9 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
         plan = _with_other_disks(seed, hosts, _with_partial_faults(seed, hosts, plan), is_pods)
         # The notes of the last release cover only an orderly stop.
         plan.append(f"outage 14 {0 if is_mixed else outages.randrange(3)}")
+    is_plain = steps > SHORT_PLAN and not is_mixed and Random(f"plain {seed}").random() < 1 / 3
+    if is_plain:
+        workers, plan = 1, list(_for_plain_nodes(hosts, plan))
     is_explicit = Random(f"min_hosts {seed}").random() < 0.1
     return Deployment(
         name=str(seed),
@@ -189,6 +210,7 @@ def from_seed(seed: int, steps: int, hosts: int = 0) -> Deployment:
         is_mixed=is_mixed,
         is_cloud=is_cloud,
         is_pods=is_pods,
+        is_plain=is_plain,
         # The tests' build of the last release is unoptimised, and would need seconds to encrypt a large map.
         ballast=0 if is_mixed else ballast,
     )
@@ -235,6 +257,13 @@ WRITTEN = [
     Deployment("orderly-outage", seed=0, plan="outage 14"),
     Deployment("two-outages-of-pods", seed=0, plan="outage 14 2", is_pods=True),
     Deployment("kills-between-stops", seed=1, plan="snapshot 0; job 1; wait 5; restore 0; outage 14 1"),
+    Deployment(
+        "plain-nodes",
+        seed=1,
+        plan="kill 0; rest 70; power_cut 2; wait 2; recycle 1; rest 70; job 0; outage 14 1",
+        workers=1,
+        is_plain=True,
+    ),
     Deployment("boot-without-network", seed=0, plan="power_cut 2; wait 10; boot_cut_off 2; wait 14"),
     Deployment(
         "rotations-during-reloads",

@@ -161,10 +161,16 @@ class Play:
             return
         self._timeline.note("STEP", "gossip forget")
         self._counts["forget"] += 1
+        variables = host.variables() | {"PYTHONPATH": str(self._cluster.programs.package)}
+        if self._deployment.is_plain:
+            # A plain node shares neither its file nor its port with the command.
+            host = self._cluster.job_host
+            del variables["GOSSIP_MAP_FILE"]
+            if not host.interface.has_power:
+                host.interface.boot()
         command = host.interface.namespace.inside(
             sys.executable, "-m", "gossip", "forget", "--app", "shop", "--accept-loss"
         )
-        variables = host.variables() | {"PYTHONPATH": str(self._cluster.programs.package)}
         done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
         if done.returncode != 0:
             self._timeline.fault("gossip forget has failed", done.stderr)

@@ -45,10 +45,11 @@ class Worker(Process):
         self.is_frozen = False
         self.thaws = LONG_AGO
         self.is_ending = False
+        is_plain = cluster.deployment.is_plain and not is_script
         program = cluster.programs.released_worker if host.is_released else cluster.programs.worker
         super().__init__(
             *host.interface.namespace.inside(program, self.id, *["script"] * is_script),
-            env=host.variables(),
+            env=host.variables() | ({"PLAIN_NAME": host.name} if is_plain else {}),
             stdout=cluster.timeline.file,
             stderr=sys.stderr,
             # With autogroups, the scheduler divides the CPU time among sessions before it looks at nice values (sched(7)).

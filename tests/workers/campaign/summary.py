@@ -34,7 +34,9 @@ class Result:
     def describe(self) -> str:
         deployment = self.deployment
         verdict = "ok" if self.is_right else "FAILED"
-        lines = [f"{verdict} {deployment.name}: {deployment.hosts} hosts with {deployment.workers} workers"]
+        is_plain = isinstance(deployment, Deployment) and deployment.is_plain
+        nodes = "a plain node" if is_plain else f"{deployment.workers} workers"
+        lines = [f"{verdict} {deployment.name}: {deployment.hosts} hosts with {nodes}"]
         if self._must_lose_a_write:
             lines.append("its journals were deleted, so it must lose a write")
         lines += [f"{kind} {details}" for kind, details in self.faults.items()]

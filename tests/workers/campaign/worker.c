@@ -3,6 +3,8 @@
  * A worker of the campaign. It executes the commands on its input, and leaves at their end. A script doesn't serve or
  * subscribe. Each line of the output is "SECONDS ID WHAT DETAILS", with the seconds since the variable EPOCH.
  *
+ * With the variable PLAIN_NAME, it is a plain node of that name, which never calls gossip_pool_wait_ready.
+ *
  * It is also compiled with the last release, so it must use only the functions of that one. */
 #define _GNU_SOURCE
 #include <gossip/gossip.h>
@@ -22,6 +24,8 @@ enum { TIMEOUT_MS = 5000, ROTATION_MS = 30000, HANDLER_US = 30000, BALLAST_BYTES
 
 static const char *id;
 static double epoch;
+/* NULL unless it is a plain node. */
+static gossip_t *plain_node;
 static gossip_pool_t *pool;
 static gossip_queue_t *events;
 
@@ -212,16 +216,20 @@ static bool await_readiness(bool is_script)
     while (is_script || poll(&input, 1, 0) == 0) {
         int32_t readiness;
         size_t len;
-        OK(gossip_pool_wait_ready(pool, 1000, &readiness, &err));
-        if (readiness != GOSSIP_READINESS_INCOMPLETE)
-            return true;
+        if (!plain_node) {
+            OK(gossip_pool_wait_ready(pool, 1000, &readiness, &err));
+            if (readiness != GOSSIP_READINESS_INCOMPLETE)
+                return true;
+        }
         OK(gossip_pool_why_not_ready(pool, why, sizeof why, &len));
+        if (plain_node && !len)
+            return true;
         if (len && strcmp(why, reported)) {
             say("waits %s", why);
             strcpy(reported, why);
         }
         /* Beside another application, the wait ends at once. */
-        usleep(2000);
+        usleep(plain_node ? 20000 : 2000);
     }
     return false;
 }
@@ -237,6 +245,33 @@ static void begin_serving(void)
     say("subscribed");
 }
 
+/* Apart from its map, it has only the settings that a worker gets from its name and its variables. */
+static void start_plain_node(const char *name)
+{
+    const char *settings[][2] = {
+        {"label", "shop"},
+        {"map_size", "67108864"},
+        {"seeds", getenv("GOSSIP_SEEDS")},
+        {"key_file", getenv("GOSSIP_KEY_FILE")},
+        {"map_file", getenv("GOSSIP_MAP_FILE")},
+        {"min_hosts", getenv("GOSSIP_MIN_HOSTS")},
+    };
+    gossip_config_t *config;
+    gossip_pool_config_t *pool_config;
+    OK(gossip_config_new(&config));
+    OK(gossip_config_set(config, "name", name, &err));
+    OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &pool_config, &err));
+    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
+        if (settings[i][1])
+            OK(gossip_pool_config_set(pool_config, settings[i][0], settings[i][1], &err));
+    }
+    OK(gossip_new(config, &plain_node, &err));
+    OK(gossip_register_pool(plain_node, pool_config, NULL, &pool, &err));
+    OK(gossip_start(plain_node, &err));
+    gossip_pool_config_free(pool_config);
+    gossip_config_free(config);
+}
+
 int main(int argc, char **argv)
 {
     char command[64], argument[64];
@@ -250,8 +285,12 @@ int main(int argc, char **argv)
 
     say("begun %d", getpid());
     OK(gossip_queue_new(1000, 1 << 20, &events));
-    OK(gossip_connect("shop", NULL, NULL, 0, &pool, &err));
-    OK(gossip_set_log(gossip_pool_node(pool), atoi(getenv("LOG_LEVEL")), on_log, NULL, NULL, &err));
+    if (getenv("PLAIN_NAME"))
+        start_plain_node(getenv("PLAIN_NAME"));
+    else
+        OK(gossip_connect("shop", NULL, NULL, 0, &pool, &err));
+    const gossip_t *node = plain_node ? plain_node : gossip_pool_node(pool);
+    OK(gossip_set_log(node, atoi(getenv("LOG_LEVEL")), on_log, NULL, NULL, &err));
     if (await_readiness(is_script)) {
         report_state("ready");
         if (!is_script)
@@ -261,7 +300,12 @@ int main(int argc, char **argv)
     }
 
     double begun = now();
-    gossip_disconnect(pool, TIMEOUT_MS, &may_be_lost, &error);
+    if (plain_node) {
+        may_be_lost = gossip_leave(plain_node, TIMEOUT_MS, &error) != GOSSIP_OK;
+        gossip_free(plain_node);
+    } else {
+        gossip_disconnect(pool, TIMEOUT_MS, &may_be_lost, &error);
+    }
     say("left after %.1f s, may_be_lost=%d %s", now() - begun, may_be_lost, error ? gossip_error_message(error) : "");
     return 0;
 }
