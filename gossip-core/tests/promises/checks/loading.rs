@@ -83,25 +83,48 @@ pub fn on_join_returned(run: &mut Run, joiner: Pid, has_succeeded: bool, reached
     }
 }
 
+/// Whether the node may have been unable to get the map from the members that it has met, at some time after `since`.
+fn may_lack_sources(run: &Run, pid: Pid, since: Time) -> bool {
+    let process = &run.processes[pid];
+    let has_gone = |other: &Pid| !run.processes[*other].has_stayed_since(since);
+    let has_map = |other: &Pid| {
+        let has_event = run.writes.copies.get(other).is_some_and(|copy| copy.has_first_event);
+        has_event && process.is_with(&run.processes[*other], since)
+    };
+    // Rule 23: no timeout ends the wait for a source, unless a ready member supplies the map
+    let has_lost_source = process.met.iter().any(has_gone) && !process.met.iter().any(has_map);
+    // Rule 15: after a cut, the members first have to find each other
+    has_lost_source || process.met.iter().any(|&other| run.is_cut(&[pid, other], since - run.limits.reunion))
+}
+
+/// The event comes when the node is ready. That takes one attempt, unless the node has to wait for other nodes.
 pub fn expect_first_event(run: &mut Run, pid: Pid) {
     if !run.mix.has_map {
         return;
     }
-    let started = run.now();
+    let begun = run.now();
     run.after(run.limits.attempt, move |run| {
+        let has_event = move |run: &Run| run.writes.copies.get(&pid).is_some_and(|copy| copy.has_first_event);
+        if !run.processes[pid].has_stayed_since(begun) {
+            return;
+        }
+        if !has_event(run) && may_lack_sources(run, pid, begun) {
+            return expect_first_event(run, pid);
+        }
         run.check_due(
             Promise::FirstEventComes,
-            run.processes[pid].was_paused_since(started),
+            run.processes[pid].was_paused_since(begun),
             move |run| {
                 let process = &run.processes[pid];
-                if !process.has_stayed_since(started) {
-                    return None;
-                }
-                // map.md: no node gets it before it is ready
-                let is_ready = run.world.machine(process.host).check_ready().is_ok();
-                is_ready.then(|| run.writes.copies[&pid].has_first_event)
+                // Rule 23: no timeout ends the wait for other hosts
+                let applies = process.has_stayed_since(begun)
+                    && run.world.machine(process.host).awaited_hosts().is_none();
+                applies.then(|| has_event(run))
             },
-            move |run| format!("{} has had no event", run.processes[pid]),
+            move |run| {
+                let process = &run.processes[pid];
+                format!("{process} has had no event: {:?}", run.world.machine(process.host).why_not_ready())
+            },
         );
     });
 }
