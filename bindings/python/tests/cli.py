@@ -19,11 +19,14 @@ from typing import Any
 from urllib.parse import unquote
 
 import pytest
+from rig.paths import TARGET
 from rig.process import Drained, Process
 from support import DEADLINE, FAST, PACKAGE
 
+_EXECUTABLE = TARGET / "debug" / "gossip"
+_BUILT = [str(_EXECUTABLE)] if _EXECUTABLE.exists() else [sys.executable, "-m", "gossip"]
 # The tests run the command only as a process, so the variable can name any build or release of it.
-COMMAND = shlex.split(os.environ.get("GOSSIP_TEST_COMMAND", "")) or [sys.executable, "-m", "gossip"]
+COMMAND = shlex.split(os.environ.get("GOSSIP_TEST_COMMAND", "")) or _BUILT
 _OWN_WORDS = len(COMMAND)
 FAST_POOL = ",".join(["1", "preset=local", *(f"{key}={value}" for key, value in FAST.items())])
 

@@ -55,7 +55,7 @@ pub(super) fn run(options: &Demo, relaunch: &[OsString]) -> Result<u8> {
     let status =
         agent::run(Launch { settings, load: Arc::new(move || Ok(same.clone())), is_demo: true }, |agent| {
             let cluster = Cluster::new(agent, options, relaunch, control)?;
-            threads::spawn("gossip-demo", move || drop(report.send(cluster.play())))
+            threads::spawn("gossip-demo", move || _ = report.send(cluster.play()))
         })?;
     Ok(if outcome.recv() == Ok(true) { status } else { FAILED })
 }

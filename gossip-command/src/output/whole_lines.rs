@@ -33,7 +33,7 @@ impl Sink for StandardOutput {
             match rustix::io::write(stdout(), data) {
                 // Another program that shares the output has made it non-blocking.
                 Err(Errno::AGAIN) => {
-                    drop(poll(&mut [PollFd::from_borrowed_fd(stdout(), PollFlags::OUT)], None))
+                    let _ = poll(&mut [PollFd::from_borrowed_fd(stdout(), PollFlags::OUT)], None);
                 }
                 Err(Errno::INTR) => {}
                 result => return Ok(result?),

@@ -6,7 +6,7 @@ __all__ = ["hold_signals_for_command"]
 
 
 def hold_signals_for_command() -> None:
-    """Does nothing in any other program. The command's `main` releases the signals."""
+    """Does nothing in any other program. The command releases the signals."""
     # While Python looks for the module of -m, `argv[0]` is "-m".
     if getattr(sys, "argv", [])[:1] == ["-m"] and sys.orig_argv[-len(sys.argv) :][:1] in (["gossip"], ["-mgossip"]):
         import signal
