@@ -63,7 +63,7 @@ pub use per_process::PerProcess;
 pub use platform::use_linux;
 pub use random::fill_random;
 pub use runtime::{RuntimeFds, open_runtime};
-pub use signals::{has_marked_action, is_ignored, let_sigurg_interrupt, mark_action};
+pub use signals::{has_marked_action, is_ignored, is_pending, let_sigurg_interrupt, mark_action};
 pub use stack::{stack_size, thread, with_stack};
 pub use streams::{StreamGuard, is_standard_stream};
 pub use task::TaskId;

@@ -1,4 +1,4 @@
-//! Lets a thread find out whether a signal's handler has been replaced, and interrupt the wait of another thread.
+//! Lets a thread find out the state of a signal, and interrupt the wait of another thread.
 
 use std::ffi::c_int;
 use std::{mem, ptr};
@@ -26,6 +26,15 @@ pub fn has_marked_action(signal: c_int) -> bool {
 /// Whether the process ignores a signal, as `nohup` and shells arrange it.
 pub fn is_ignored(signal: c_int) -> bool {
     action_of(signal).sa_sigaction == libc::SIG_IGN
+}
+
+/// Whether a signal has arrived while it was blocked, and still waits.
+pub fn is_pending(signal: c_int) -> bool {
+    // SAFETY: the set consists of integers, and lives during both calls.
+    unsafe {
+        let mut pending = mem::zeroed();
+        libc::sigpending(&raw mut pending) == 0 && libc::sigismember(&raw const pending, signal) == 1
+    }
 }
 
 /// Makes SIGURG, which is ignored by default, end a system call with EINTR. An action of the program stays.

@@ -180,9 +180,10 @@ impl Object {
     }
 }
 
+/// The order of the fields doesn't matter.
 impl PartialEq for Object {
     fn eq(&self, other: &Self) -> bool {
-        self.fields().eq(other.fields())
+        self.0.len() == other.0.len() && self.fields().all(|(name, value)| other.raw(name) == Some(value))
     }
 }
 

@@ -40,16 +40,24 @@ pub(crate) fn start_with(handler: impl Fn(Signal) + Send + Sync + 'static) -> Re
 fn receive(wanted: SigSet) -> Result<()> {
     // While SIGXFSZ is blocked, a write beyond `ulimit -f` fails with an error that the command can report.
     let _ = (wanted | SIGXFSZ).thread_block();
+    // A signal that has arrived while Python started must take effect before the command does anything.
+    for signal in wanted.iter().filter(|signal| gossip_os::is_pending(*signal as c_int)) {
+        SigSet::from(signal).wait().into_iter().for_each(dispatch);
+    }
     threads::spawn("gossip-signals", move || {
         let _ = SigSet::all().thread_block();
         while let Ok(signal) = wanted.wait() {
-            let handler = HANDLER.lock().clone();
-            match handler {
-                Some(handler) => handler(signal),
-                None => end_by(signal),
-            }
+            dispatch(signal);
         }
     })
+}
+
+fn dispatch(signal: Signal) {
+    let handler = HANDLER.lock().clone();
+    match handler {
+        Some(handler) => handler(signal),
+        None => end_by(signal),
+    }
 }
 
 /// Calls `start`, whose child process must not inherit blocked signals.

@@ -30,10 +30,11 @@ pub(super) fn run(options: &Watch, out: &mut Stdout) -> Result<u8> {
         while let Ok(line) = body.read_line() {
             let Some(data) = line.strip_prefix(b"data: ") else { continue };
             let event: Object = agent.parse(data)?;
-            let event = if is_first { Object::new().with("event", "snapshot").and(event) } else { event };
-            if !event.has("event") {
+            if !is_first && !event.has("event") {
                 return Err(agent.not_an_agent());
             }
+            // The kind comes first. Only the snapshot has none of its own.
+            let event = Object::new().with("event", "snapshot").and(event);
             let event = if shows_text { event } else { without_text(&event).into_owned() };
             let snapshot =
                 is_first.then(|| agent.parse::<Snapshot>(to_text(&event).as_bytes())).transpose()?;

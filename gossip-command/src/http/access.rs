@@ -173,3 +173,24 @@ fn is_own_page(request: &Request) -> bool {
     let origin = request.header("origin").and_then(|origin| origin.split_once("://"));
     origin.is_some_and(|(_, host)| host.eq_ignore_ascii_case(request.header("host").unwrap_or_default()))
 }
+
+#[cfg(test)]
+mod tests {
+    use hyper::Method;
+
+    use super::*;
+
+    #[test]
+    fn a_host_may_be_a_mapped_loopback_address() {
+        let status = |peer: &str, host: &str| {
+            let mut request = Request::new(Method::GET, "/metrics", bytes::Bytes::new());
+            request.headers.insert("host", host.parse().unwrap());
+            request.ends = Some((peer.parse().unwrap(), [127, 0, 0, 1].into()));
+            check_local(&request, "").err().map(|error| error.status)
+        };
+
+        assert_eq!(status("127.0.0.1", "[::ffff:127.0.0.1]:7946"), None);
+        assert_eq!(status("127.0.0.1", "[::ffff:203.0.113.5]:7946"), Some(StatusCode::FORBIDDEN));
+        assert_eq!(status("203.0.113.5", "127.0.0.1:7946"), Some(StatusCode::FORBIDDEN));
+    }
+}

@@ -4,12 +4,13 @@ use std::cell::Cell;
 use std::convert::Infallible;
 use std::future::pending;
 use std::net::IpAddr;
+use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::StreamExt;
 use futures_util::stream::{self, LocalBoxStream};
+use futures_util::{FutureExt, StreamExt};
 use http_body_util::{BodyExt, Either, Full, LengthLimitError, Limited, StreamBody};
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, Incoming};
@@ -153,7 +154,10 @@ impl<H: Handler> Exchange<H> {
         request.ends = self.ends;
         let body = timeout_at(self.deadline, read_body(body, self.handler.body_limit(&request))).await;
         request.body = body.map_err(|_| too_slow())??;
-        self.handler.handle(request).await
+        // The panic hook has printed the cause.
+        let internal =
+            |_| Err(HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the agent's log"));
+        AssertUnwindSafe(self.handler.handle(request)).catch_unwind().await.unwrap_or_else(internal)
     }
 
     fn frames(self: Rc<Self>, pieces: LocalBoxStream<'static, Bytes>, kind: StreamKind) -> Frames {
@@ -195,5 +199,63 @@ impl<H: Handler> Exchange<H> {
             }
         }
         pending().await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::os::fd::OwnedFd;
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+    use crate::base::threads::runtime;
+    use crate::http::messages::Request;
+
+    /// `/silent` is a stream that sends one piece, and then nothing. Every other route has a bug.
+    struct Routes;
+
+    impl Handler for Routes {
+        fn body_limit(&self, _: &Request) -> usize {
+            0
+        }
+
+        async fn handle(&self, request: Request) -> HttpResult<Response> {
+            assert_eq!(request.path, "/silent");
+            let pieces = stream::iter([Bytes::from_static(b"first\n")]).chain(stream::pending());
+            let content = Content::Stream(pieces.boxed_local(), StreamKind::Subscription);
+            Ok(Response { content, ..Response::whole(PLAIN_TEXT, "") })
+        }
+    }
+
+    /// The client closes the connection once it has read `awaited`. Returns what it has read, after the server has ended.
+    fn get(path: &str, awaited: &'static str) -> String {
+        const DEADLINE: Duration = Duration::from_secs(30);
+        let (mut client, server) = UnixStream::pair().unwrap();
+        client.set_read_timeout(Some(DEADLINE)).unwrap();
+        write!(client, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
+        let reader = std::thread::spawn(move || {
+            let (mut response, mut byte) = (String::new(), [0]);
+            while !response.ends_with(awaited) {
+                client.read_exact(&mut byte).unwrap();
+                response.push(byte[0].into());
+            }
+            response
+        });
+        runtime().unwrap().block_on(async {
+            let wire = Wire::new(OwnedFd::from(server).into()).unwrap();
+            tokio::time::timeout(DEADLINE, serve(wire, Rc::new(Routes), None)).await.unwrap();
+        });
+        reader.join().unwrap()
+    }
+
+    #[test]
+    fn a_panic_of_a_route_gives_an_error_response() {
+        assert!(get("/metrics", "see the agent's log\n").starts_with("HTTP/1.1 500 "));
+    }
+
+    #[test]
+    fn a_silent_stream_ends_with_its_client() {
+        assert!(get("/silent", "first\n").starts_with("HTTP/1.1 200 "));
     }
 }

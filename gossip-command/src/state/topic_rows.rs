@@ -129,3 +129,46 @@ fn complaint(member: &NodeName, topic: &str, callers: &BTreeMap<&NodeName, CallC
     let reason = format!("{} of {total} calls from {names} did not succeed", total - replied);
     row(member, Some(topic).filter(|topic| !topic.is_empty()), "calls_fail", Some(&reason))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use gossip_core::CalledMember;
+
+    use super::*;
+
+    /// The member has answered 100 calls in 50 s. Of its 120 calls to each of `failing`, 20 were late.
+    fn report(mean_ms: u64, failing: &[&str]) -> Answer {
+        let mut served = ServedTopic::default();
+        (served.topic, served.period, served.counts.replied) = ("t".to_owned(), Duration::from_secs(50), 100);
+        served.mean = Duration::from_millis(mean_ms);
+        let mut report = TopicReport::default();
+        report.topics.push(served);
+        for name in failing {
+            let mut called = CalledMember::default();
+            (called.member, called.topic) = ((*name).into(), "t".to_owned());
+            (called.counts.replied, called.counts.late) = (100, 20);
+            report.failing.push(called);
+        }
+        Answer::Report(report)
+    }
+
+    #[test]
+    fn members_are_compared_and_callers_are_heard() {
+        let answers = [
+            ("a", report(1, &["b", "c"])),
+            ("b", report(20, &[])),
+            ("c", report(300, &[])),
+            ("d", report(1, &["b"])),
+            ("go", Answer::Unsupported),
+        ];
+
+        let rows = rows(&answers.map(|(name, answer)| (name.into(), answer)));
+
+        let states = listed(rows.iter().map(|row| format!("{} {}", row.member, row.state)));
+        assert_eq!(states, "b calls_fail, c calls_fail, c slow, a ok, b ok, d ok, go unknown");
+        assert_eq!(rows[0].reason, Some("40 of 240 calls from a, d did not succeed".into()));
+        assert_eq!(rows[2].rate, Some(2.0));
+    }
+}

@@ -16,7 +16,7 @@ from typing import Self
 from cli import environment, start_command
 from support import DEADLINE
 
-ASCII_LOCALE = {"LC_ALL": "C", "PYTHONUTF8": "0"}
+ASCII_LOCALE = {"LC_ALL": "en_US.US-ASCII"}
 """An interpreter that runs the command would otherwise switch to UTF-8."""
 
 

@@ -25,7 +25,7 @@ def variables() -> dict[str, str]:
 
 def app(*words: str, status: int = DONE, **more: str) -> "subprocess.CompletedProcess[str]":
     done = run(Path.cwd(), *words, "--app", "shop", **variables() | more)
-    assert done.returncode == status, done
+    assert done.returncode == status, done.stderr
     return done
 
 
@@ -189,7 +189,8 @@ def test_a_member_that_was_lost_before_the_command_blocks_a_rotation(
         host.set(GOSSIP_BIND=here)
         shop.wait_for(2, timeout=DEADLINE)
         [dead] = [member.name for member in shop.members() if member != shop.local_node]
-        eventually(lambda: shop.stats().counters["watches"])
+        # Only its own watch, and not that of the other node, lets this node prove the crash.
+        eventually(lambda: shop.stats().counters["watches"] == 2)
         program.process.send_signal(signal.SIGKILL if has_crashed else signal.SIGSTOP)
         eventually(lambda: shop.stats().counters["members_lost"] == 1)
 

@@ -91,9 +91,11 @@ def test_objects_may_be_indented() -> None:
     assert_is_version_1(read(indented.encode()))
 
 
-def test_a_blank_file_has_no_entries() -> None:
-    loaded = read(b"\xef\xbb\xbf\r\n")
+def test_a_blank_file_loads_only_with_an_option() -> None:
+    blank = b"\xef\xbb\xbf\r\n"
+    assert "add --partial" in read(blank).error
 
+    loaded = read(blank, "--partial")
     assert (loaded.entries, loaded.pool, loaded.own) == ([], None, 0)
 
 

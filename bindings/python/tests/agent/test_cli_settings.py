@@ -226,11 +226,9 @@ def test_words_count_in_any_case_and_numbers_as_text(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_name_is_the_same_in_every_locale(tmp_path: Path) -> None:
     (file := tmp_path / "agent.toml").write_text("[node]\nname = 'Zoë'\n", "utf-8")
-    # The second is the byte of ISO 8859-1. Without that locale on the machine, the output is ASCII too.
-    escaped, encoded = r"node Zo\xeb,", "node Zo\udceb,"
-    for locale, accepted in (("C", [escaped]), ("en_US.ISO-8859-1", [escaped, encoded])):
-        done = run(tmp_path, "agent", "--check", "--config", str(file), **ASCII_LOCALE | {"LC_ALL": locale})
-        assert done.returncode == 0 and any(text in done.stdout for text in accepted), done
+    for locale, name in (("C", "Zoë"), ("en_US.US-ASCII", r"Zo\xeb"), ("en_US.ISO-8859-1", r"Zo\xeb")):
+        done = run(tmp_path, "agent", "--check", "--config", str(file), LC_ALL=locale)
+        assert done.returncode == 0 and f"node {name}," in done.stdout, done
 
 
 def test_a_relative_path_lies_in_the_working_directory_or_beside_the_file(

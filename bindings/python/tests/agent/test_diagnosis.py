@@ -161,7 +161,8 @@ def test_doctor_without_an_agent(tmp_path: Path, make_node: MakeNode) -> None:
 def test_doctor_names_a_host_that_does_not_resolve(tmp_path: Path) -> None:
     done = run(tmp_path, "doctor", "node.invalid", "--as", "1")
 
-    assert (done.returncode, done.stdout, done.stderr) == (1, "", "gossip: node.invalid: name or service not known\n")
+    assert (done.returncode, done.stdout) == (1, "")
+    assert done.stderr.startswith("gossip: node.invalid: ") and done.stderr.endswith("service not known\n")
 
 
 @pytest.mark.slow

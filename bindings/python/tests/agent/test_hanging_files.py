@@ -74,5 +74,5 @@ def test_in_a_reload_and_at_the_exit(hang: Hang, tmp_path: Path, file: str) -> N
         agent.terminate()
 
         assert agent.wait(DEADLINE) == 0
-    log = agent.log()
-    assert "leaving" in log and "check the volumes" in log
+    # The exit doesn't wait for a reload.
+    assert "leaving" in agent.log() and ("check the volumes" in agent.log()) == (file == "control")

@@ -29,7 +29,7 @@ def test_the_handler_gets_the_headers(agent: StartAgent, make_node: MakeNode) ->
         (["a=secret", "a=secret"], "'a' is given twice"),
         (["a=secret", "A=secret"], '"A" is given twice'),
         (["a b=secret"], 'name "a b" must have'),
-        (["a=secret\udcff"], "cannot be encoded as UTF-8"),
+        (["a=secret\udcff"], "is not UTF-8"),
         (["a=" + "v" * 20000], "16384"),
     ],
 )

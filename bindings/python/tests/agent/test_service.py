@@ -27,7 +27,8 @@ def test_it_is_ready_once_it_has_the_map_and_stays_ready(agent: StartAgent) -> N
     tcp, udp = bound()
     pool = f"{FAST_POOL},map_size=1MiB,seed=127.0.0.1:{tcp.getsockname()[1]}"
     a = agent("a", "--pool", "2", "--ready-timeout", "1h", "--http", "token", pool=pool, GOSSIP_TOKEN="t" * 16)
-    assert readiness(a) == (503, b"joining\n") and get(a.endpoint, "/healthz")[0] == 200
+    assert readiness(a) == (503, b"joining; pool 1: no other member has responded yet\n")
+    assert get(a.endpoint, "/healthz")[0] == 200
 
     seed = gossip.Gossip(config("seed"), sockets=[tcp, udp])
     try:
