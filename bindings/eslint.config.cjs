@@ -6,7 +6,7 @@ const globals = require("globals");
 module.exports = [
   js.configs.recommended,
   {
-    files: ["bindings/python/src/gossip_agent/dashboard/static/*.js"],
+    files: ["gossip-command/static/*.js"],
     languageOptions: { globals: globals.browser, sourceType: "module" },
   },
   {

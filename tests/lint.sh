@@ -58,7 +58,7 @@ if has npm; then
     [ -x "$modules/.bin/eslint" ] || npm install --silent --no-save --prefix "$target/eslint" eslint @eslint/js globals
     if has "$modules/.bin/eslint"; then
         NODE_PATH=$modules try "$modules/.bin/eslint" --config bindings/eslint.config.cjs \
-            bindings/python/src/gossip_agent/dashboard/static tests/ffi examples/node bindings/eslint.config.cjs
+            gossip-command/static tests/ffi examples/node bindings/eslint.config.cjs
     fi
 fi
 exit $failed

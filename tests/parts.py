@@ -30,7 +30,7 @@ PARTS = {
     "project": "linters, advisories, other platforms, an ordinary user, and this runner",
 }
 
-# What a job needs: the libraries for C and Python, the packages in target/venv, or all that cargo builds in target/debug.
+# What a job needs: the libraries and the command, the packages in target/venv, or all that cargo builds in target/debug.
 LIBRARY = ["library"]
 VENV = ["python-tools"]
 BOTH = [*LIBRARY, *VENV]
@@ -116,7 +116,7 @@ def builds(is_quick: bool) -> Iterator[Job]:
 
 
 def rust(program: Program, suffix: str = "", arguments: Sequence[str] = (), **variables: str) -> Job:
-    parts = {"gossip-ffi": "c", "tests/interop": "interop", "bench/rust": "bench"}
+    parts = {"gossip-command": "python", "gossip-ffi": "c", "tests/interop": "interop", "bench/rust": "bench"}
     part = parts.get(str(program.folder.relative_to(ROOT)), "core")
     # Tests with real sockets mostly wait, so their number doesn't depend on the cores.
     threads = {} if program.name in (*CI_SEEDS, "gossip_core", "protocol", "pair") else {"RUST_TEST_THREADS": "4"}
@@ -228,6 +228,7 @@ def _trials() -> Iterator[Job]:
             after=with_release,
         ),
         Job("compat", "mixed-workers", python("tests", "tests/compat/test_mixed_workers.py"), after=with_release),
+        Job("compat", "mixed-command", python("tests", "tests/compat/test_mixed_command.py"), after=with_release),
         Job("compat", "upgrade-steps", upgrade_steps, after=with_release),
     ):
         yield replace(job, priority=Priority.HIGH)
@@ -324,6 +325,7 @@ def _expensive(programs: Sequence[Program]) -> Iterator[Job]:
     yield Job("compat", "fresh-shapes", [*CAMPAIGN, "--shapes", "40", "--at-once", "20"])
     yield Job("compat", "workers-full", [*WORKERS, "-n", "2", "--full"])
     yield Job("c", "traffic-tools", [*TRAFFIC, "--tools"])
+    yield Job("python", "package-command", python("package", "all"))
     for program in programs:
         if program.name not in CI_SEEDS:
             yield from ignored(program, "release", "-release")

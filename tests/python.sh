@@ -1,5 +1,5 @@
 #!/bin/sh
-# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | oldest | free-threaded | fuzzers | types | package
+# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | oldest | free-threaded | types | package [all]
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -11,8 +11,6 @@ venv=$target/venv
 tools=$PWD/tests/python-tools.txt
 oldest=3.11
 free_threaded=3.14
-# The latest version for which atheris has a build.
-with_atheris=3.14
 # The tests start Python hundreds of times. Without bytecode, each start would compile its modules again.
 unset PYTHONDONTWRITEBYTECODE
 # Some users configure pip to install into their home, which it refuses to do in a virtual environment.
@@ -75,18 +73,31 @@ run_pytest() {
 test_binding() {
     cd bindings/python
     # Most tests wait, so their number doesn't depend on the cores.
-    run_pytest -n 4 --dist worksteal tests "$@"
+    run_pytest -n 4 --dist worksteal "$@"
+}
+
+# Runs the tests of the command against the script that pip has installed: test_script SCRIPT [all]
+test_script() {
+    # The tests set PYTHONPATH, with which the script would load the package from the checkout.
+    GOSSIP_TEST_COMMAND=$("$python" -c 'import shlex, sys; print(shlex.join(sys.argv[1:]))' "$(command -v env)" -u PYTHONPATH "$1")
+    export GOSSIP_TEST_COMMAND
+    if [ "$2" = all ]; then
+        test_binding tests/agent tests/dashboard
+    else
+        # These cover what differs inside an interpreter: arguments, streams, signals, the exit, and the demo's children.
+        test_binding tests/agent/test_agent.py tests/agent/test_cli.py tests/agent/test_demo.py tests/agent/test_system.py
+    fi
 }
 
 case ${1:-} in
 quick-tools)
     make_venv
-    "$venv/bin/pip" install --quiet --no-compile --constraint "$tools" pytest pytest-xdist rich
+    "$venv/bin/pip" install --quiet --no-compile --constraint "$tools" pytest pytest-xdist
     ;;
 quick-wheels)
     # The same packages, as files in the folder $2, for a machine without a network.
     make_venv
-    "$venv/bin/pip" download --quiet --dest "$2" --constraint "$tools" pytest pytest-xdist rich
+    "$venv/bin/pip" download --quiet --dest "$2" --constraint "$tools" pytest pytest-xdist
     ;;
 tools)
     make_venv
@@ -95,10 +106,10 @@ tools)
     done
     ;;
 quick)
-    test_binding --quick="$target/quick-python-tests.txt"
+    test_binding tests --quick="$target/quick-python-tests.txt"
     ;;
 slow)
-    test_binding --rest="$target/quick-python-tests.txt"
+    test_binding tests --rest="$target/quick-python-tests.txt"
     ;;
 tests)
     # The tests outside of the Python package. The further arguments are those of pytest.
@@ -111,6 +122,7 @@ oldest)
     "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
         pytest aiohttp anyio fastapi freezegun gunicorn hypercorn nest-asyncio starlette uvicorn uvloop waitress
     cd bindings/python/tests
+    "$home/bin/python" -W error ../src/gossip_command/__init__.py --version
     "$home/bin/python" -m pytest -q aio api/test_arguments.py api/test_config.py api/test_delegates.py api/test_events.py \
         api/test_hooks.py api/test_map.py api/test_questions.py api/test_values.py package/test_imports.py \
         process/test_frozen_time.py rpc/test_coroutines.py rpc/test_process.py rpc/test_threads.py \
@@ -121,7 +133,7 @@ free-threaded)
     # The quick tests and the stress test without the GIL. The stable ABI doesn't cover this build, so pip compiles the module.
     other_python "${free_threaded}t" "python-freethreading=$free_threaded"
     "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
-        pytest pytest-xdist rich
+        pytest pytest-xdist
     pip_install_dev "$home/bin/python" "$home-target" ./bindings/python
     # With -W error, an import that turns the GIL on fails.
     unset PYTHON_GIL
@@ -134,14 +146,6 @@ free-threaded)
     cd bindings/python
     "$home/bin/python" -m pytest -q tests/process/test_many_threads.py
     "$home/bin/python" -m pytest -q -n "${WORKERS:-4}" --dist worksteal tests --quick="$home-tests.txt"
-    ;;
-fuzzers)
-    # The further arguments are options of libFuzzer.
-    shift
-    other_python "$with_atheris" "python=$with_atheris"
-    "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: atheris
-    printf '%s\n' http config keys | PYTHONPATH=$PWD/bindings/python/src xargs -P "$(nproc)" -I {} \
-        "$home/bin/python" bindings/python/tests/fuzz_agent.py {} "$target/fuzz/{}" "$@"
     ;;
 types)
     cd bindings/python
@@ -192,8 +196,9 @@ package)
         fi
         # Cargo reuses the copy only with the wrapper that has built it.
         export RUSTC_WRAPPER="${RUSTC_WRAPPER-$PWD/.cargo/rustc}"
-        pip_install_dev "$dist/venv/bin/python" "$dist/target" "$dist/source[cli]"
+        pip_install_dev "$dist/venv/bin/python" "$dist/target" "$dist/source"
         "$dist/venv/bin/python" -W error bindings/python/tests/installed.py
+        test_script "$dist/venv/bin/gossip" "${2:-some}"
     else
         skip "maturin can't be downloaded; the package is not built as pip does"
     fi

@@ -97,6 +97,7 @@ fn the_files_that_contributors_are_sent_to_are_there() {
 fn every_page_that_the_source_names_is_there() {
     let mut files = Vec::new();
     for folder in [
+        "gossip-command/src",
         "gossip-core/src",
         "gossip-core/tests",
         "gossip-ffi/src",
