@@ -1,12 +1,10 @@
 #!/bin/sh
-# Runs each fuzzer for a time: run.sh [SECONDS]. Run it in the checkout, after `make built`.
+# Runs each fuzzer for a time: run.sh [SECONDS]. Run it in the checkout.
 #
 # It needs a nightly toolchain and cargo-fuzz.
 set -eu
 cargo=${CARGO:-cargo} python=${PYTHON:-python3}
 set -- -max_total_time="${1:-60}" -max_len=4096
-# These need no build, so they come first.
-sh tests/python.sh fuzzers "$@"
 "$python" gossip-core/fuzz/samples.py gossip-core/fuzz/corpus
 (
     cd gossip-core
