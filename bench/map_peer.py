@@ -23,6 +23,7 @@ APP = "bench"
 PREFIX = "item/"
 HASH = "items"
 SUBJECT = "news"
+TOPIC = "echo"
 VALUE = b"v" * 100
 PAUSE = 0.01
 """Seconds between two changes, so that a watcher gets each one by itself."""
@@ -125,6 +126,10 @@ class Worker(Store):
     def publish(self, first: int, count: int) -> None:
         for number in range(first, first + count):
             self._pool.publish(SUBJECT, b"%0100d" % number)
+
+    def serve(self) -> None:
+        """Replies to each request with its data."""
+        self._pool.serve(TOPIC, lambda request: request.data)
 
     async def _follow(self) -> None:
         async for entries in self._pool.map.watch(prefix=PREFIX):

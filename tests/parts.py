@@ -194,7 +194,7 @@ def _with_cargo() -> Iterator[Job]:
     """The jobs that use cargo's folder, where they would wait for each other's lock."""
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
     short = script(
-        "bench/bench.py", "--short", *"memory idle port publish rooms subscriptions workers mapredis".split()
+        "bench/bench.py", "--short", *"memory idle port publish rooms subscriptions workers mapredis command".split()
     )
     for job in (
         Job(

@@ -8,7 +8,7 @@ from harness.tables import Table
 
 from .broadcast import broadcast
 from .channel_layers import build_channels, channels
-from .command import command
+from .command import build_command, command
 from .crash import crash, outage
 from .dial import dial
 from .headers import headers
@@ -47,7 +47,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "mapjoin": (map_join, 70),
     "mapredis": (map_redis, 150),
     "pymap": (python_map, 120),
-    "command": (command, 80),
+    "command": (command, 110),
     "workers": (workers, 20),
     "dial": (dial, 2),
     "port": (port, 30),
@@ -94,7 +94,7 @@ OWN_BUILDS: dict[str, Callable[[], None]] = {
     "headers": build_plain,
     "pyrequests": build_python_requests,
     "pymap": build_stores,
-    "command": build_stores,
+    "command": build_command,
     "channels": build_channels,
 }
 """The cases that need neither bench/rust nor the other cases' peers, and the function that builds their programs."""

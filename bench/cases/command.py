@@ -1,14 +1,14 @@
-"""The command `gossip` with many lines of output, beside redis-cli."""
+"""The command `gossip` beside redis-cli: short commands, and those with many lines of output."""
 
 import os
 import subprocess
-import sys
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
 
 from harness.brokers import with_version
+from harness.builds import COMMAND, PLAIN
 from harness.case import Options
 from harness.programs import Missing, check_wanted
 from harness.runs import TIMEOUT, Command, Figures, Server, gist
@@ -17,19 +17,28 @@ from harness.units import cost
 from map_peer import APP, HASH, SUBJECT
 
 from .python_map import settled
-from .stores import Group, beside_redis
+from .short_commands import short_commands
+from .stores import Group, beside_redis, build_stores
+
+
+def build_command() -> None:
+    """Builds the plain command unless its folder is given, and what the workers and Redis's clients need."""
+    build_stores()
+    if not PLAIN.folder:
+        PLAIN.file(COMMAND)
 
 
 def command(table: Table, options: Options) -> None:
-    """dumps and subscriptions of the command"""
+    """short commands, dumps and subscriptions of the command"""
     peer, rounds, unit = with_version("redis-cli", "redis"), options.rounds(HEADLINE_SAMPLES), cost("µs", 1e6)
+    short_commands(table, options, peer, rounds)
     entries = options.count(50_000, 50)
-    samples = beside_redis(partial(dump, options, entries), peer, rounds, is_saved=True)
+    samples = beside_redis(partial(dump, options, entries), peer, rounds, is_saved=True, file=COMMAND)
     table.add(f"`gossip map --dump` of {entries:,} entries: CPU time per entry", unit, samples, "cpu", peer)
-    samples = beside_redis(partial(subscribe, options.count(20_000, 50)), peer, rounds)
+    samples = beside_redis(partial(subscribe, options.count(20_000, 50)), peer, rounds, file=COMMAND)
     table.add("`gossip subscribe`: CPU time per line", unit, samples, "cpu", peer)
     table.note(
-        "Values and publications have 100 bytes, and the output goes to a file. The command joins a worker with `--app`. "
+        "Values and publications have 100 bytes, and the output goes to a file. Dumps and subscriptions join a worker with `--app`. "
         "This library has a key, and Redis no encryption."
     )
     table.note(
@@ -41,8 +50,9 @@ def command(table: Table, options: Options) -> None:
 
 def command_line(group: Group, own: list[str], of_redis: list[str]) -> Command:
     """The command of the group's contender."""
-    if group.server is None:
-        return [*group.variables, sys.executable, "-m", "gossip", *own, "--app", APP]
+    if group.build:
+        return [group.build.file(COMMAND), *own, "--app", APP]
+    assert group.server
     check_wanted("redis", "redis-cli")
     return ["redis-cli", "-p", group.server.port, *of_redis]
 
@@ -53,7 +63,9 @@ def dump(options: Options, entries: int, group: Group) -> Figures:
     with TemporaryDirectory() as folder, open(path := Path(folder, "dump"), "wb") as output:
 
         def work() -> None:
-            ended = subprocess.run(arguments, stdout=output, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT)
+            ended = subprocess.run(
+                arguments, stdout=output, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT, env=group.environment()
+            )
             if ended.returncode != 0:
                 raise Missing(f"exit status {ended.returncode}: {gist(ended.stderr)}")
 
@@ -69,7 +81,9 @@ def subscribe(count: int, group: Group) -> Figures:
     with (
         TemporaryDirectory() as folder,
         open(path := Path(folder, "lines"), "wb") as output,
-        subprocess.Popen(arguments, stdout=output, stderr=subprocess.DEVNULL, text=True) as process,
+        subprocess.Popen(
+            arguments, stdout=output, stderr=subprocess.DEVNULL, text=True, env=group.environment()
+        ) as process,
     ):
         reader, deadline = Server(process, {"addr": ""}), monotonic() + TIMEOUT
 

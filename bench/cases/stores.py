@@ -4,9 +4,9 @@ import base64
 import os
 import random
 import resource
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from tempfile import TemporaryDirectory
 
@@ -17,6 +17,8 @@ from harness.runs import Command, Figures, Samples, Server, interleaved, serving
 
 SCRIPT = "map_peer.py"
 REDIS_PY = f"redis-py {PYTHON_PEERS['redis'][1]}"
+# The user's variables could lead to a real pool, and unbuffered output would slow a program down.
+REMOVED = ("GOSSIP_", "PYTHONUNBUFFERED")
 
 
 @dataclass(frozen=True)
@@ -26,8 +28,14 @@ class Group:
     clients: list[Server]
     server: Server | None
     """That of Redis."""
-    variables: Command
-    """The start of a command line, which gives a program the settings of the workers."""
+    build: Build | None = None
+    """That of the workers."""
+    settings: Mapping[str, str] = field(default_factory=dict)
+    """The variables of the workers."""
+
+    def environment(self) -> dict[str, str]:
+        """The variables for a command that belongs to these processes."""
+        return {name: value for name, value in os.environ.items() if not name.startswith(REMOVED)} | {**self.settings}
 
     def cpu_of(self, work: Callable[[], object]) -> float:
         """The CPU time of these processes during the work, and that of the commands which it runs."""
@@ -48,9 +56,15 @@ def build_stores() -> None:
 
 
 def beside_redis(
-    work: Callable[[Group], Figures], peer: str, rounds: int, *, clients: int = 1, is_saved: bool = False
+    work: Callable[[Group], Figures],
+    peer: str,
+    rounds: int,
+    *,
+    clients: int = 1,
+    is_saved: bool = False,
+    file: str = MODULE,
 ) -> Samples:
-    """Does the work with both in turns, and with new processes each time."""
+    """Does the work with both in turns, and with new processes each time. `file` is the measured part of a build."""
 
     def own(build: Build) -> Figures:
         with workers(build, clients, is_saved) as group:
@@ -60,7 +74,7 @@ def beside_redis(
         with redis_clients(clients, is_saved) as group:
             return work(group)
 
-    return interleaved(each_build("gossip", own, MODULE) | {peer: other}, rounds)
+    return interleaved(each_build("gossip", own, file) | {peer: other}, rounds)
 
 
 @contextmanager
@@ -69,15 +83,17 @@ def workers(build: Build, count: int, is_saved: bool) -> Iterator[Group]:
     module = package(build)
     # The system's temporary folder may be in memory.
     with TemporaryDirectory(dir=OUT) as folder, ExitStack() as running:
-        # The user's variables could lead to a real pool, and unbuffered output would slow a command down.
-        removed = [name for name in os.environ if name.startswith(("GOSSIP_", "PYTHONUNBUFFERED"))]
-        variables: Command = ["env", *(f"--unset={name}" for name in removed), f"PYTHONPATH={module}"]
-        variables.append("GOSSIP_BIND=127.{}.{}.{}".format(*random.sample(range(1, 255), 3)))
-        variables.append(f"GOSSIP_KEY={base64.b64encode(os.urandom(32)).decode()}")
+        settings = {
+            "PYTHONPATH": str(module),
+            "GOSSIP_BIND": "127.{}.{}.{}".format(*random.sample(range(1, 255), 3)),
+            "GOSSIP_KEY": base64.b64encode(os.urandom(32)).decode(),
+        }
         if is_saved:
-            variables.append(f"GOSSIP_MAP_FILE={folder}/bench.map")
-        command = [*variables, *python_with_library(SCRIPT, build), "gossip"]
-        yield Group([running.enter_context(serving(command)) for _ in range(count)], None, variables)
+            settings["GOSSIP_MAP_FILE"] = f"{folder}/bench.map"
+        command: Command = ["env", *(f"--unset={name}" for name in os.environ if name.startswith(REMOVED))]
+        command += [f"{name}={value}" for name, value in settings.items()]
+        command += [*python_with_library(SCRIPT, build), "gossip"]
+        yield Group([running.enter_context(serving(command)) for _ in range(count)], None, build, settings)
 
 
 @contextmanager
@@ -89,7 +105,7 @@ def redis_clients(count: int, is_saved: bool) -> Iterator[Group]:
         options = ["--appendonly", "yes", "--dir", folder] if is_saved else []
         server = running.enter_context(brokers.running("redis", *options))
         command: Command = [python_peer("redis"), BENCH / SCRIPT, "redis", server.port]
-        yield Group([running.enter_context(serving(command)) for _ in range(count)], server, [])
+        yield Group([running.enter_context(serving(command)) for _ in range(count)], server)
 
 
 def fill(group: Group, entries: int) -> None:

@@ -1,4 +1,4 @@
-"""The builds of the C library and the Python module that are measured. Rust programs always use the plain one."""
+"""The builds of the libraries and the command that are measured. Other Rust programs always use the plain one."""
 
 import compileall
 import os
@@ -10,11 +10,11 @@ from functools import cache, partial
 from pathlib import Path
 from typing import TypeVar
 
-from .programs import BENCH, OUT, ROOT, Broken, Missing, gossip_bench, link_c
+from .programs import BENCH, OUT, ROOT, Broken, Missing, gossip_bench, gossip_command, link_c
 from .runs import Command
 
 T = TypeVar("T")
-LIBRARY, MODULE = "libgossip.so", "_core.abi3.so"
+LIBRARY, MODULE, COMMAND = "libgossip.so", "_core.abi3.so", "gossip"
 
 
 @dataclass(frozen=True)
@@ -25,19 +25,21 @@ class Build:
     folder: Path | None = None
 
     def has(self, name: str) -> bool:
-        """Whether its `LIBRARY` or `MODULE` is there, or can be built."""
+        """Whether its `LIBRARY`, `MODULE` or `COMMAND` is there, or can be built."""
         return not self.folder or (self.folder / name).is_file()
 
     def file(self, name: str) -> Path:
-        """Its `LIBRARY` or `MODULE`; raises `Missing` if its folder lacks that file."""
+        """Its `LIBRARY`, `MODULE` or `COMMAND`; raises `Missing` if its folder lacks that file."""
         if not self.has(name):
             raise Missing(f"BENCH_{self.name.upper()} has no {name}")
         if self.folder:
             return self.folder / name
+        if name == COMMAND:
+            return gossip_command()
         return gossip_bench().with_name("lib_core.so" if name == MODULE else name)
 
     def check(self) -> None:
-        """Raises `Broken` if it has neither."""
+        """Raises `Broken` if it has neither the library nor the module."""
         if not (self.has(LIBRARY) or self.has(MODULE)):
             raise Broken(f"BENCH_{self.name.upper()} names {self.folder}, which has neither {LIBRARY} nor {MODULE}")
 

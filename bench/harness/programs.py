@@ -73,15 +73,26 @@ def run(command: list[str | Path], where: Path, **environment: str) -> subproces
 @cache
 def gossip_bench() -> Path:
     """Builds bench/rust, the C library and the Python module."""
+    return build_packages() / "gossip-bench"
+
+
+@cache
+def gossip_command() -> Path:
+    """Also builds the command. Its link takes minutes, so the other cases don't wait for it."""
+    return build_packages("-p", "gossip-command") / "gossip"
+
+
+def build_packages(*more: str) -> Path:
+    """Builds the packages of `gossip_bench` and some more, and returns their folder."""
     # Cargo chooses features by the packages of one command. With a second command, it would compile the core twice.
     packages = ["-p", "gossip-ffi", "-p", "gossip-bench", "-p", "gossip-python"]
     if not PROFILE.release:
         # The same features as in the tests (see packaging/scripts/build.sh).
         packages += ["-p", "gossip-examples"]
-    built = run([CARGO, "build", "--locked", *PROFILE.flags(), *packages], ROOT)
+    built = run([CARGO, "build", "--locked", *PROFILE.flags(), *packages, *more], ROOT)
     if built.returncode != 0:
         raise Broken(built.stderr)
-    return PROFILE.folder() / "gossip-bench"
+    return PROFILE.folder()
 
 
 @cache
