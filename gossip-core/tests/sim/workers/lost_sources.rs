@@ -2,7 +2,7 @@
 
 use gossip_core::sim::link::{Latency, Quality};
 
-use super::rolls::hosts;
+use super::rolls::{hosts, pods};
 use super::*;
 
 const ENTRIES: usize = 6000;
@@ -31,6 +31,11 @@ fn start_source(world: &mut World) -> HostId {
 
 fn replace_during_load(world: &mut World, old: HostId, config: &PoolConfig) -> HostId {
     let new = world.spawn_workers(ip(1), 1, config)[0];
+    kill_when_loading(world, old, new);
+    new
+}
+
+fn kill_when_loading(world: &mut World, old: HostId, new: HostId) {
     let slow = delay_all(world, Duration::from_millis(50));
     let end = world.now() + SECOND * 5;
     while len(world, new) == 0 {
@@ -38,7 +43,6 @@ fn replace_during_load(world: &mut World, old: HostId, config: &PoolConfig) -> H
     }
     world.kill(old);
     drop(slow);
-    new
 }
 
 #[test]
@@ -146,6 +150,29 @@ fn a_forgotten_source_does_not_return_from_the_disk_of_a_host_that_was_down() {
             assert!(workers.iter().all(|&node| world.is_ready(node) && is_complete(world, node)));
         });
     }
+}
+
+#[test]
+fn a_source_with_a_file_is_not_lost_if_its_host_returns() {
+    for_each_seed(3, |world| {
+        let config = PoolConfig { map_size: 16 << 20, ..pods(0) };
+        world.set_host_records("pods", &[ip(1)]);
+        let old = world.spawn_workers(ip(1), 1, &config)[0];
+        world.run_until(SECOND * 15, |world| world.is_ready(old));
+        (0..ENTRIES).for_each(|key| world.put(old, &key.to_string(), b"", Put::default()).unwrap());
+        world.run_for(SECOND * 5);
+        let job = world.spawn_workers(ip(2), 1, &config)[0];
+        kill_when_loading(world, old, job);
+        world.set_host_records("pods", &[]);
+        assert!(!world.is_ready(job));
+        world.run_for(SECOND * 120);
+
+        world.set_host_records("pods", &[ip(1)]);
+        let new = world.spawn_workers(ip(1), 1, &config)[0];
+
+        world.run_for(SECOND * 60);
+        assert!([job, new].iter().all(|&node| len(world, node) == ENTRIES && is_complete(world, node)));
+    });
 }
 
 #[test]

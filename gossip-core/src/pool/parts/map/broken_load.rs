@@ -139,7 +139,7 @@ impl SharedMap {
             self.must_advance = true;
             // One that has left has handed its map over.
             if source.had_more && source.has_died {
-                self.roll.add_lost_source(context, &name);
+                self.roll.add_lost_source(context, &name, source.has_file);
             }
         }
     }

@@ -22,7 +22,7 @@ pub(super) struct SourceEvidence {
     settled: VecDeque<NodeName>,
     /// The node's file had shared entries at the start.
     has_restored_entries: bool,
-    /// The node has added a source itself, of which newer rolls may know nothing.
+    /// The node has itself added a source for which no roll would make it wait.
     has_seen_loss: bool,
 }
 
@@ -57,10 +57,15 @@ impl RollKeeper {
         is_loaded && self.evidence.has_restored_entries && self.roll.lost_sources.is_empty()
     }
 
-    pub(crate) fn add_lost_source(&mut self, context: &Context, name: &NodeName) {
+    /// The entries of a source that `has_file` are on its host's disk. A start that heeds a roll waits for that if it must.
+    pub(crate) fn add_lost_source(&mut self, context: &Context, name: &NodeName, has_file: bool) {
+        let is_covered = has_file && context.counts_hosts();
+        if is_covered && self.has_hosts() {
+            return;
+        }
         let name = shortened(name.as_bytes());
         self.evidence.settled.retain(|settled| *settled != name);
-        self.evidence.has_seen_loss = true;
+        self.evidence.has_seen_loss |= !is_covered;
         if !self.roll.lost_sources.contains(&name) && self.roll.lost_sources.len() < NAMED_MAX {
             self.roll.lost_sources.push(name);
             self.amend(context);
@@ -93,10 +98,7 @@ impl RollKeeper {
     ) -> bool {
         // The hosts of a cold start have only their files, and the one with the older roll may have missed a `forget`.
         let is_cold = !self.is_current && !theirs.is_current;
-        let is_superseded = is_cold
-            && self.has_hosts()
-            && !older.hosts.is_empty()
-            && !(was_own && self.evidence.has_seen_loss);
+        let is_superseded = is_cold && self.has_hosts() && !(was_own && self.evidence.has_seen_loss);
         let inherits = self.roll.lost_sources.is_empty() && !is_superseded;
         let mut sources = if inherits { &older.lost_sources } else { &self.roll.lost_sources }.clone();
 
