@@ -67,10 +67,10 @@ static void the_first_log_after_open_gets_the_warnings(void)
     gossip_t *node;
     gossip_pool_t *pool;
 
-    OK(gossip_open(SETTINGS("bind_addr", "127.0.0.1", "bind_port", "0", "advertise_addr", "::1", "log_level", "off"), NULL,
+    OK(gossip_open(SETTINGS("bind_addr", "127.0.0.1", "bind_port", "0", "map_file", "", "log_level", "off"), NULL,
                    &node, &pool, &err));
     OK(gossip_set_log_queue(node, GOSSIP_LOG_WARN, log, 0, &err));
-    expect_record(log, "does not listen on the family");
+    expect_record(log, "map_file is empty");
     gossip_pool_free(pool);
     gossip_free(node);
     gossip_queue_free(log);
