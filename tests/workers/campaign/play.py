@@ -131,6 +131,9 @@ class Play:
         cluster = self._cluster
         self._execute("; ".join(f"repair {number}" for number in range(len(cluster.hosts))))
         self.wait(60, lambda: self._operator.is_idle and not any(host.has_frozen_process for host in cluster.hosts))
+        if self._deployment.is_plain:
+            # A container may be waiting too. If it were killed, plain nodes would keep it as a lost member for a day.
+            self._forget_absent_hosts()
         self.wait(20, lambda: not cluster.job_host.processes)
         kill(cluster.job_host.processes)
         self._forget_absent_hosts()
