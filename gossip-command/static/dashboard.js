@@ -100,7 +100,7 @@ function takeNumbers(event) {
     const shown = state.pools.get(Number(id));
     if (!shown) continue;
     Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, not_ready: news.not_ready, encrypted: news.encrypted, declared_dead: news.declared_dead });
-    Object.assign(shown, { hosts_missing: news.hosts_missing ?? [], others_ended: news.others_ended, first_contact: news.first_contact });
+    Object.assign(shown, { hosts_missing: news.hosts_missing ?? [], hosts_refusing: news.hosts_refusing, others_ended: news.others_ended, first_contact: news.first_contact });
     // Other members have reported these. Only their names and addresses are known.
     shown.lost = (news.lost ?? []).map(({ name, endpoint, since }) => ({ name, endpoint, since, state: "dead", meta: "", isLost: true }))
       .filter(({ name }) => !shown.members.has(name) && !shown.gone.has(name));
@@ -186,10 +186,14 @@ function draw() {
 }
 
 /** Names the missing hosts, and the lost members that died before the agent started. */
-function drawAbsent({ hosts_missing: hosts, lost }) {
+function drawAbsent({ hosts_missing: hosts, hosts_refusing: refusing = [], lost }) {
   const list = (texts) => texts.slice(0, NAMED).join(", ") + (texts.length > NAMED ? ` and ${texts.length - NAMED} more` : "");
   $("hosts-missing").hidden = !hosts.length || state.isStale;
-  say($("hosts-missing"), `No worker runs on these seed hosts: ${list(hosts)}. Start their workers, or remove them from the seeds.`);
+  const silent = hosts.filter((host) => !refusing.includes(host));
+  say($("hosts-missing"), [
+    refusing.length && `These seed hosts respond, but do not accept this node: ${list(refusing)}. Run gossip doctor to find the cause.`,
+    silent.length && `No worker runs on these seed hosts: ${list(silent)}. Start their workers, or remove them from the seeds.`,
+  ].filter(Boolean).join(" "));
   $("lost").hidden = !lost.length || state.isStale;
   const names = list(lost.map((member) => `${visible(member.name)} at ${member.endpoint}`));
   say($("lost"), `These members were lost before this node started: ${names}. If they will not return, run gossip forget.`);

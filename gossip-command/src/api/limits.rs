@@ -15,10 +15,13 @@ pub(crate) const ROTATION: TimeLimit = TimeLimit { default: 60.0, longest: 3600.
 /// The longest is shorter than the client's timeout.
 pub(crate) const DOCTOR: TimeLimit = TimeLimit { default: 5.0, longest: 15.0 };
 
+/// A shorter time would be rounded to zero.
+const SHORTEST: f64 = 1e-9;
+
 impl TimeLimit {
     /// The error is the rule that the seconds break.
     pub(crate) fn check(self, seconds: f64) -> Result<Duration, String> {
-        if 0.0 < seconds && seconds <= self.longest {
+        if (SHORTEST..=self.longest).contains(&seconds) {
             return Ok(Duration::from_secs_f64(seconds));
         }
         Err(format!("must be more than 0 and at most {} seconds", self.longest))

@@ -2,6 +2,7 @@
 
 pub(crate) mod failure;
 pub(crate) mod json;
+pub(crate) mod random;
 pub(crate) mod signals;
 pub(crate) mod tasks;
 pub(crate) mod text;

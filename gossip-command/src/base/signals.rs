@@ -74,6 +74,8 @@ pub(crate) fn status_of(signal: Signal) -> u8 {
 }
 
 fn end_by(signal: Signal) -> ! {
+    // A leave can take seconds. A second signal ends the process at once.
+    let _ = SigSet::from_iter(ENDING).thread_unblock();
     clean_up();
     if signal == SIGINT {
         process::exit(INTERRUPTED.into());
@@ -97,7 +99,8 @@ fn clean_up() {
     }
 }
 
-/// Never returns while a signal ends the process. The cleanups make the command's calls fail, which isn't worth a report.
+/// If a signal is ending the process, this blocks for ever. The cleanups make the command's calls fail, which isn't worth
+/// a report.
 pub(crate) fn yield_to_signal() {
     while IS_ENDING.load(SeqCst) {
         thread::park();

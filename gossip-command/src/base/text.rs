@@ -2,11 +2,11 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fmt::{self, Display, Write};
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{GeneralPurpose, PAD, STANDARD};
+use base64::{Engine, alphabet};
 use gossip_core::NodeName;
 
 /// A byte that isn't UTF-8 is shown as the escape of a lone surrogate, such as `\udcff`, and JSON has that surrogate.
@@ -51,9 +51,12 @@ impl Display for Text {
     }
 }
 
+/// The parser puts it before a value that looks like an option. No argument or variable can contain it.
+pub(crate) const VALUE_MARK: &str = "\0";
+
 impl From<OsString> for Text {
     fn from(text: OsString) -> Self {
-        Self(text.into_vec())
+        text.as_bytes().strip_prefix(VALUE_MARK.as_bytes()).unwrap_or(text.as_bytes()).into()
     }
 }
 
@@ -102,7 +105,11 @@ pub(crate) fn escaped(data: &[u8]) -> String {
 
 /// A value in an error message.
 pub(crate) fn quoted(value: impl Display) -> String {
-    let text = value.to_string();
+    let mut text = String::new();
+    for character in value.to_string().chars() {
+        // The message must stay one line.
+        if character.is_control() { text.extend(character.escape_default()) } else { text.push(character) }
+    }
     if text.contains('\'') && !text.contains('"') { format!("\"{text}\"") } else { format!("'{text}'") }
 }
 
@@ -116,7 +123,10 @@ pub(crate) fn to_base64(data: &[u8]) -> String {
 }
 
 pub(crate) fn from_base64(text: impl AsRef<[u8]>) -> Option<Vec<u8>> {
-    STANDARD.decode(text).ok()
+    // RFC 4648, 3.5, lets a decoder ignore the unused bits of the last character.
+    const LENIENT: GeneralPurpose =
+        GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
+    LENIENT.decode(text).ok()
 }
 
 pub(crate) fn to_hex(data: &[u8]) -> String {

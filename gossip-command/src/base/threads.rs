@@ -24,11 +24,3 @@ pub(crate) fn runtime() -> Result<LocalRuntime> {
     let built = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
     built.map_err(|error| Failure::failed(format!("the event loop cannot be created: {}", reason(&error))))
 }
-
-/// Bytes from the system's generator, for keys and tokens.
-pub(crate) fn random_bytes(count: usize) -> Result<Vec<u8>> {
-    let mut bytes = vec![0; count];
-    getrandom::fill(&mut bytes)
-        .map_err(|error| Failure::failed(format!("the system gives no random numbers: {error}")))?;
-    Ok(bytes)
-}

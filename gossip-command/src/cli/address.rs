@@ -77,6 +77,9 @@ impl Remote {
                     format!("agent: {url} is not supported; use ADDR:PORT or the path of a control socket");
                 return Err(Failure::usage(text));
             }
+            None if whole.contains("token=") => {
+                return Err(Failure::usage("agent: a URL with a token must begin with http://"));
+            }
             None => &whole,
         };
         let is_socket = || fs::metadata(place).is_ok_and(|status| status.file_type().is_socket());

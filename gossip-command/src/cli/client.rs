@@ -168,7 +168,12 @@ impl Agent {
     ) -> Result<Body<'_>> {
         let reply = match &self.way {
             Way::Own(entrance, _) => {
-                self.runtime.block_on(call(entrance, Request::new(method, target, body)))
+                let request = Request::new(method, target, body);
+                let reply = self.runtime.block_on(async { timeout(limit, call(entrance, request)).await });
+                let seconds = limit.as_secs_f64();
+                reply.map_err(|_| {
+                    Failure::unreachable(format!("{} did not answer within {seconds} s", self.title))
+                })?
             }
             Way::Remote(remote) => {
                 let sent = self
@@ -221,7 +226,6 @@ pub(super) fn with_query(path: &str, parameters: &[(&str, Option<Text>)]) -> Str
 async fn call(entrance: &Entrance, request: Request) -> Reply {
     let (cause, response) = match entrance.handle(request).await {
         Ok(response) => (Cause::Other, response),
-        Err(error) if error.header.is_some() => (Cause::Busy, error.into()),
         Err(error) => (error.cause, error.into()),
     };
     let pieces = match response.content {

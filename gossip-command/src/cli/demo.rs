@@ -268,7 +268,9 @@ impl Cluster {
     fn announce(&mut self, number: usize, pauses: u32, step: &str) -> Step<&mut MemberProcess> {
         let name = NAMES[number];
         self.rest(number, pauses, MemberProcess::has_ended)?;
-        self.members.get_mut(&number).map(MemberProcess::ping);
+        if let Some(member) = self.members.get_mut(&number) {
+            member.ping();
+        }
         let mut has_ended = false;
         let reacts = self.wait(ANSWER_WAIT, |cluster| {
             let Some(member) = cluster.members.get_mut(&number) else { return true };

@@ -8,6 +8,7 @@ use std::sync::{Arc, mpsc};
 use std::thread::sleep;
 use std::time::Duration;
 
+use gossip_core::config_keys::Kind;
 use gossip_core::{Config, Error, Gossip, LogLevel, Member, Pool, PoolConfig, Refusal, State, TopicReport};
 
 use super::arguments::{App, OfPoolOrApp, Target};
@@ -19,6 +20,7 @@ use crate::base::failure::{Cause, Failure, Result};
 use crate::base::text::{Text, listed, quoted};
 use crate::base::time::Instant;
 use crate::config::application::worker_settings;
+use crate::config::pools::utf8_text;
 use crate::config::variables::filled_variable;
 use crate::output::stdout::Stdout;
 use crate::output::terminal::{warn, with_spinner};
@@ -99,6 +101,13 @@ impl OfPoolOrApp {
     }
 }
 
+/// What a command works on after its join.
+#[derive(PartialEq, Eq)]
+enum Found {
+    Pool,
+    OnlyFiles,
+}
+
 impl Plan<'_> {
     /// The wait for readiness lasts as long as the command may, if the user has `given` that time.
     pub(super) fn within(self, timeout: Duration, given: Option<f64>) -> Self {
@@ -159,13 +168,13 @@ impl Plan<'_> {
                 "with --app, the command joins only pool 1; gossip metrics --app covers further pools too";
             return Err(Failure::usage(text));
         }
-        Ok(Some(app.to_string()))
+        utf8_text(Kind::Text, "the name", app, "--app").map(Some)
     }
 
     fn prepare(&self, worker: &Worker) -> Result<Agent> {
         let (pool, app) = (&worker.pool, quoted(&worker.app));
-        let is_offline =
-            with_spinner("joining", || self.join(worker)).map_err(|why| self.unready(worker, why))?;
+        let found = with_spinner("joining", || self.join(worker)).map_err(|why| self.unready(worker, why))?;
+        let is_offline = found == Found::OnlyFiles;
         if is_offline {
             let file = map_file(pool);
             warn(format_args!(
@@ -197,11 +206,10 @@ impl Plan<'_> {
         own_agent(&worker.app, &worker.node, pool, map_size)
     }
 
-    /// Returns whether the command works on the host's files alone.
-    fn join(&self, worker: &Worker) -> Result<bool, Unready> {
+    fn join(&self, worker: &Worker) -> Result<Found, Unready> {
         let pool = &worker.pool;
         if self.purpose == Purpose::Doctor {
-            return pool.wait_ready(DOCTOR_WAIT).map(|_| false).map_err(Unready::Failed);
+            return pool.wait_ready(DOCTOR_WAIT).map(|_| Found::Pool).map_err(Unready::Failed);
         }
         if !self.purpose.needs_readiness() {
             // Operators need the list most while the workers wait for another host.
@@ -209,17 +217,17 @@ impl Plan<'_> {
                 return Err(failed);
             }
             if pool.num_members() > 1 {
-                return Ok(false);
+                return Ok(Found::Pool);
             }
         }
-        // The workers may keep exiting at their timeout.
+        // The workers may keep exiting at their timeout, so `forget` also works on the host's files alone.
         if matches!(self.purpose, Purpose::Forget(_))
             && !pool.config().map_file.is_empty()
             && waits_for_hosts(pool)
         {
-            return Ok(true);
+            return Ok(Found::OnlyFiles);
         }
-        worker.await_readiness(self.timeout.unwrap_or(READY_TIMEOUT)).map(|()| false)
+        worker.await_readiness(self.timeout.unwrap_or(READY_TIMEOUT)).map(|()| Found::Pool)
     }
 
     fn unready(&self, worker: &Worker, why: Unready) -> Failure {
@@ -350,11 +358,12 @@ fn reports_of(pool: &Pool, members: &[Member], timeout: Duration) -> Result<Vec<
     Ok(calls.iter().map(|(_, report)| report.recv().unwrap_or(Err(Error::Closed))).collect())
 }
 
-/// A worker notices that from its failed connections. A command ends too soon for that, so it tries one to each host.
+/// A worker notices blocked TCP from its failed connections. A command ends too soon, so it tries one to each host.
 fn warn_of_blocked_tcp(pool: &Pool) -> Result<()> {
     // In a healthy pool, no check of an advertised address is running.
     let begun = Instant::now();
-    while pool.unreachable_nodes()?.1 && begun.elapsed() < CHECK_WAIT {
+    let is_checking = || pool.unreachable_nodes().map(|(_, is_checking)| is_checking);
+    while is_checking()? && begun.elapsed() < CHECK_WAIT {
         sleep(POLL);
     }
     let own_host = pool.local_node()?.addr().ip();
@@ -387,8 +396,8 @@ fn check_lost_members(pool: &Pool, without_lost: bool, without_crashed: bool) ->
             .iter()
             .any(|(member, has_crashed)| member.name() == lost.name() && !(*has_crashed && without_crashed))
     };
-    let mut names: Vec<_> =
-        pool.absent()?.1.iter().filter(|it| blocks(it)).map(|it| Text::from(it.name())).collect();
+    let (_, lost) = pool.absent()?;
+    let mut names: Vec<_> = lost.iter().filter(|it| blocks(it)).map(|it| Text::from(it.name())).collect();
     names.sort();
     if names.is_empty() || without_lost {
         return Ok(());

@@ -37,7 +37,7 @@ struct Progress {
     expired: usize,
     last_key: Option<String>,
     is_complete: Option<bool>,
-    /// It waits for the running request, so that the result of that request is known.
+    /// A signal that has arrived. It takes effect after the running request, so that its result is known.
     signal: Option<Signal>,
 }
 
@@ -66,11 +66,11 @@ pub(super) fn open_input(path: &Text) -> Result<Reader> {
     }))
 }
 
-/// A command that writes to the map file of stopped workers has nobody to receive a map from.
 pub(super) fn warn_if_incomplete(agent: &Agent, is_complete: Option<bool>, has_written: bool) {
     match agent.own_pool() {
         _ if is_complete != Some(false) => {}
         None => warn(format_args!("{INCOMPLETE}; if this lasts, check its seeds, map_size and min_members")),
+        // A command that writes to the map file of stopped workers has nobody to receive a map from.
         Some(pool) if has_written && pool.num_members() == 1 => {}
         Some(_) => warn(
             "this command has not received the whole map; check GOSSIP_SEEDS, and that the workers are ready",

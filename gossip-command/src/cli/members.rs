@@ -153,7 +153,7 @@ fn warn_of_absences(pool: &PoolState) {
             "the seed host {host} responds, but does not accept this node; gossip doctor names the cause"
         ));
     }
-    for host in &pool.hosts_missing {
+    for host in pool.hosts_missing.iter().filter(|host| !pool.hosts_refusing.contains(host)) {
         if pool.unreachable.iter().all(|node| node.seen_at.as_ref() != Some(host)) {
             warn(format_args!(
                 "no worker runs on the seed host {host}; start its workers, or remove it from the seeds"

@@ -1,14 +1,16 @@
 //! Parses the command line. It lays out the help, and turns clap's errors into one line.
 
+use std::any::TypeId;
 use std::ffi::OsString;
 
+use clap::builder::{StringValueParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, FromArgMatches, Subcommand};
 
 use super::arguments::Command;
 use super::statuses;
 use crate::base::failure::{Failure, Result};
-use crate::base::text::quoted;
+use crate::base::text::{VALUE_MARK, quoted};
 use crate::config::variables::VARIABLES;
 
 pub(super) const ABOUT: &str = "Run a gossip node, or inspect and control a running one.";
@@ -77,7 +79,18 @@ fn with_help(command: clap::Command) -> clap::Command {
         let takes_value = argument.get_action().takes_values();
         argument.allow_negative_numbers(takes_value)
     };
-    command.help_template(template).after_help(end).mut_args(takes_numbers).mut_subcommands(with_help)
+    let command = command.mut_args(takes_numbers).mut_args(without_mark);
+    command.help_template(template).after_help(end).mut_subcommands(with_help)
+}
+
+/// `Text` removes the mark itself.
+fn without_mark(argument: Arg) -> Arg {
+    if argument.get_value_parser().type_id() != TypeId::of::<String>()
+        || !argument.get_possible_values().is_empty()
+    {
+        return argument;
+    }
+    argument.value_parser(StringValueParser::new().map(|text| text.replace(VALUE_MARK, "")))
 }
 
 pub(super) fn parse(words: &[OsString]) -> Result<Parsed> {
@@ -89,13 +102,26 @@ pub(super) fn parse(words: &[OsString]) -> Result<Parsed> {
             return Err(Failure::usage(format!("{text}; see gossip --help")));
         }
     }
-    match definition().try_get_matches_from(words).and_then(|matches| Command::from_arg_matches(&matches)) {
+    match definition()
+        .try_get_matches_from(words.iter().map(marked_if_value))
+        .and_then(|matches| Command::from_arg_matches(&matches))
+    {
         Ok(command) => Ok(Parsed::Command(command)),
         Err(error) if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) => {
             Ok(Parsed::Text(error.to_string()))
         }
         Err(error) => Err(usage_error(&error, words)),
     }
+}
+
+/// clap takes each word that begins with a dash for an option. But no option's name has a space, and `-.5` is a number.
+fn marked_if_value(word: &OsString) -> OsString {
+    let text = word.to_string_lossy();
+    let name = if text.starts_with("--") { text.split('=').next().unwrap_or_default() } else { &text };
+    let is_value = text.starts_with('-') && (name.contains(' ') || text.starts_with("-."));
+    let mut marked = OsString::from(if is_value { VALUE_MARK } else { "" });
+    marked.push(word);
+    marked
 }
 
 fn usage_error(error: &clap::Error, words: &[OsString]) -> Failure {
@@ -109,7 +135,9 @@ fn usage_error(error: &clap::Error, words: &[OsString]) -> Failure {
 }
 
 fn cause_of(error: &clap::Error, command: &clap::Command) -> String {
-    let context = |kind| error.get(kind).map(ContextValue::to_string).unwrap_or_default();
+    // A text of several lines may be a private key.
+    let first_line = |value: &ContextValue| value.to_string().lines().take(1).collect::<String>();
+    let context = |kind| error.get(kind).map(first_line).unwrap_or_default().replace(VALUE_MARK, "");
     let (argument, value) = (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue));
     let name_in =
         |text: &str| text.split(' ').next().unwrap_or_default().replace(['<', '>', '[', ']', '.'], "");

@@ -11,16 +11,20 @@ use crate::base::failure::{Failure, Result};
 use crate::base::text::{Text, quoted};
 use crate::output::characters::clean;
 
-/// The limit of a publication is the same.
+/// The most bytes of a request or a publication.
 pub(super) const DATA_LIMIT: usize = MAX_REQUEST_LEN;
 
 /// The option `--timeout`.
 pub(super) fn timeout_of(given: Option<f64>, limit: TimeLimit) -> Result<Duration> {
     let seconds = given.unwrap_or(limit.default);
-    limit.check(seconds).map_err(|rule| Failure::usage(format!("--timeout is {seconds}, {rule}")))
+    // Only this format writes an extreme number with an exponent.
+    let shown = format!("{seconds:?}");
+    limit
+        .check(seconds)
+        .map_err(|rule| Failure::usage(format!("--timeout is {}, {rule}", shown.trim_end_matches(".0"))))
 }
 
-/// The bytes of an argument, or of standard input if it is missing or `-`. An error names `what` is too long.
+/// The bytes of an argument, or of standard input if it is missing or `-`. `what` names the thing that has the limit.
 pub(super) fn data_of(given: Option<&Text>, what: &str) -> Result<Vec<u8>> {
     let data = match given {
         Some(text) if text != "-" => text.0.clone(),

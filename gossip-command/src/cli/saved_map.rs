@@ -301,7 +301,8 @@ fn expiry_of(fields: &Object) -> Result<Option<f64>, Flaw> {
     if !fields.has_value("expires") {
         return Ok(None);
     }
-    let text = fields.get::<String>("expires").unwrap_or_default();
+    // `git log --date=iso` prints a space before the offset.
+    let text = fields.get::<String>("expires").unwrap_or_default().replace(" +", "+").replace(" -", "-");
     // People write the last day of the year 9999 for "never", which is just beyond the range of a `Timestamp`.
     let is_latest =
         |pieces: jiff::fmt::temporal::Pieces<'_>| pieces.date().year() == 9999 && pieces.offset().is_some();

@@ -94,7 +94,7 @@ impl<R: FnMut(usize) -> Result<Vec<u8>>> Objects<R> {
         let line = if error.column() == 0 { error.line().saturating_sub(1) } else { error.line() }
             .clamp(1, last_line);
         if line == last_line && !self.has_ended {
-            return Flaw::invalid(format!("the entry is longer than {ENTRY_MAX} characters"));
+            return Flaw::invalid(format!("the entry is longer than {ENTRY_MAX} bytes"));
         }
         if line == last_line && !rest.ends_with('}') {
             return Flaw::malformed("the file ends in the middle of an entry");

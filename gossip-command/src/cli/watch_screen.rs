@@ -1,5 +1,6 @@
 //! The screen of `gossip watch`: a snapshot that the events keep up to date.
 
+use std::collections::BTreeSet;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Write};
 use std::time::Duration;
@@ -126,7 +127,7 @@ impl Screen {
     fn note_blockages(&mut self, pools: &IndexMap<i64, Object>) {
         for (id, numbers) in pools {
             for field in ["udp_blocked", "tcp_blocked"] {
-                let blocked = numbers.get::<Vec<Text>>(field).unwrap_or_default();
+                let blocked = numbers.get::<BTreeSet<Text>>(field).unwrap_or_default();
                 for ((_, name), member) in self.members.iter_mut().filter(|((pool, _), _)| pool == id) {
                     member.set(field, &blocked.contains(name));
                 }

@@ -17,7 +17,7 @@ use crate::output::terminal::warn;
 
 /// A node holds twice its `map_size`, so any map fits. The odd value tells commands from workers with the highest size.
 pub(super) const COMMAND_MAP_SIZE: usize = (1 << 30) - 1;
-/// The pool logs a warning when a wait ends without readiness, so its waits are longer than most of the command's.
+/// The length of one `wait_ready` call. A shorter one would make the pool log a warning.
 const WARN_AFTER: Duration = Duration::from_secs(15);
 const SHUTDOWN: Duration = Duration::from_secs(5);
 

@@ -112,6 +112,10 @@ fn pool_table(id: u64, table: &Table, source: &str, path: &Path) -> Result<PoolV
             text().and_then(|text| if text.trim().is_empty() { Err(blank(name, source)) } else { Ok(text) })
         };
         match name.as_str() {
+            // The value may be a list of keys.
+            "key_file" if value.is_array() => {
+                return Err(Failure::usage(format!("{name} of {source} is a list, must be text")));
+            }
             "preset" => pool.preset = Some(text()?.to_owned()),
             "seeds" => pool.seeds = Some(seeds_of(id, value)?),
             "meta" => pool.meta = Some(text()?.into()),

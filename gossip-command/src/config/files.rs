@@ -35,14 +35,15 @@ pub(super) fn read_text(path: &Path) -> Result<String> {
     if data.len() > CONFIG_LIMIT {
         return Err(Failure::usage(format!("{what} is larger than {CONFIG_LIMIT} bytes")));
     }
-    if status.is_file() && data.trim_ascii().is_empty() {
+    let text = decode(&data).map_err(|valid| {
+        let line = valid.matches('\n').count() + 1;
+        Failure::usage(format!("line {line} of {what} is not UTF-8; save the file as UTF-8"))
+    })?;
+    if status.is_file() && text.trim().is_empty() {
         // The cause is probably a full disk or a failed template, and the defaults would turn encryption off.
         return Err(Failure::usage(format!("{what} is empty")));
     }
-    decode(&data).map_err(|valid| {
-        let line = valid.matches('\n').count() + 1;
-        Failure::usage(format!("line {line} of {what} is not UTF-8; save the file as UTF-8"))
-    })
+    Ok(text)
 }
 
 /// The content of a file to which only its owner and its group have access. In a private folder or in a container, any

@@ -46,7 +46,7 @@ fn is_typing_error(given: &[char], key: &str) -> bool {
     let Some(same) = given.iter().zip(&right).position(|(one, other)| one != other) else {
         return given.len().abs_diff(right.len()) == 1;
     };
-    // So is a short word with another letter: `max_size`.
+    // A short word with another letter is usually another word too: `max_size`.
     let spelt: String = given.iter().collect();
     let has_short_words = key.split('_').filter(|word| word.len() <= 3).all(|word| spelt.contains(word));
     let (given, right) = (&given[same..], &right[same..]);

@@ -32,7 +32,8 @@ pub(crate) fn load(options: &AgentOptions) -> Result<Settings> {
     let path = given(options.config.as_ref(), "GOSSIP_CONFIG")?;
     let file = path.map(|path| ConfigFile::read(path.value.as_path())).transpose()?;
     let ConfigFile { mut node, mut pools, agent } = file.unwrap_or_default();
-    let app = options.app.as_ref().map(|app| Given::new(app, "--app")).transpose()?.map(|app| app.text());
+    let app = options.app.as_ref().map(|app| Given::new(app, "--app")).transpose()?;
+    let app = app.map(|app| utf8_text(Kind::Text, "the name", &app.value, "--app")).transpose()?;
     if app.is_some() {
         drop_overridden(&mut node, &mut pools);
     }

@@ -16,7 +16,7 @@ use crate::base::text::{Text, quoted};
 
 const PRESETS: [&str; 3] = ["lan", "wan", "local"];
 
-/// By id, which is checked last.
+/// The key is the pool's id. It is a `u64`, because its range is checked later.
 pub(super) type Pools = BTreeMap<u64, PoolValues>;
 
 #[derive(Clone)]
@@ -44,7 +44,7 @@ impl PoolValues {
             parse_amount(&parts.next().unwrap_or_default().to_string(), "", 0, u64::MAX).map_err(|_| {
                 Failure::usage(format!("{flag} is {}, must begin with an id from 0 to 255", quoted(text)))
             })?;
-        let (source, mut pool) = (format!("{flag} {}", quoted(text)), Self::default());
+        let (source, mut pool) = (format!("{flag} {}", quoted(without_keys(text))), Self::default());
         for part in parts {
             let Some((name, value)) = part.split_once(b'=') else {
                 return Err(Failure::usage(format!("{source} has {}, must be KEY=VALUE", quoted(part))));
@@ -175,8 +175,17 @@ impl PoolValues {
     }
 }
 
+/// No setting takes a key, but users try it, and a key can be any text of the right length.
+fn without_keys(option: &Text) -> String {
+    let hide = |part: &str| match part.split_once('=') {
+        Some((name, _)) if name.ends_with("key") || name.ends_with("keys") => format!("{name}=..."),
+        _ => part.to_owned(),
+    };
+    option.to_string().split(',').map(hide).collect::<Vec<_>>().join(",")
+}
+
 /// Other bytes would become escapes in a text, and so another name or label than the one that was given.
-pub(super) fn utf8_text(kind: Kind, name: &str, value: &Text, source: &str) -> Result<String> {
+pub(crate) fn utf8_text(kind: Kind, name: &str, value: &Text, source: &str) -> Result<String> {
     if value.as_str().is_none() && matches!(kind, Kind::Text | Kind::List) {
         return Err(Failure::usage(format!("{name} of {source} is {}, must be valid UTF-8", quoted(value))));
     }

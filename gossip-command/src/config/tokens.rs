@@ -10,8 +10,8 @@ use subtle::ConstantTimeEq;
 use super::encoding::decode_lossy;
 use super::files::{exists, read_secret, user_id};
 use crate::base::failure::{Failure, Result};
+use crate::base::random::random_bytes;
 use crate::base::text::to_hex;
-use crate::base::threads::random_bytes;
 
 pub(super) const TOKEN_LENGTH: usize = 16;
 /// Editors and web pages leave these characters in copied text, and `trim` keeps them.

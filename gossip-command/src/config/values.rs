@@ -27,7 +27,7 @@ pub(super) fn core_text(setting: Setting, text: &str, source: &str) -> Result<St
             if setting.unit == "bytes" { "bytes, or a size such as 512KiB, 64MiB" } else { "a number" },
         ),
         Kind::Duration => (
-            seconds_in(text).map(|seconds| format!("{seconds}s")),
+            seconds_in(text).filter(|seconds| seconds.abs() < 1e30).map(|seconds| format!("{seconds}s")),
             "seconds, or a duration such as 200ms, 5s, 2min",
         ),
         // The core reads a list of separators as empty, and an empty `cidrs_allowed` allows every network.
@@ -55,7 +55,8 @@ pub(crate) fn seconds_in(text: &str) -> Option<f64> {
     parse_seconds(&text.chars().map(as_ascii_digit).collect::<String>())
 }
 
-/// A Japanese keyboard, for example, types wide digits. Unicode keeps the digits of each script in runs of ten.
+/// A Japanese keyboard, for example, types wide digits. Unicode keeps the digits of each script in runs of ten, so the
+/// number of digits directly before a character, modulo 10, is its value.
 fn as_ascii_digit(character: char) -> char {
     let is_digit =
         |code| char::from_u32(code).map(get_general_category) == Some(GeneralCategory::DecimalNumber);
@@ -66,7 +67,7 @@ fn as_ascii_digit(character: char) -> char {
 /// The duration, more than 0, of an option such as `--ttl 5min`.
 pub(crate) fn duration(text: &str, source: &str) -> Result<Duration> {
     match seconds_in(text) {
-        Some(seconds) if 0.0 < seconds && seconds < 1e15 => Ok(Duration::from_secs_f64(seconds)),
+        Some(seconds) if (1e-9..1e15).contains(&seconds) => Ok(Duration::from_secs_f64(seconds)),
         _ => Err(Failure::usage(format!(
             "{source} is {}, must be more than 0: seconds, or a duration such as 90s, 5min, 2h",
             quoted(text)

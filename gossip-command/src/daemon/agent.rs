@@ -82,8 +82,16 @@ async fn run_node(
     let link = link_of(&launch.settings, node.local_addr())?;
     let queues = node::add_pools(node, &launch.settings).inspect_err(|_| drop(node.shutdown(SHUTDOWN)))?;
     let view = Rc::new(View::new(node.clone()));
-    let (control, servers, tasks) = Default::default();
-    let mut agent = Agent { launch, view, link, output, notes, control, servers, tasks };
+    let mut agent = Agent {
+        launch,
+        view,
+        link,
+        output,
+        notes,
+        control: None,
+        servers: Servers::default(),
+        tasks: Tasks::default(),
+    };
     let records = Rc::new(RefCell::new(records));
     let result = agent.serve(queues, Rc::clone(&records), on_start).await;
     agent.close(if result.is_ok() { DONE } else { FAILED }).await;
@@ -113,20 +121,20 @@ impl Agent {
         view.node.start()?;
         let is_ready = is_ready_at_once(view).await;
         view.phase.set(if is_ready { Phase::Serving } else { Phase::Joining });
-        // Scripts expect this event in the first line, so the tasks that publish others begin after it.
+        // Scripts expect this event in the first line, so the tasks that publish members and records begin after it.
         view.bus.publish("ready", None, self.facts().with("serving", is_ready));
         for warning in warnings {
             view.bus.log("warning", warning);
         }
-        spawn_local(publish_records(Rc::clone(view), records));
+        spawn_local(view.supervised(publish_records(Rc::clone(view), records)));
         for (pool, queue) in view.pools().zip(queues) {
-            spawn_local(pass_on(Rc::clone(view), Rc::clone(pool), queue));
-            self.tasks.spawn(review(Rc::clone(view), Rc::clone(pool)));
+            spawn_local(view.supervised(pass_on(Rc::clone(view), Rc::clone(pool), queue)));
+            self.tasks.spawn(view.supervised(review(Rc::clone(view), Rc::clone(pool))));
         }
-        self.tasks.spawn(Rc::clone(view).publish_numbers());
-        self.tasks.spawn(follow_rotations(Rc::clone(view), Arc::clone(&key_files)));
-        self.tasks
-            .spawn(Reloader::new(Rc::clone(view), key_files, Arc::clone(&self.launch.load), settings).run());
+        self.tasks.spawn(view.supervised(Rc::clone(view).publish_numbers()));
+        self.tasks.spawn(view.supervised(follow_rotations(Rc::clone(view), Arc::clone(&key_files))));
+        let reloader = Reloader::new(Rc::clone(view), key_files, Arc::clone(&self.launch.load), settings);
+        self.tasks.spawn(view.supervised(reloader.run()));
         on_start(self)?;
 
         tokio::select! {

@@ -29,7 +29,7 @@ pub(super) fn forward_records(node: &Gossip, level: LogLevel, notes: Notes) -> R
 /// `secret_link` replaces the dashboard's URL in the output, but not in the events that clients get.
 pub(super) fn print_events(bus: &Bus, output: EventLog, level: LogLevel, secret_link: Option<Link>) {
     bus.listen(move |event| {
-        // The agent's own few notes count as warnings.
+        // The levels `off` and `error` also mute the agent's own warnings and notes.
         let is_muted = level < LogLevel::Warn
             && event.get("event") == Some("log")
             && event.get("level") != Some(LOG_LEVELS[level as usize]);

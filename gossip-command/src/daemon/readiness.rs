@@ -12,7 +12,7 @@ use crate::state::view::View;
 /// The length of each further wait of a pool that is incomplete at its deadline.
 const REPEAT: Duration = Duration::from_secs(1);
 
-/// Whether no pool has other nodes to wait for. A worker has its neighbours.
+/// Whether no pool has other nodes to wait for. A worker always waits for the other workers of its host.
 pub(super) async fn is_ready_at_once(view: &View) -> bool {
     let mut configs = view.pools().map(|view| view.pool.config());
     let has_others =

@@ -18,7 +18,7 @@ use crate::routes::key_files::{KeyFiles, is_credential};
 use crate::state::view::{Phase, View};
 
 /// The time in which new metadata must be gossiped.
-const UPDATE_TIMEOUT: Duration = Duration::from_secs(5);
+const UPDATE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Reads the settings again. It may wait for a disk.
 pub(crate) type Loader = Arc<dyn Fn() -> Result<Settings> + Send + Sync>;

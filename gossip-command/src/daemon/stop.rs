@@ -23,7 +23,7 @@ static FIRST_SIGNAL: OnceLock<Signal> = OnceLock::new();
 static STOPPING: OnceLock<()> = OnceLock::new();
 static STOP: Notify = Notify::const_new();
 static HANGUP: Notify = Notify::const_new();
-/// The time that the present stage has left, and the exit status after it.
+/// The time that the present stage has left, and the exit status if that time runs out.
 static STAGE: Mutex<(Duration, u8)> = Mutex::new((MARGIN, DONE));
 
 /// Call it before any other thread starts.
@@ -70,7 +70,7 @@ fn enforce_limits() {
     std::process::exit(status.into());
 }
 
-/// Until now there was nothing to leave, so a signal has ended the process at once.
+/// From now on, a signal makes the agent leave. Before this call, it ends the process at once.
 pub(super) fn expect_node() {
     HAS_NODE.store(true, SeqCst);
 }

@@ -66,16 +66,14 @@ struct Exchange<H> {
 /// Returns when the response is written, or the client has gone.
 pub(super) async fn serve<H: Handler>(wire: Rc<Wire>, handler: Rc<H>, ends: Option<(IpAddr, IpAddr)>) {
     wire.write_timeout.set(Some(WRITE_TIMEOUT));
-    let (has_head, endless_stream_began, empty_line_wanted) = Default::default();
-    let deadline = Instant::now() + READ_TIMEOUT;
     let exchange = Rc::new(Exchange {
         wire,
         handler,
         ends,
-        deadline,
-        has_head,
-        endless_stream_began,
-        empty_line_wanted,
+        deadline: Instant::now() + READ_TIMEOUT,
+        has_head: Cell::new(false),
+        endless_stream_began: Notify::new(),
+        empty_line_wanted: Notify::new(),
     });
     let service = service_fn(|request| Rc::clone(&exchange).respond(request));
     let connection = http1::Builder::new()
@@ -85,6 +83,7 @@ pub(super) async fn serve<H: Handler>(wire: Rc<Wire>, handler: Rc<H>, ends: Opti
         .title_case_headers(true)
         .header_read_timeout(None)
         .max_header_size(HEAD_LIMIT)
+        .max_headers(HEAD_LIMIT / "a:\r\n".len())
         .max_buf_size(PIECE)
         .serve_connection(exchange.wire.for_hyper(), service);
     tokio::select! {

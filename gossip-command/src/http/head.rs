@@ -9,8 +9,8 @@ use hyper::{Method, StatusCode, Version};
 use super::messages::{HttpError, HttpResult, Request};
 
 const METHODS: [&str; 9] = ["GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH"];
-/// These header fields are ambiguous if they are repeated.
-const ONCE: [&str; 5] = ["host", "content-length", "authorization", "transfer-encoding", "expect"];
+/// These header fields are ambiguous if they are repeated. hyper decides on `content-length`.
+const ONCE: [&str; 4] = ["host", "authorization", "transfer-encoding", "expect"];
 
 /// The request without its body.
 pub(super) fn checked(head: Parts) -> HttpResult<Request> {
@@ -52,9 +52,10 @@ pub(super) fn checked(head: Parts) -> HttpResult<Request> {
 
 /// A host and an optional port, without a user name or a password.
 fn is_host(text: &[u8]) -> bool {
+    let is_digits = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit());
     let has_valid_port = |authority: Authority| {
         let port = authority.as_str().strip_prefix(authority.host());
-        port.is_some_and(|port| port.bytes().skip(1).all(|digit| digit.is_ascii_digit()))
+        port.is_some_and(|port| port.strip_prefix(':').map_or(port.is_empty(), is_digits))
     };
     text.is_empty() || (!text.contains(&b'@') && Authority::try_from(text).is_ok_and(has_valid_port))
 }
@@ -62,10 +63,6 @@ fn is_host(text: &[u8]) -> bool {
 fn check_framing(request: &Request, version: Version) -> HttpResult<()> {
     let differs =
         |name, only: &str| request.header(name).is_some_and(|value| !value.eq_ignore_ascii_case(only));
-    if request.headers.contains_key("transfer-encoding") && request.headers.contains_key("content-length") {
-        let text = "the body has a content-length and a transfer-encoding, which contradict each other";
-        return Err(HttpError::bad_request(text));
-    }
     if differs("transfer-encoding", "chunked") {
         return Err(HttpError::new(
             StatusCode::NOT_IMPLEMENTED,

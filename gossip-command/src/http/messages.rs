@@ -144,7 +144,7 @@ impl HttpError {
 
     /// The client may try again after so many seconds.
     pub(crate) fn busy(text: impl Into<String>, seconds: u32) -> Self {
-        Self::unavailable(text).with_header("retry-after", seconds.to_string())
+        Self { cause: Cause::Busy, ..Self::unavailable(text) }.with_header("retry-after", seconds.to_string())
     }
 
     pub(crate) fn no_room(text: impl Into<String>) -> Self {

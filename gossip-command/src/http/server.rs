@@ -36,8 +36,13 @@ pub(crate) struct Server<H> {
 
 impl<H: Handler> Server<H> {
     pub(crate) fn new(handler: H, refused: Rc<Cell<u64>>) -> Rc<Self> {
-        let (tasks, open, admitted) = Default::default();
-        Rc::new(Self { handler: Rc::new(handler), tasks, open, admitted, refused })
+        Rc::new(Self {
+            handler: Rc::new(handler),
+            tasks: Tasks::default(),
+            open: Running::default(),
+            admitted: RefCell::default(),
+            refused,
+        })
     }
 
     /// Begins to accept the connections of the gossip port that belong to no pool.

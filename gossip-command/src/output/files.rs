@@ -1,6 +1,6 @@
 //! Writes files that others cannot read, and that have either their old or their whole new content.
 
-use std::fs::{File, Metadata};
+use std::fs::{self, File, Metadata};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
@@ -10,6 +10,7 @@ use rustix::process::{getegid, geteuid};
 use tempfile::NamedTempFile;
 
 use crate::base::failure::{Failure, Result, reason};
+use crate::base::signals::BeforeExit;
 
 /// Call it before printing a secret. With `> file`, the shell has created a file that all users can usually read.
 pub(crate) fn make_output_private() -> Result<()> {
@@ -36,6 +37,7 @@ pub(crate) fn make_output_private() -> Result<()> {
 pub(crate) struct Replacement<'a> {
     target: &'a Path,
     file: NamedTempFile,
+    removal_at_signal: BeforeExit,
 }
 
 impl<'a> Replacement<'a> {
@@ -48,6 +50,8 @@ impl<'a> Replacement<'a> {
             File::options().write(true).create_new(true).mode(0o600).open(path)
         };
         let file = tempfile::Builder::new().prefix(&format!(".{name}.")).make_in(folder_of(target), open)?;
+        let path = file.path().to_owned();
+        let removal_at_signal = BeforeExit::new(move || drop(fs::remove_file(&path)));
         if let Some(former) = former {
             file.as_file().set_permissions(former.permissions())?;
             if (geteuid().as_raw(), getegid().as_raw()) != (former.uid(), former.gid()) {
@@ -56,12 +60,14 @@ impl<'a> Replacement<'a> {
         }
         file.as_file().write_all(content)?;
         file.as_file().sync_all()?;
-        Ok(Self { target, file })
+        Ok(Self { target, file, removal_at_signal })
     }
 
     pub(crate) fn install(self) -> io::Result<()> {
         let exists = || self.target.symlink_metadata().is_ok();
         let had_file = exists();
+        // After a failed rename, the hidden file may be the only copy.
+        drop(self.removal_at_signal);
         if let Err(failed) = self.file.persist(self.target) {
             // On SMB, a rename can remove the old file and then fail.
             if !had_file || exists() {

@@ -70,6 +70,7 @@ impl Routes {
             let found = fields.0.get("pool").and_then(|id| self.view.pool(id));
             return found.ok_or_else(|| fields.wrong("pool", &format!("must be one of {ids}")));
         }
+        // The field may be left out if there is only one pool.
         let only = pools.next().filter(|_| pools.len() == 0);
         only.ok_or_else(|| HttpError::conflict(format!("choose a pool with --pool: {ids}")))
     }
@@ -79,6 +80,7 @@ impl Routes {
         let with_map: Vec<_> =
             self.view.pools().map(|it| &it.pool).filter(|it| it.config().map_size > 0).collect();
         let may_choose = !fields.0.has_value("pool") && (with_map.len() == 1 || fields.0.is_true("largest"));
+        // Among equal maps, the lowest id wins.
         match with_map.into_iter().rev().max_by_key(|pool| pool.config().map_size) {
             Some(largest) if may_choose => Ok(largest),
             _ => Ok(&self.named_pool(fields)?.pool),

@@ -94,9 +94,9 @@ impl Entrance {
             "/explain" => routes.explanation(request).await,
             "/topics.json" => routes.topics(request).await,
             "/map.json" => {
-                Ok(Response::json(&routes.map_page(request, is_operator)?.and(self.how_to_command())))
+                Ok(Response::json(&routes.map_page(request, is_operator).await?.and(self.how_to_command())))
             }
-            "/map.jsonl" => routes.map_stream(request, is_operator),
+            "/map.jsonl" => routes.map_stream(request, is_operator).await,
             "/doctor" => {
                 Ok(Response::json(&Object::new().with("allowed", is_operator).and(self.how_to_command())))
             }

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
 use gossip_core::{AsyncPool, MapEntry, MapView};
+use hyper::Method;
 use serde::Serialize;
 use tokio::task::yield_now;
 
@@ -13,6 +14,7 @@ use crate::api::map::{EntryRow, FORMAT_VERSION, INCOMPLETE, PAGE_MAX, STREAM_MAX
 use crate::base::json::{Object, to_line, write_line};
 use crate::base::tasks::Slot;
 use crate::base::text::{Text, to_base64};
+use crate::base::threads::on_thread;
 use crate::http::messages::{Content, HttpError, HttpResult, PIECE, Request, Response, StreamKind};
 
 /// The entries of a page, unless the query has a limit.
@@ -40,32 +42,58 @@ struct Line {
 struct Lines {
     selection: Selection,
     with_values: bool,
+    /// It reaches 0 at the latest with the last entry, because the selection never changes.
     remaining: usize,
+    /// The entry at which the previous piece was full.
     last: Option<MapEntry>,
     _slots: [Slot; 2],
 }
 
 impl Routes {
-    pub(super) fn map_page(&self, request: &Request, with_values: bool) -> HttpResult<Object> {
+    pub(super) async fn map_page(&self, request: &Request, with_values: bool) -> HttpResult<Object> {
         let pool = self.map_pool(request)?;
         let (start, limit) =
             (number(request, "start", 0, STREAM_MAX)?, number(request, "limit", PAGE, PAGE_MAX)?);
-        let Selection { map, prefix, total, .. } = &select(pool, request)?;
-        let rows =
-            map.entries(prefix).skip(start).take(limit).map(|entry| EntryRow::of(entry, pool, with_values));
+        let Selection { pool, map, prefix, total } = self.select(pool, request).await?;
         let page =
             Object::new().with("pool", pool.id().0).with("total", total).with("complete", map.is_complete());
-        Ok(page.with("values", with_values).with("entries", rows.collect::<Vec<_>>()))
+        let rows = self.walk(move || {
+            let entries = map.entries(&prefix).skip(start).take(limit);
+            entries.map(|entry| EntryRow::of(entry, &pool, with_values)).collect::<Vec<_>>()
+        });
+        Ok(page.with("values", with_values).with("entries", rows.await?))
+    }
+
+    async fn select(&self, pool: &AsyncPool, request: &Request) -> HttpResult<Selection> {
+        let prefix = request.parameter("prefix").map_or(Some(""), Text::as_str);
+        let prefix = prefix
+            .ok_or_else(|| HttpError::bad_request("the prefix is invalid: it is not UTF-8"))?
+            .to_owned();
+        let map = pool.map().map_err(|error| HttpError::busy(error.to_string(), 5))?;
+        let selection = Selection { pool: pool.clone(), total: map.len(), map, prefix };
+        if selection.prefix.is_empty() {
+            return Ok(selection);
+        }
+        self.walk(|| Selection { total: selection.map.entries(&selection.prefix).count(), ..selection }).await
+    }
+
+    /// A walk through a large map would hold up the other requests, so it gets a thread. One runs at a time.
+    async fn walk<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> HttpResult<T> {
+        let _turn = self.running.walk.lock().await;
+        Ok(on_thread(work).await?)
     }
 
     /// A line that counts the entries, and a line for each. The lines are made as they are read.
-    pub(super) fn map_stream(&self, request: &Request, with_values: bool) -> HttpResult<Response> {
+    pub(super) async fn map_stream(&self, request: &Request, with_values: bool) -> HttpResult<Response> {
         let pool = self.map_pool(request)?;
+        if request.method == Method::HEAD {
+            return Ok(Response::without_length(JSON_LINES));
+        }
         let slot = if with_values { &self.running.dumps } else { &self.running.listings }.add_within(READERS);
         let busy = || HttpError::busy(format!("{READERS} clients are already reading the map; try again"), 1);
         let _slots = [slot.ok_or_else(busy)?, self.running.before_leave.add()];
         let limit = number(request, "limit", STREAM_MAX, STREAM_MAX)?;
-        let selection = select(pool, request)?;
+        let selection = self.select(pool, request).await?;
         let (total, complete) = (selection.total, selection.map.is_complete());
         if flag(request, "complete")? && !complete {
             return Err(HttpError::busy(INCOMPLETE, 5));
@@ -102,15 +130,6 @@ pub(super) fn require_map(pool: &AsyncPool) -> HttpResult<()> {
     Err(HttpError::not_found(format!(
         "pool {id} has no map; set map_size in the agent's configuration of the pool"
     )))
-}
-
-fn select(pool: &AsyncPool, request: &Request) -> HttpResult<Selection> {
-    let prefix = request.parameter("prefix").map_or(Some(""), Text::as_str);
-    let prefix =
-        prefix.ok_or_else(|| HttpError::bad_request("the prefix is invalid: it is not UTF-8"))?.to_owned();
-    let map = pool.map().map_err(|error| HttpError::busy(error.to_string(), 5))?;
-    let total = if prefix.is_empty() { map.len() } else { map.entries(&prefix).count() };
-    Ok(Selection { pool: pool.clone(), map, prefix, total })
 }
 
 impl Lines {

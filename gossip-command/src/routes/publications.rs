@@ -8,6 +8,7 @@ use futures_util::stream::{self, StreamExt};
 use gossip_core::{AsyncPool, Error, Event, Events, Subjects, Subscription};
 use indexmap::IndexMap;
 use serde::Serialize;
+use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 use tokio::time::timeout;
 
@@ -70,6 +71,8 @@ impl Routes {
                 break;
             }
             (count, bytes) = (count + 1, bytes + data.len());
+            // These calls never wait, and other requests need their turn.
+            consume_budget().await;
         }
         let answer = about(pool).with("subject", subject).with("bytes", bytes);
         Ok(answer.with_some("count", fields.0.has("more").then_some(count)))
@@ -148,6 +151,7 @@ fn write_event(lines: &mut Vec<u8>, time: &str, event: &Event) {
             let line = Object::new().with("time", time).with("event", "publications_lost");
             write_line(lines, &line.with("pool", source.pool.0));
         }
+        // Clients ignore an empty line, but an empty piece would end the stream.
         _ => lines.push(b'\n'),
     }
 }

@@ -11,13 +11,14 @@ use super::key_files::KeyFiles;
 use crate::api::LOST_MEMBERS_HINT;
 use crate::api::limits::ROTATION;
 use crate::base::json::Object;
+use crate::base::random::random_bytes;
 use crate::base::text::{Text, listed};
-use crate::base::threads::random_bytes;
 use crate::base::time::Instant;
 use crate::config::keys::fingerprint;
 use crate::http::messages::{HttpError, HttpResult};
 
-/// Each action, and whether it sends the key. They are separate, because an agent ignores the fields that it doesn't know.
+/// Each action, and whether it sends the key. Those with `_until` behave like the others. They exist so that an older
+/// agent refuses them, because it would ignore the field `until`.
 pub(super) const ACTIONS: [(&str, bool); 4] =
     [("rotate", true), ("rotate_held", false), ("rotate_until", true), ("rotate_held_until", false)];
 

@@ -75,9 +75,12 @@ pub(super) struct Activities {
     pub(super) calls: Running,
     pub(super) publications: Running,
     pub(super) subscriptions: Running,
-    /// The readers of the whole map with and without the token, so that the latter can't keep a backup from running.
+    /// The readers of the whole map that have the token.
     pub(super) dumps: Running,
+    /// Those without it have their own limit, so that they can't keep a backup from running.
     pub(super) listings: Running,
+    /// A request holds it while it counts or skips entries of the map.
+    pub(super) walk: tokio::sync::Mutex<()>,
 }
 
 impl Routes {

@@ -141,7 +141,7 @@ impl Publisher<'_> {
                 self.publish("declared_dead", Object::new());
             }
             Notice::Overflow { .. } => self.find_suspects(),
-            Notice::Ended => self.view.has_ended_pool.set(true),
+            Notice::Ended => self.view.is_broken.set(true),
             _ => {}
         }
     }

@@ -16,7 +16,7 @@ use crate::base::time::now;
 /// The samples of the traffic, one for each second.
 const HISTORY: usize = 60;
 
-/// What only the pool's task can say. It is collected first, so that a snapshot needs no wait between its parts.
+/// The facts that must be requested from the pool's task. They are collected first, so that a snapshot needs no wait between its parts.
 pub(super) struct PoolFacts {
     stats: PoolStats,
     hosts_missing: Vec<IpAddr>,
@@ -29,7 +29,7 @@ pub(super) struct PoolFacts {
 
 impl PoolFacts {
     pub(super) async fn of(pool: &AsyncPool) -> Result<Self, Error> {
-        let (stats, (absent, lost), refusing, (unreachable, _), keys, not_ready) = tokio::try_join!(
+        let (stats, (hosts_missing, lost), hosts_refusing, (unreachable, _), keys, not_ready) = tokio::try_join!(
             pool.stats(),
             pool.absent(),
             pool.refusing_hosts(),
@@ -37,7 +37,6 @@ impl PoolFacts {
             pool.keys(),
             pool.why_not_ready(),
         )?;
-        let (hosts_refusing, hosts_missing) = absent.into_iter().partition(|host| refusing.contains(host));
         let unreachable = unreachable.iter().map(|node| UnreachableRow {
             name: (&node.name).into(),
             endpoint: endpoint(node.advertised),

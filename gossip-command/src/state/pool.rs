@@ -61,8 +61,13 @@ impl PoolView {
     pub(super) fn new(pool: AsyncPool) -> Self {
         let records =
             Records { verifies_outgoing: pool.config().gossip_verify_outgoing, ..Records::default() };
-        let (is_ready, declared_dead) = Default::default();
-        Self { survey: Survey::new(pool.clone()), pool, is_ready, declared_dead, records: records.into() }
+        Self {
+            survey: Survey::new(pool.clone()),
+            pool,
+            is_ready: Cell::new(false),
+            declared_dead: Cell::new(0),
+            records: records.into(),
+        }
     }
 
     pub(crate) fn id(&self) -> PoolId {

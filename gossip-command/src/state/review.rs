@@ -19,7 +19,7 @@ const REVIEWS: usize = 16;
 const PINGS: usize = 3;
 /// The time in which members must name their lost members.
 pub(crate) const LOST_WAIT: Duration = Duration::from_secs(1);
-/// If they have any, they are asked again after this time, because they give them up without a message.
+/// Members that have named any are asked again after this time, because they forget a lost member without a message.
 const LOST_PERIOD: Duration = Duration::from_secs(30);
 
 pub(crate) async fn review(view: Rc<View>, pool: Rc<PoolView>) {
@@ -42,6 +42,10 @@ pub(crate) async fn review(view: Rc<View>, pool: Rc<PoolView>) {
         for _ in 0..REVIEWS {
             let Some(name) = live.pop_front() else { break };
             review_live(&pool, &name).await;
+            // Its pings have used up the period, and the dead members need their turn.
+            if pool.records.borrow().listed.get(&name).is_some_and(|listed| listed.is_udp_blocked) {
+                break;
+            }
         }
     }
 }

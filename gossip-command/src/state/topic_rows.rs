@@ -10,9 +10,11 @@ use crate::base::time::{millis, rounded};
 
 /// The order of the rows, among the troubled ones and among the others.
 const STATES: [&str; 8] = ["stuck", "failing", "late", "overloaded", "calls_fail", "slow", "ok", "unknown"];
-/// A topic is slow if it needs so many times as long as on the median member, so much longer, in so many replies.
+/// A slow topic needs at least so many times as long as on the median member.
 const SLOW_FACTOR: f64 = 5.0;
+/// It also needs so many milliseconds more.
 const SLOW_MS: f64 = 50.0;
+/// A member with fewer replies is not compared.
 const SLOW_REPLIES: u64 = 3;
 /// How many callers a reason names.
 const CALLERS: usize = 3;

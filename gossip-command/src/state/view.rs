@@ -2,9 +2,11 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use gossip_core::{CommandError, Error, Gossip, NodeName, PoolId};
 use indexmap::IndexMap;
 use tokio::time::sleep;
@@ -30,7 +32,8 @@ pub(crate) struct View {
     pub(crate) node: Gossip,
     pub(crate) bus: Bus,
     pub(crate) phase: Cell<Phase>,
-    pub(super) has_ended_pool: Cell<bool>,
+    /// A pool or a task of the agent has ended, which happens only after a bug.
+    pub(super) is_broken: Cell<bool>,
     pools: BTreeMap<PoolId, Rc<PoolView>>,
     started: String,
 }
@@ -39,13 +42,12 @@ impl View {
     /// It shows the pools that the node has now. Their events appear once `notices::pass_on` runs for them.
     pub(crate) fn new(node: Gossip) -> Self {
         let pools = node.pools().into_iter().map(|pool| (pool.id(), Rc::new(PoolView::new(pool.to_async()))));
-        let (bus, has_ended_pool) = Default::default();
         Self {
             pools: pools.collect(),
             node,
-            bus,
+            bus: Bus::default(),
             phase: Phase::Joining.into(),
-            has_ended_pool,
+            is_broken: Cell::new(false),
             started: now(),
         }
     }
@@ -61,7 +63,7 @@ impl View {
 
     /// Whether the node and all its pools run. A pool ends by itself only after a bug.
     pub(crate) fn is_running(&self) -> bool {
-        self.node.is_running() && !self.has_ended_pool.get()
+        self.node.is_running() && !self.is_broken.get()
     }
 
     /// Why the agent isn't ready, or `None` if it is.
@@ -88,6 +90,23 @@ impl View {
             }
         }
         Some(parts.join("; "))
+    }
+
+    /// If the task panics, `/healthz` fails and systemd's watchdog expires, so that the agent is restarted.
+    pub(crate) fn supervised<T: Future<Output = ()>>(
+        self: &Rc<Self>,
+        task: T,
+    ) -> impl Future<Output = ()> + use<T> {
+        let view = Rc::clone(self);
+        async move {
+            if AssertUnwindSafe(task).catch_unwind().await.is_err() {
+                view.is_broken.set(true);
+                view.bus.log(
+                    "error",
+                    "a task of the agent has panicked; restart the agent, and please report this bug",
+                );
+            }
+        }
     }
 
     async fn facts(&self) -> Result<Vec<PoolFacts>, Error> {
