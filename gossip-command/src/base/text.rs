@@ -56,7 +56,8 @@ pub(crate) const VALUE_MARK: &str = "\0";
 
 impl From<OsString> for Text {
     fn from(text: OsString) -> Self {
-        text.as_bytes().strip_prefix(VALUE_MARK.as_bytes()).unwrap_or(text.as_bytes()).into()
+        let bytes = text.as_bytes();
+        bytes.strip_prefix(VALUE_MARK.as_bytes()).unwrap_or(bytes).into()
     }
 }
 

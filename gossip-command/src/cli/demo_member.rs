@@ -101,7 +101,7 @@ pub(super) fn run(words: &[OsString]) -> Result<u8> {
 
 /// Calls each member in turn. The failures appear in `gossip topics`.
 fn keep_calling(pool: &Pool) {
-    for turn in 0.. {
+    for turn in 0..usize::MAX {
         sleep(CALL_INTERVAL);
         let members = pool.members();
         if let Some(member) = members.members().get(turn % members.len().max(1)) {

@@ -152,7 +152,7 @@ impl KeyFiles {
     /// What the operator must do before the next start, if the pool's keys are not saved.
     pub(super) fn to_do(&self, pool: &Pool) -> Result<Option<String>> {
         let ring = pool.keys()?;
-        Ok(self.with(pool.id(), |record| record.to_do(&ring)))
+        Ok(self.with(pool.id(), |record| record.remaining_work(&ring)))
     }
 
     /// The new key of an unfinished rotation. Members refuse a different rotation for a while.
@@ -184,7 +184,7 @@ impl KeyFiles {
         self.note_saved(pool)?;
         Ok(self.with(pool.id(), |record| match savable(record.file.as_deref()) {
             Err(why) => Some(format!("{why}; {}", record.remedy(new.as_ref().or_else(|| ring.first())))),
-            Ok(_) => record.to_do(&ring),
+            Ok(_) => record.remaining_work(&ring),
         }))
     }
 
@@ -233,7 +233,7 @@ impl Record {
         }
     }
 
-    fn to_do(&mut self, ring: &[Key]) -> Option<String> {
+    fn remaining_work(&mut self, ring: &[Key]) -> Option<String> {
         let (why, stored) = match savable(self.file.as_deref()) {
             Err(why) => (why, self.read.clone()),
             Ok(file) if self.is_ahead_of_file => {

@@ -70,7 +70,7 @@ impl Asker {
         for batch in members.members().chunks(BATCH) {
             let has_time = begun.elapsed() < BATCHES_WITHIN;
             let ask = async |member: &Member| (member.name().clone(), self.ask(member, has_time).await);
-            answers.extend(join_all(batch.iter().map(|member| ask(member))).await);
+            answers.extend(join_all(batch.iter().map(&ask)).await);
         }
         let pause = PAUSE_PER_MEMBER.saturating_mul(answers.len().try_into().unwrap_or(u32::MAX));
         self.pause_ends.set(Instant::now() + pause.min(PAUSE_LONGEST));

@@ -68,7 +68,7 @@ def test_ctrl_c_leaves_no_part_of_a_dump(agent: StartAgent, tmp_path: Path) -> N
     (folder := tmp_path / "backups").mkdir()
 
     def interrupt(dump: Process) -> bool:
-        while not (names := os.listdir(folder)) and dump.is_running():
+        while not (names := os.listdir(folder)) and dump.status() is None:
             pass
         dump.send_signal(signal.SIGINT)
         return bool(dump.wait() == INTERRUPTED and names != ["dump.json"])
