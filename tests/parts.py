@@ -124,8 +124,10 @@ def rust(program: Program, suffix: str = "", arguments: Sequence[str] = (), **va
     # The simulator has no deadlines in real time, so it can use the time in which the other tests wait.
     priority = Priority.IDLE if program.name in CI_SEEDS else Priority.NORMAL
     command: list[str | Path] = [program.path, *arguments]
+    # The runner knows a job by its name, and the command has a test program with the same name as one of the core's.
+    name = f"command-{program.name.replace('gossip_command', 'units')}" if part == "python" else program.name
     # Two runs of one program would use the same files.
-    return Job(part, program.name + suffix, command, program.folder, environment, priority, lane=program.name)
+    return Job(part, name + suffix, command, program.folder, environment, priority, lane=name)
 
 
 def ignored(program: Program, tier: str, suffix: str, **variables: str) -> Iterator[Job]:

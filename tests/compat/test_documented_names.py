@@ -49,7 +49,14 @@ def test_metrics(released_files: Path) -> None:
 
 
 def test_variables_and_constants(manual: str) -> None:
-    sources = ["gossip-command/src", "gossip-core/src", "bindings/python/src/*.py", "include", "cmake", "CMakeLists.txt"]
+    sources = [
+        "gossip-command/src",
+        "gossip-core/src",
+        "bindings/python/src/*.py",
+        "include",
+        "cmake",
+        "CMakeLists.txt",
+    ]
     today = run("git", "grep", "-how", "GOSSIP_[A-Z0-9_]*", "--", *sources, cwd=ROOT).split()
     assert_exist("name", set(re.findall(r"\bGOSSIP_[A-Z0-9_]*[A-Z0-9]\b", manual)), set(today), at_least=50)
 

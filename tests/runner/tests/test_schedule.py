@@ -86,6 +86,12 @@ def test_every_job_of_the_project_can_start_and_has_a_name_of_its_own() -> None:
     assert sorted(name for names in rounds(jobs) for name in names) == sorted(job.name for job in jobs)
 
 
+def test_programs_of_the_same_name_in_the_core_and_the_command_get_a_job_each() -> None:
+    programs = [Program("layers", Path("true"), ROOT / crate) for crate in ("gossip-core", "gossip-command")]
+
+    assert [parts.rust(program).name for program in programs] == ["layers", "command-layers"]
+
+
 def test_a_release_begins_with_the_fresh_seeds_and_ends_with_the_packages() -> None:
     found = rounds([*parts.builds(is_quick=False), *parts.release(PROGRAMS)])
     assert {"fresh-seeds", "advisories"} <= set(found[found.index(["all-test-programs"]) + 1])
