@@ -18,6 +18,7 @@ use super::saved_map::write_numbered;
 use super::simple::done;
 use crate::api::map::{EntryRow, INCOMPLETE, PAGE_MAX, Page, STREAM_MAX, StreamHead};
 use crate::base::failure::{DONE, FAILED, Failure, REFUSED, Result, reason};
+use crate::base::json::to_line;
 use crate::base::text::{Text, escaped, from_base64, to_base64};
 use crate::config::encoding::decode_lossy;
 use crate::config::values::duration;
@@ -213,13 +214,13 @@ fn dump(agent: &Agent, options: &Map, out: &mut Stdout) -> Result<u8> {
         warn(format_args!("the dump is empty, because pool {} has no shared entry{which}", head.pool));
     }
     match &options.file {
-        Some(file) if file != "-" => save(file.as_path(), &lines)?,
+        Some(file) if file != "-" => save(file.as_path(), &lines, &head)?,
         _ => out.bytes(&lines),
     }
     Ok(DONE)
 }
 
-fn save(path: &Path, lines: &[u8]) -> Result<()> {
+fn save(path: &Path, lines: &[u8], head: &StreamHead) -> Result<()> {
     let unwritable =
         |error| Failure::failed(format!("{} cannot be written: {}", path.display(), reason(&error)));
     let former = fs::metadata(path).ok();
@@ -228,7 +229,10 @@ fn save(path: &Path, lines: &[u8]) -> Result<()> {
     }
     // A symbolic link stays, and its target is replaced.
     let target = without_links(path);
-    let replacement = Replacement::write(&target, lines, former.as_ref()).map_err(unwritable)?;
+    // A failed backup leaves a file of 0 bytes too, so an empty map gets a line that says that it has no entries.
+    let no_entries = to_line(&StreamHead { count: 0, total: 0, ..*head });
+    let content = if lines.is_empty() { &no_entries } else { lines };
+    let replacement = Replacement::write(&target, content, former.as_ref()).map_err(unwritable)?;
     if lines.is_empty() && former.is_some_and(|status| !is_blank(&target, &status)) {
         keep_previous(&target)?;
     }
@@ -237,9 +241,12 @@ fn save(path: &Path, lines: &[u8]) -> Result<()> {
 
 /// An editor may have added a line ending or a byte order mark to an empty dump.
 fn is_blank(file: &Path, status: &Metadata) -> bool {
+    let has_no_entries = |text: &str| {
+        text.is_empty() || serde_json::from_str::<StreamHead>(text).is_ok_and(|head| head.count == 0)
+    };
     status.len() == 0
         || (status.len() <= BLANK_MAX
-            && fs::read(file).is_ok_and(|data| decode_lossy(&data).trim().is_empty()))
+            && fs::read(file).is_ok_and(|data| has_no_entries(decode_lossy(&data).trim())))
 }
 
 /// The map may just have been lost, and this file may be its only backup.

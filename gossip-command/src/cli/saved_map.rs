@@ -82,7 +82,8 @@ pub(crate) fn read_saved_map(
     let Reader { mut saved, tally, .. } = reader;
     if saved.entries.is_empty() && saved.own == 0 {
         // A full disk and a failed copy leave the same file as an empty map does. Only a first line tells them apart.
-        let doubt = format!("{name} has no entries; the map was empty, or saving it has failed");
+        let other_cause = if tally.heads.is_empty() { ", or saving it has failed" } else { "" };
+        let doubt = format!("{name} has no entries; the map was empty{other_cause}");
         if tally.heads.is_empty() && !is_partial {
             return Err(Failure::usage(format!(
                 "{doubt}; to accept an empty dump, add --partial; nothing was loaded"

@@ -185,7 +185,8 @@ def test_empty_dumps_keep_the_former_backup(agent: StartAgent, tmp_path: Path) -
     previous.mkdir()
     assert a.tell(*dump).returncode == 1 and file.read_bytes() == backup
     previous.rmdir()
-    assert previous.name in a.tell(*dump).stderr and file.read_bytes() == b""
-    for blank in (b"", b"\xef\xbb\xbf\r\n"):
+    assert previous.name in a.tell(*dump).stderr
+    assert json.loads(a.tell("map", "--load", str(file), "--json").stdout)["loaded"] == 0
+    for blank in (file.read_bytes(), b"", b"\xef\xbb\xbf\r\n"):
         file.write_bytes(blank)
         assert a.tell(*dump).returncode == 0 and previous.read_bytes() == backup

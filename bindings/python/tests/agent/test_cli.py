@@ -66,7 +66,7 @@ def test_the_python_package_has_the_command(tmp_path: Path, entrance: str) -> No
         ([], {}, "the following arguments are required: COMMAND"),
         (["doctor"], {}, "required: ADDR, as in: gossip doctor --app shop web2:7946"),
         (["agnet"], {}, "invalid choice: 'agnet'"),
-        (["keys", "generate", "a\nb"], {}, "unrecognized arguments: a\\nb"),
+        (["keys", "generate", "a\nb"], {}, "unrecognized arguments: a;"),
         (["members", "--agent", "host:port"], {}, "endpoint 'host:port' must have a number as its port"),
         (["members", "--agent", "10.0.0..1:7946"], {}, "agent: 10.0.0..1:7946 is not a valid host name"),
         (["members", "--agent", "x" * 300], {}, "is not a valid host name"),

@@ -14,7 +14,6 @@ from support import reserved_port
 from .effects import Seeds, allows_commands, changed_by, meta_of, ring_of, start, warnings_of
 from .namespace import Namespace
 from .namespace import namespace as namespace
-from .terminal import ASCII_LOCALE
 
 KEY, OTHER = (base64.b64encode(key).decode() for key in KEYS[:2])
 TOKEN = "a-token-of-some-length"

@@ -66,7 +66,10 @@ def test_dumps(agent: StartAgent) -> None:
     with plain_node(7) as pool:
         pool.join([loader.address], timeout=DEADLINE)
         for name, (keys, own) in DUMPS.items():
-            loaded = loader.tell("map", "--load", str(SAMPLES / "dumps" / name), "--pool", "7", "--json")
+            file = SAMPLES / "dumps" / name
+            # A failed backup leaves 0 bytes too.
+            accept_empty = [] if file.stat().st_size else ["--partial"]
+            loaded = loader.tell("map", "--load", str(file), "--pool", "7", "--json", *accept_empty)
             assert loaded.returncode == 0, loaded.stderr
             counts = json.loads(loaded.stdout)
             assert (counts["loaded"], counts["expired"], counts["own"]) == (len(keys), 0, own), name

@@ -41,9 +41,7 @@ WARN_AFTER = 15.0
 class Worker:
     """One application's node in one process."""
 
-    def __init__(
-        self, app: str, config: Config, pool_config: PoolConfig, *, is_quiet: bool = False
-    ) -> None:
+    def __init__(self, app: str, config: Config, pool_config: PoolConfig, *, is_quiet: bool = False) -> None:
         self.app: str = app
         self.grace_end: float = monotonic() + GRACE
         self.is_ready: bool = False
