@@ -44,15 +44,16 @@ unexport FILE ARGS
 QUOTED_FILE = $(call quoted,$(value FILE))
 RUN_SETTINGS = $(foreach name,CC CXX PYTHON $(PROGRAM_FLAGS),$(if $($(name)),$(name)=$(call quoted,$($(name)))))
 # The program replaces the shell, so that it gets the signals that make passes on.
-START = unset MAKEFLAGS MAKELEVEL; exec env $(PYPATH)"$${PYTHONPATH:+:$$PYTHONPATH}"
+START = unset MAKEFLAGS MAKELEVEL; exec
 run: file-to-run built
-	@$(START) $(RUN_SETTINGS) sh packaging/scripts/run.sh "$(ABSOLUTE_BUILD)" $(QUOTED_FILE) $(value ARGS)
+	@$(START) env $(PYPATH)"$${PYTHONPATH:+:$$PYTHONPATH}" $(RUN_SETTINGS) \
+		sh packaging/scripts/run.sh "$(ABSOLUTE_BUILD)" $(QUOTED_FILE) $(value ARGS)
 
 file-to-run:
 	@sh packaging/scripts/run.sh --check $(QUOTED_FILE)
 
 gossip: built
-	@$(START) $(PYTHON) -P -m gossip $(or $(value ARGS),--help)
+	@$(START) "$(ABSOLUTE_BUILD)/debug/gossip" $(or $(value ARGS),--help)
 
 define HELP
 Common
@@ -60,8 +61,8 @@ Common
   make run               your C, C++ or Python program with the demo's build: FILE=hello.py ARGS="its arguments"
   make gossip            the agent and its commands from that build: ARGS=agent, ARGS=members, ARGS=demo
   make test              the quick tests; needs no root
-  make install           the library for C and C++, in PREFIX=/usr/local; make library only builds it
-  make wheel             the Python package; OPTIMISE=1 gives it, or the library, the speed of a release
+  make install           the library for C and C++ and the command, in PREFIX=/usr/local; make library only builds them
+  make wheel             the Python package, with the command; OPTIMISE=1 gives it, or the library, the speed of a release
   make site              the manual and the references as one searchable site, in target/site; needs doxygen and mandoc
   make check             after an edit: make lint, and the tests without a network
   make clean             removes the build
@@ -69,7 +70,7 @@ Common
 More tests
   .ci/run                everything that a change must pass; needs root
   make test-python       one part of it; python3 tests/run.py --help explains how to run the others, or single jobs
-  make built             only builds the libraries for C and Python
+  make built             only builds the libraries for C and Python, and the command
   make lint              formatters and linters
   make promises          the manual's promises in simulated deployments, with SEEDS=200; PUBLISH=1 writes the result
   make publications      the same for publish and subscribe
@@ -106,8 +107,8 @@ built:
 # OPTIMISE=1 builds the library or the wheel with fat LTO and a profile, as make dist does.
 OPTIMISED = $(if $(filter-out 0 1,$(OPTIMISE)),$(error OPTIMISE must be 0 or 1),$(filter 1,$(OPTIMISE)))
 
-# libgossip for C and C++. CMAKE_FLAGS are options of CMakeLists.txt, such as -DGOSSIP_STATIC=OFF. To install into a
-# folder that belongs to root, build first: make library PREFIX=/usr/local && sudo cmake --install target/cmake-release
+# libgossip for C and C++, and the command. CMAKE_FLAGS are options of CMakeLists.txt, such as -DGOSSIP_COMMAND=OFF. To install
+# into a folder that belongs to root, build first: make library PREFIX=/usr/local && sudo cmake --install target/cmake-release
 PREFIX        ?= /usr/local
 INSTALL_BUILD ?= $(BUILD)/cmake-release
 library:
@@ -160,7 +161,7 @@ wheel:
 site: built
 	@sh packaging/website/build.sh
 
-# The packages of a release, in target/dist: wheel, archive, Debian packages, site, checksums. For another platform:
+# The packages of a release, in target/dist: wheel, archive, Debian packages, static command, site, checksums. For another platform:
 # make dist TARGET=aarch64-unknown-linux-gnu (or x86_64-unknown-linux-musl, aarch64-unknown-linux-musl)
 dist:
 	$(PYTHON) packaging/dist.py $(BUILD)/dist $(if $(TARGET),--target $(TARGET))
@@ -223,7 +224,7 @@ function-order:
 	$(CARGO) build --release --locked -p gossip-ffi
 	RUSTFLAGS=-Cllvm-args=-inline-threshold=0 $(CARGO) build --release --locked -p gossip-ffi --target-dir $(BUILD)/order \
 		--config 'profile.release.lto="off"' --config profile.release.codegen-units=256
-	$(MAKE) library OPTIMISE=1
+	$(MAKE) library OPTIMISE=1 INSTALL_BUILD=$(BUILD)/cmake-order CMAKE_FLAGS=-DGOSSIP_COMMAND=OFF
 	$(PYTHON) packaging/function_order.py $(BUILD)/release/libgossip.so $(BUILD)/order/release/libgossip.so \
 		$(BUILD)/optimised/final/release/libgossip.so
 

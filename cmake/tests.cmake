@@ -3,8 +3,8 @@ find_program(GOSSIP_PYTHON python3 DOC "Runs the tests of the installed tree, wh
 add_test(NAME gossip-examples
     COMMAND "${GOSSIP_PYTHON}" tests/install/examples.py "${PROJECT_BINARY_DIR}/examples"
     WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
-# It looks for the library where most systems have it.
-if(GOSSIP_INSTALL AND CMAKE_INSTALL_LIBDIR STREQUAL lib)
+# It looks for the library and the command where most systems have them.
+if(GOSSIP_INSTALL AND GOSSIP_COMMAND AND CMAKE_INSTALL_LIBDIR STREQUAL lib)
     add_test(NAME gossip-install
         COMMAND "${GOSSIP_PYTHON}" -m pytest -q -p no:cacheprovider --confcutdir=tests/install tests/install
         WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")

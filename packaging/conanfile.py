@@ -55,6 +55,7 @@ class Gossip(ConanFile):
 
     def generate(self) -> None:
         toolchain = CMakeToolchain(self)
+        toolchain.cache_variables["GOSSIP_COMMAND"] = False
         toolchain.cache_variables["GOSSIP_SHARED"] = bool(self.options.get_safe("shared"))
         toolchain.cache_variables["GOSSIP_STATIC"] = not self.options.get_safe("shared")
         toolchain.cache_variables["GOSSIP_PROFILE"] = "dev" if self.settings.build_type == "Debug" else "release"

@@ -64,6 +64,7 @@ class TestCommands:
             (self.clone / "target/debug").mkdir(parents=True)
             for name in ("libgossip.so", soname()):
                 (self.clone / "target/debug" / name).symlink_to(LIBRARY)
+            (self.clone / "target/debug/gossip").symlink_to(TARGET / "debug/gossip")
             self.save("cargo", FAILING_CARGO)
             (self.clone / "cargo").chmod(0o755)
             left_out = ("CARGO_TARGET_DIR", "MAKEFLAGS", "MAKELEVEL")

@@ -2,14 +2,15 @@
 
 import re
 import subprocess
-import sys
 from pathlib import Path
+
+from .paths import TARGET
 
 PAGE = "reference/command.md"
 
 
 def build(site: Path) -> None:
-    source = subprocess.check_output([sys.executable, "-m", "gossip", "man"], encoding="utf-8")
+    source = subprocess.check_output([TARGET / "debug/gossip", "man"], encoding="utf-8")
     page = subprocess.check_output(["mandoc", "-T", "html", "-O", "fragment"], input=source, encoding="utf-8")
     body = page.partition('<div class="manual-text">')[2].rpartition("</div>")[0]
 

@@ -1,4 +1,4 @@
-"""Installs libgossip, moves the tree, and uses it as programs do. ctest runs these tests; see run.sh."""
+"""Installs libgossip and the command, moves the tree, and uses it as programs do. ctest runs these tests; see run.sh."""
 
 from __future__ import annotations
 
@@ -88,6 +88,7 @@ class TestTree:
     def test_everything_is_where_packagers_expect_it(self) -> None:
         files = {str(path.relative_to(TREE)) for path in TREE.rglob("*") if not path.is_dir()}
         expected = {
+            "bin/gossip",
             "include/gossip/gossip.h",
             "lib/libgossip.a",
             "lib/libgossip-static.a",
@@ -131,6 +132,29 @@ class TestTree:
         there = root / "opt/gossip"
         files = {path.relative_to(there) for path in there.rglob("*")}
         assert {path.relative_to(TREE) for path in TREE.rglob("*")} == files
+
+
+class TestCommand:
+    """The installed command."""
+
+    def test_it_runs_without_python_and_without_the_library(self) -> None:
+        for name in needed(TREE / "bin/gossip"):
+            assert SYSTEM.fullmatch(name)
+        assert f"gossip {version()}" == run(TREE / "bin/gossip", "--version", env={}).strip()
+
+    @pytest.mark.parametrize(
+        ("file", "words"),
+        [
+            ("man/man1/gossip.1", "man"),
+            ("bash-completion/completions/gossip", "completion bash"),
+            ("zsh/site-functions/_gossip", "completion zsh"),
+            ("fish/vendor_completions.d/gossip.fish", "completion fish"),
+        ],
+    )
+    def test_its_man_page_and_completions_are_installed(self, file: str, words: str) -> None:
+        text = (TREE / "share" / file).read_text(encoding="utf-8")
+        assert "gossip" in text
+        assert run(TREE / "bin/gossip", *words.split()) == text
 
 
 class TestManual:
@@ -416,6 +440,7 @@ class TestCMake:
         shutil.rmtree(build)
         assert "works" in run(prefix / "bin/c-gossip")
         assert {"bin", "lib"} == {path.name for path in prefix.iterdir()}
+        assert not (prefix / "bin/gossip").exists()
 
     def test_what_the_manual_says_about_cmake_and_pkg_config(self) -> None:
         pages = "".join((ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "docs/install.md"))
