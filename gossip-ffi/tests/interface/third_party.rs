@@ -1,5 +1,5 @@
-//! `THIRD_PARTY.md`, which is installed with the library, lists what is linked into it, and
-//! nothing in there has a licence that a program could mind.
+//! `THIRD_PARTY.md`, which is installed with the library, lists what is linked into it, into the command
+//! and into the Python module. Nothing in there has a licence that a program could mind.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,10 +20,14 @@ const WELCOME: [&str; 10] = [
     "Zlib",
 ];
 
-/// Every crate that is linked on Linux, with its licence and its home, as cargo knows them.
-fn linked() -> BTreeMap<String, (String, String)> {
+/// Our packages, and what the list calls their products.
+const PRODUCTS: [(&str, &str); 3] =
+    [("gossip-ffi", "library"), ("gossip-command", "command"), ("gossip-python", "Python")];
+
+/// Every crate that is linked into a package on Linux, with its licence and its home, as cargo knows them.
+fn linked(package: &str) -> BTreeMap<String, (String, String)> {
     let mut tree = Command::new(env!("CARGO"));
-    tree.args(["tree", "--locked", "--package", "gossip-ffi", "--edges", "normal,no-proc-macro"]);
+    tree.args(["tree", "--locked", "--package", package, "--edges", "normal,no-proc-macro"]);
     tree.args(["--target", "x86_64-unknown-linux-gnu", "--prefix", "none", "--no-dedupe"]);
     let told = tree
         .args(["--format", "{p}|{l}|{r}"])
@@ -44,14 +48,24 @@ fn linked() -> BTreeMap<String, (String, String)> {
 #[test]
 fn the_list_of_what_is_linked_is_fresh() {
     let mut text = String::from(
-        "# What is linked into libgossip\n\n\
-         libgossip.so and libgossip.a contain, besides this project's own code (MIT OR Apache-2.0), Rust's standard\n\
-         library (MIT OR Apache-2.0, <https://github.com/rust-lang/rust>) and these crates. The list is that of Linux; it\n\
+        "# What is linked into libgossip and the command\n\n\
+         Besides this project's own code (MIT OR Apache-2.0), each product contains Rust's standard library\n\
+         (MIT OR Apache-2.0, <https://github.com/rust-lang/rust>) and the crates below. The list is that of Linux; it\n\
          is made from Cargo.lock by `make licences`.\n\n\
-         | crate | licence | home |\n| --- | --- | --- |\n",
+         - *library* is libgossip.so and libgossip.a.\n\
+         - *command* is the program `gossip`. If it is static, it also contains musl (MIT, <https://musl.libc.org>) and\n  \
+         LLVM's libunwind (Apache-2.0 WITH LLVM-exception, <https://llvm.org>).\n\
+         - *Python* is the compiled module of the Python package, which includes the command.\n\n\
+         | crate | linked into | licence | home |\n| --- | --- | --- | --- |\n",
     );
-    for (name, (licence, home)) in linked() {
-        text += &format!("| {name} | {licence} | <{home}> |\n");
+    let mut products = BTreeMap::<_, Vec<_>>::new();
+    for (package, product) in PRODUCTS {
+        for entry in linked(package) {
+            products.entry(entry).or_default().push(product);
+        }
+    }
+    for ((name, (licence, home)), products) in products {
+        text += &format!("| {name} | {} | {licence} | <{home}> |\n", products.join(", "));
     }
     let path = crate::support::root().join("packaging/THIRD_PARTY.md");
 
@@ -68,7 +82,7 @@ fn the_list_of_what_is_linked_is_fresh() {
 
 #[test]
 fn every_crate_that_is_linked_has_a_licence_that_any_program_can_take() {
-    let linked = linked();
+    let linked: BTreeMap<_, _> = PRODUCTS.iter().flat_map(|(package, _)| linked(package)).collect();
     assert!(linked.len() > 20, "cargo named only {linked:?}");
     for (name, (licence, _)) in linked {
         let each_part = licence.split(" AND ").all(|part| {
