@@ -8,7 +8,7 @@ import os
 import re
 import subprocess
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -63,8 +63,16 @@ def linked(package: str, target: str) -> list[Crate]:
     )
 
 
-def write_licences(file: Path, package: str, target: str) -> None:
-    """Our licences, and those of the crates inside, in full. A text that several have stands there once."""
+def linked_into_any(target: str, packages: tuple[str, ...]) -> list[Crate]:
+    """The same for several packages."""
+    return sorted({crate for package in packages for crate in linked(package, target)})
+
+
+def write_licences(file: Path, target: str, *packages: str, others: Mapping[str, Path] | None = None) -> None:
+    """Our licences, and those of the crates inside, in full. A text that several have stands there once.
+
+    `others` has the headings and the licence files of parts that aren't crates.
+    """
     whose: dict[str, list[str]] = {}
     for name in ("LICENSE-MIT", "LICENSE-APACHE"):
         whose[(ROOT / name).read_text(encoding="utf-8")] = [
@@ -72,7 +80,7 @@ def write_licences(file: Path, package: str, target: str) -> None:
             "Rust's standard library: MIT OR Apache-2.0, https://github.com/rust-lang/rust",
         ]
     known = {" ".join(text.split()): text for text in whose}
-    for crate in linked(package, target):
+    for crate in linked_into_any(target, packages):
         heading = f"{crate.name} {crate.version}: {crate.licence}, {crate.home}"
         texts = [path for path in sorted(crate.folder.iterdir()) if path.is_file() and LICENCES.match(path.name)]
         if not texts:
@@ -80,6 +88,8 @@ def write_licences(file: Path, package: str, target: str) -> None:
         for path in texts:
             text = path.read_text(encoding="utf-8", errors="replace")
             whose.setdefault(known.setdefault(" ".join(text.split()), text), []).append(heading)
+    for heading, path in (others or {}).items():
+        whose.setdefault(path.read_text(encoding="utf-8"), []).append(heading)
     parts = ["\n".join(headings) + "\n\n" + text.strip("\n") + "\n" for text, headings in whose.items()]
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(f"\n{'-' * 80}\n\n".join(parts), encoding="utf-8")
@@ -87,7 +97,7 @@ def write_licences(file: Path, package: str, target: str) -> None:
 
 def bill_of_materials(target: str, *packages: str) -> str:
     """The crates inside, as CycloneDX 1.5 has it: https://cyclonedx.org/docs/1.5/json/"""
-    crates = sorted({crate for package in packages for crate in linked(package, target)})
+    crates = linked_into_any(target, packages)
     components = [
         {
             "type": "library",
@@ -114,7 +124,7 @@ def bill_of_materials(target: str, *packages: str) -> str:
 def licences_in(folder: Path, package: str, target: str) -> Iterator[None]:
     """The licences, where the build of the Python package looks for them."""
     file = folder / "LICENCES.txt"
-    write_licences(file, package, target)
+    write_licences(file, target, package)
     try:
         yield
     finally:

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import gzip
 import os
-import platform
 import shutil
 import subprocess
-import sys
-import zipfile
 from pathlib import Path
+
+import contents
 
 ROOT = Path(__file__).resolve().parents[1]
 HERE = ROOT / "packaging"
@@ -17,14 +16,11 @@ MAINTAINER = "The gossip maintainers <maintainers@gossip.invalid>"
 # What Debian calls the targets that there are packages for.
 ARCHITECTURES = {"x86_64-unknown-linux-gnu": "amd64", "aarch64-unknown-linux-gnu": "arm64"}
 
-COMMAND = """#!/usr/bin/python3
-import sys
-
-from gossip_agent.cli.main import main
-
-sys.exit(main())
+# In 0.2.0, the manual was a link into the Python package, and dpkg doesn't replace a link with a folder.
+BEFORE_INSTALL = """#!/bin/sh
+set -e
+if [ -L /usr/share/doc/gossip-agent/manual ]; then rm /usr/share/doc/gossip-agent/manual; fi
 """
-
 # As debhelper writes them: https://manpages.debian.org/deb-systemd-invoke
 AFTER_INSTALL = """#!/bin/sh
 set -e
@@ -34,7 +30,6 @@ if [ "$1" = configure ]; then
     fi
     # An earlier version of the unit has left a link there, which systemd follows.
     if [ ! -e /var/lib/gossip ]; then install -d -o gossip -g gossip -m 0700 /var/lib/gossip; fi
-    if command -v py3compile >/dev/null; then py3compile -p gossip-agent; fi
     if [ -d /run/systemd/system ]; then
         systemctl --system daemon-reload || true
         # Restarts the agent if it runs, and does not start it otherwise.
@@ -45,7 +40,6 @@ fi
 BEFORE_REMOVAL = """#!/bin/sh
 set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then systemctl stop gossip-agent.service || true; fi
-if command -v py3clean >/dev/null; then py3clean -p gossip-agent; fi
 """
 # The configuration and the keys stay: the operator has created them, and they may be the only copy.
 AFTER_REMOVAL = """#!/bin/sh
@@ -86,21 +80,25 @@ def move(source: Path, target: Path, pattern: str) -> None:
         path.rename(to)
 
 
-def copyright_of(tree: Path, package: str, licences: Path) -> None:
-    """The licences, where Debian has them for each package."""
-    folder = tree / "usr/share/doc" / package
-    folder.mkdir(parents=True, exist_ok=True)
-    shutil.copy(licences, folder / "copyright")
+def copyright_of(tree: Path, package: str, crate: str, target: str) -> None:
+    """The licences of a crate, where Debian has them for each package."""
+    contents.write_licences(tree / "usr/share/doc" / package / "copyright", target, crate)
 
 
-def library(out: Path, tree: Path, version: str, architecture: str, glibc: str) -> None:
+def packages(out: Path, tree: Path, target: str, glibc: str) -> None:
+    """Divides what CMake has installed below `tree` among the packages."""
+    agent(out, tree, target, glibc)
+    library(out, tree, target, glibc)
+
+
+def library(out: Path, tree: Path, target: str, glibc: str) -> None:
     """The shared library for programs, and the rest of the tree for those who compile them."""
+    version, architecture = contents.version(), ARCHITECTURES[target]
     soname = ".".join(version.split(".")[:2])
     name = f"libgossip{soname}"
     runtime = tree.with_name("runtime")
     move(tree, runtime, "usr/lib/*/libgossip.so.*")
-    licences = tree / "usr/share/doc/gossip/LICENCES.txt"
-    copyright_of(runtime, name, licences)
+    copyright_of(runtime, name, "gossip-ffi", target)
     (runtime / "DEBIAN").mkdir()
     (runtime / "DEBIAN/triggers").write_text("activate-noawait ldconfig\n")
     (runtime / "DEBIAN/shlibs").write_text(f"libgossip {soname} {name} (>= {version})\n")
@@ -109,40 +107,30 @@ def library(out: Path, tree: Path, version: str, architecture: str, glibc: str) 
         Depends=f"libc6 (>= {glibc}), libgcc-s1",
         Description="cluster membership and messages, compatible with memberlist",
     )  # fmt: skip
-    copyright_of(tree, "libgossip-dev", licences)
-    licences.unlink()
+    copyright_of(tree, "libgossip-dev", "gossip-ffi", target)
     build(
         out, tree, "libgossip-dev", version, architecture, Section="libdevel",
-        Depends=f"{name} (= {version}), libc6-dev | libc-dev",
+        Depends=f"{name} (= {version}), libc6-dev | libc-dev", Suggests="gossip-agent",
         Description="headers, static library and manual of libgossip, for C and C++",
     )  # fmt: skip
 
 
-def agent(out: Path, tree: Path, wheel: Path, version: str, architecture: str, glibc: str) -> None:
-    """The agent, its systemd unit and the Python package."""
-    modules = tree / "usr/lib/python3/dist-packages"
-    modules.mkdir(parents=True)
-    with zipfile.ZipFile(wheel) as file:
-        file.extractall(modules)
-    runs = modules
-    if ARCHITECTURES.get(f"{platform.machine()}-unknown-linux-gnu") != architecture:
-        # Its compiled part is for another processor.
-        plain = ["--locked", "--config=profile.dev.opt-level=0", "--config=profile.dev.debug=0"]
-        subprocess.run(
-            [sys.executable, ROOT / "bindings/python/dev_build.py", *plain], check=True, stdout=subprocess.DEVNULL
-        )
-        runs = ROOT / "bindings/python/src"
-    doc = tree / "usr/share/doc/gossip-agent"
-    copyright_of(tree, "gossip-agent", next(modules.glob("*.dist-info/**/LICENCES.txt")))
-    # Browsers resolve the manual's links to ../examples without following the symbolic link.
-    shutil.copytree(modules / "gossip/examples", doc / "examples")
-    (doc / "manual").symlink_to("../../../lib/python3/dist-packages/gossip/manual")
+def agent(out: Path, installed: Path, target: str, glibc: str) -> None:
+    """The command and the agent's systemd unit. It takes the command's files out of `installed`."""
+    tree = installed.with_name("agent")
+    for folder in ("bin", "share/man", "share/bash-completion", "share/zsh", "share/fish"):
+        move(installed, tree, f"usr/{folder}")
+    # Debian's zsh looks here for the completions of packages.
+    (tree / "usr/share/zsh/site-functions").rename(tree / "usr/share/zsh/vendor-completions")
+    page = tree / "usr/share/man/man1/gossip.1"
+    page.with_suffix(".1.gz").write_bytes(gzip.compress(page.read_bytes(), mtime=0))
+    page.unlink()
+    copyright_of(tree, "gossip-agent", "gossip-command", target)
+    for folder in ("manual", "examples"):
+        shutil.copytree(installed / "usr/share/doc/gossip" / folder, tree / "usr/share/doc/gossip-agent" / folder)
     for file_name, text in {
-        "usr/bin/gossip": COMMAND,
         "usr/lib/systemd/system/gossip-agent.service": (HERE / "gossip-agent.service").read_text(),
-        "usr/share/bash-completion/completions/gossip": shown(runs, "completion", "bash"),
-        "usr/share/zsh/vendor-completions/_gossip": shown(runs, "completion", "zsh"),
-        "usr/share/fish/vendor_completions.d/gossip.fish": shown(runs, "completion", "fish"),
+        "DEBIAN/preinst": BEFORE_INSTALL,
         "DEBIAN/postinst": AFTER_INSTALL,
         "DEBIAN/prerm": BEFORE_REMOVAL,
         "DEBIAN/postrm": AFTER_REMOVAL,
@@ -153,19 +141,9 @@ def agent(out: Path, tree: Path, wheel: Path, version: str, architecture: str, g
         if text.startswith("#!"):
             path.chmod(0o755)
     (tree / "etc/gossip").mkdir(parents=True)
-    page = tree / "usr/share/man/man1/gossip.1.gz"
-    page.parent.mkdir(parents=True)
-    page.write_bytes(gzip.compress(shown(runs, "man").encode(), mtime=0))
     build(
-        out, tree, "gossip-agent", version, architecture, Section="net",
+        out, tree, "gossip-agent", contents.version(), ARCHITECTURES[target], Section="net",
         # procps has /bin/kill, for `systemctl reload`.
-        Depends=f"python3 (>= 3.11), adduser, procps, libc6 (>= {glibc}), libgcc-s1",
-        Description="a member of memberlist clusters, with a dashboard and commands",
+        Depends=f"adduser, procps, libc6 (>= {glibc}), libgcc-s1",
+        Description="the command gossip, and a member of memberlist clusters with a dashboard",
     )  # fmt: skip
-
-
-def shown(modules: Path, *command: str) -> str:
-    """What a command of the packaged `gossip` prints."""
-    words = [sys.executable, "-B", "-m", "gossip", *command]
-    place = {**os.environ, "PYTHONPATH": str(modules)}
-    return subprocess.run(words, env=place, capture_output=True, text=True, check=True).stdout

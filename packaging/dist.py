@@ -2,7 +2,8 @@
 """Builds the packages of a release: dist.py OUT [--target TRIPLE] [--glibc VERSION]
 
 They are linked by zig, so they run with that glibc or a newer one, whatever this machine has. For musl there are no
-Debian packages. optimise.py builds the libraries and the wheel. OUT is emptied first.
+Debian packages. Every target also gets the command as a static program with musl, for the Containerfile. optimise.py
+builds the libraries and the wheel. OUT is emptied first.
 """
 
 from __future__ import annotations
@@ -23,6 +24,9 @@ import toolchain
 ROOT = Path(__file__).resolve().parents[1]
 TARGETS = [target.triple for name, target in toolchain.TARGETS.items() if name != "arm32"]
 PACKAGE = ROOT / "bindings/python"
+# The folder of `make built`. main() gives cargo another one for the packages.
+BUILT = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+STRIP_COMMAND = "--config=profile.release.package.gossip-command.strip=true"
 
 
 def run(*command: str | Path, folder: Path = ROOT, **environment: str) -> None:
@@ -32,8 +36,8 @@ def run(*command: str | Path, folder: Path = ROOT, **environment: str) -> None:
     subprocess.run(words, cwd=folder, env={**os.environ, **environment}, check=True)
 
 
-def python_packages(build: Path, out: Path, target: str, glibc: str | None) -> Path:
-    """The source distribution and the wheel, which is returned."""
+def python_packages(build: Path, out: Path, target: str, glibc: str | None) -> None:
+    """The source distribution and the wheel."""
     with contents.licences_in(PACKAGE, "gossip-python", target):
         run("maturin", "sdist", "--out", out, folder=PACKAGE)
         tag = f"manylinux_{glibc.replace('.', '_')}" if glibc else "musllinux_1_2"
@@ -44,7 +48,6 @@ def python_packages(build: Path, out: Path, target: str, glibc: str | None) -> P
             words += ["--", f"-Clink-arg={libgcc}"]
         optimise = ROOT / "packaging/optimise.py"
         run(sys.executable, optimise, "--wheel", out, build, "maturin", "build", *words, folder=PACKAGE)
-    return next(out.glob("*.whl"))
 
 
 def c_tree(build: Path, out: Path, target: str, glibc: str | None, libraries: str = "lib") -> None:
@@ -53,6 +56,8 @@ def c_tree(build: Path, out: Path, target: str, glibc: str | None, libraries: st
         f"-DGOSSIP_RUST_TARGET={target}" + (f".{glibc}" if glibc else ""),
         "-DGOSSIP_CARGO_COMMAND=zigbuild",
         "-DGOSSIP_OPTIMISE=ON",
+        f"-DGOSSIP_CARGO_FLAGS={STRIP_COMMAND}",
+        f"-DGOSSIP_NATIVE_COMMAND={BUILT}/debug/gossip",
         f"-DCMAKE_INSTALL_LIBDIR={libraries}",
     ]
     # Its cache would keep the tools of the previous target.
@@ -60,6 +65,26 @@ def c_tree(build: Path, out: Path, target: str, glibc: str | None, libraries: st
     run("cmake", "-S", ROOT, "-B", build, f"-DGOSSIP_TARGET_DIR={build.parent}", "-DCMAKE_INSTALL_PREFIX=/usr", *flags)
     run("cmake", "--build", build)
     run("cmake", "--install", build, DESTDIR=str(out))
+
+
+def static_parts() -> dict[str, Path]:
+    """What a static program contains besides crates, with the licence files."""
+    sources = next(toolchain.zig().parent.glob("lib/*/site-packages/ziglang/lib"))
+    return {
+        "musl: MIT, https://musl.libc.org": sources / "libc/musl/COPYRIGHT",
+        "LLVM's libunwind: Apache-2.0 WITH LLVM-exception, https://llvm.org": sources / "libunwind/LICENSE.TXT",
+    }
+
+
+def image(build: Path, out: Path, platform: toolchain.Target) -> None:
+    """The Containerfile, and the files that it copies. For musl, `c_tree` has already built this program."""
+    target = platform.with_musl
+    flags = ["--release", "--locked", "--target", target, STRIP_COMMAND]
+    run("cargo", "zigbuild", "--package", "gossip-command", "--bin", "gossip", *flags, CARGO_TARGET_DIR=str(build))
+    shutil.copy(build / target / "release/gossip", out / platform.static_command)
+    licences = out / f"{platform.static_command}.LICENCES.txt"
+    contents.write_licences(licences, target, "gossip-command", others=static_parts())
+    shutil.copy(ROOT / "packaging/Containerfile", out)
 
 
 def archive(out: Path, name: str, tree: Path) -> None:
@@ -92,26 +117,24 @@ def main() -> None:
     # The site comes first, because a broken link should fail before the long builds.
     run("sh", "packaging/scripts/build.sh")
     run("sh", "packaging/website/build.sh")
-    site = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "site"
-    archive(out, f"site-of-gossip-{contents.version()}", site)
+    archive(out, f"site-of-gossip-{contents.version()}", BUILT / "site")
 
-    rust = [] if toolchain.has_standard_library(target) else [toolchain.oldest_rust(target)]
+    triples = (target, platform.with_musl)
+    rust = [] if all(map(toolchain.has_standard_library, triples)) else list(map(toolchain.oldest_rust, triples))
     os.environ["PATH"] = os.pathsep.join(map(str, [*rust, toolchain.zig(), os.environ["PATH"]]))
 
     version = contents.version()
     builds = out.with_name("dist-build")
     os.environ["CARGO_TARGET_DIR"] = str(builds)
-    wheel = python_packages(builds / "optimised-wheel", out, target, glibc)
+    python_packages(builds / "optimised-wheel", out, target, glibc)
     c_tree(builds / "tree", work / "tree", target, glibc)
-    contents.write_licences(work / "tree/usr/share/doc/gossip/LICENCES.txt", "gossip-ffi", target)
+    licences = work / "tree/usr/share/doc/gossip/LICENCES.txt"
+    contents.write_licences(licences, target, "gossip-ffi", "gossip-command", others=None if glibc else static_parts())
     archive(out, f"gossip-{version}-{target}", work / "tree/usr")
     if glibc:
-        architecture = debian.ARCHITECTURES[target]
         c_tree(builds / "debian", work / "debian", target, glibc, debian.libraries(target))
-        contents.write_licences(work / "debian/usr/share/doc/gossip/LICENCES.txt", "gossip-ffi", target)
-        debian.library(out, work / "debian", version, architecture, glibc)
-        debian.agent(out, work / "agent", wheel, version, architecture, glibc)
-        shutil.copy(ROOT / "packaging/Containerfile", out)
+        debian.packages(out, work / "debian", target, glibc)
+    image(builds, out, platform)
     (out / f"gossip-{version}.cdx.json").write_text(contents.bill_of_materials(target, "gossip-ffi", "gossip-python"))
     shutil.rmtree(work)
 

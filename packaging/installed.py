@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Installs the packages of `make dist` as users do, and runs nodes with them: installed.py DIST [CHECK…]
 
-The check `source` installs the source distribution on this machine. The others are Debian releases: each is a clean
-system in a folder, without Rust or the checkout, with its own network namespace. They need root and debootstrap.
+The check `source` installs the source distribution on this machine, and `image` runs the static command in an empty
+root. The others are Debian releases: each is a clean system in a folder, without Rust or the checkout, with its own
+network namespace. They need root and debootstrap.
 Packages for another processor or for musl have the one check `cross`, which needs mmdebstrap and qemu.
 """
 
@@ -29,7 +30,7 @@ PACKAGE, CHAT = ROOT / "bindings/python/tests/installed.py", ROOT / "packaging/c
 # Cancels threads in calls of the library, so the C library unwinds through Rust frames.
 CANCEL = ROOT / "tests/c/cancel.c"
 # Debian's releases with the oldest Python that the package is for, and with the newest.
-CHECKS = ("source", "bookworm", "trixie")
+CHECKS = ("source", "image", "bookworm", "trixie")
 OLDEST_GLIBC = (2, 17)
 
 CONSUMER = """
@@ -58,7 +59,7 @@ def run(words: Sequence[str | Path], **more: str) -> str:
     return done.stdout.strip()
 
 
-# As the container of the Containerfile runs: a read-only root with one folder in memory, and an ordinary user.
+# As in a container: a read-only root with one folder in memory, and an ordinary user.
 CONTAINER = """
 ip link set lo up; mkdir -p "$0/run/gossip"; mount --rbind "$0" "$0"; mount -o remount,bind,ro "$0"
 mount -t tmpfs -o uid=65534 none "$0/run/gossip"
@@ -138,6 +139,12 @@ def cancel(system: System, target: toolchain.Target, tree: Path) -> None:
     system.say("archive, pthread_cancel", "cancelled threads ended")
 
 
+def command(system: System, package: str, program: str) -> None:
+    """The command starts two members, which exchange a message."""
+    system.run(f"{program} demo --once --nodes 2 --json")
+    system.say(package, system.run(f"{program} --version"))
+
+
 def cross(system: CrossSystem, dist: Path, target: toolchain.Target) -> None:
     """All packages of another platform. The C program is compiled outside, against the installed files."""
 
@@ -156,6 +163,9 @@ def cross(system: CrossSystem, dist: Path, target: toolchain.Target) -> None:
     run(["tar", "-xzf", next(dist.glob("gossip-*-linux-*.tar.gz")), "--strip-components=1", "-C", tree])
     chat("archive, shared", tree, f"-L{tree}/lib", "-lgossip", "-Wl,-rpath,/opt/lib")
     cancel(system, target, tree)
+    command(system, "archive, command", "/opt/bin/gossip")
+    system.copy(dist / target.static_command)
+    command(system, "static command", f"/tmp/{target.static_command}")
     flags = run(["pkg-config", "--libs", "gossip-static"], PKG_CONFIG_LIBDIR=f"{tree}/lib/pkgconfig").split()
     # Unlike GCC, zig doesn't add the unwinder by itself.
     chat("archive, pkg-config, static", tree, *flags, *(["-lunwind"] if target.is_musl else []))
@@ -174,6 +184,14 @@ def source(dist: Path) -> None:
         print(f"{'source':9} {file.name:36} {run([f'{folder}/bin/python', '-W', 'error', PACKAGE])}", flush=True)
 
 
+def image(dist: Path, target: toolchain.Target) -> None:
+    """The static command, with a service that uses the archive's library."""
+    with tempfile.TemporaryDirectory() as folder:
+        run(["tar", "-xzf", next(dist.glob("gossip-*-linux-*.tar.gz")), "--strip-components=1", "-C", folder])
+        said = run([sys.executable, ROOT / "packaging/empty_root.py", dist / target.static_command, f"{folder}/lib"])
+    print(f"{'image':9} {target.static_command:36} {said}", flush=True)
+
+
 def wheel(system: System, dist: Path) -> None:
     """The wheel, in a virtual environment."""
     file = next(dist.glob("*.whl"))
@@ -184,11 +202,12 @@ def wheel(system: System, dist: Path) -> None:
 
 
 def archive(system: System, dist: Path, target: toolchain.Target) -> None:
-    """The archive of the C library, by CMake with the shared library and by pkg-config with the static one."""
+    """The archive: its command, the shared library by CMake, and the static one by pkg-config."""
     file = next(dist.glob("gossip-*-linux-*.tar.gz"))
     system.install("gcc libc6-dev cmake make pkg-config")
     run(["tar", "-xzf", file, "-C", system.root / "opt"])
     tree = f"/opt/{file.name.removesuffix('.tar.gz')}"
+    command(system, "archive, command", f"{tree}/bin/gossip")
     folder = system.root / "tmp/consumer"
     folder.mkdir()
     (folder / "CMakeLists.txt").write_text(CONSUMER.format(tree=tree))
@@ -204,7 +223,6 @@ def agents(system: System, dist: Path) -> None:
     """Installs the Debian packages with apt, and runs two agents."""
     system.copy(*dist.glob("*.deb"))
     system.install("/tmp/*.deb")
-    system.say("gossip-agent, package gossip", system.run("python3 -W error /tmp/installed.py"))
     members = [json.loads(line)["name"] for line in system.run(AGENTS, CONTAINER, USER).splitlines()]
     assert sorted(members) == ["ada", "bob"], members
     system.say("gossip-agent, command gossip", "two agents met, as in a container")
@@ -218,7 +236,7 @@ def debian(system: System, dist: Path) -> None:
 
 
 def check_symbols(dist: Path, target: toolchain.Target) -> None:
-    """The static library exports only the C interface, and the shared ones use libgcc and no newer glibc."""
+    """The static library exports only the C interface, the shared ones use libgcc, and nothing needs a newer glibc."""
     with tempfile.TemporaryDirectory() as folder:
         for file in dist.glob("*.whl"):
             run([sys.executable, "-m", "zipfile", "-e", file, folder])
@@ -231,12 +249,16 @@ def check_symbols(dist: Path, target: toolchain.Target) -> None:
         others = [name for name in exported if not name.startswith("gossip_")]
         assert exported and not others, f"libgossip.a exports {len(others)} other symbols, such as {others[:3]}"
         print(f"libgossip.a has {static.stat().st_size / 1e6:.1f} MB and exports only its {len(exported)} functions")
-        for library in [] if target.is_musl else libraries:
-            symbols = run(["objdump", "-T", library])
-            assert re.search(r"\*UND\*.*_Unwind_Resume", symbols), f"{library.name} must use libgcc's unwinder"
+        program = next(Path(folder).glob("*/bin/gossip"))
+        for file in [dist / target.static_command, *([program] if target.is_musl else [])]:
+            assert "INTERP" not in run(["readelf", "--program-headers", file]), f"{file.name} must be static"
+        for file in [] if target.is_musl else [*libraries, program]:
+            symbols = run(["objdump", "-T", file])
+            if file != program:
+                assert re.search(r"\*UND\*.*_Unwind_Resume", symbols), f"{file.name} must use libgcc's unwinder"
             newest = max(tuple(map(int, found.split("."))) for found in re.findall(r"GLIBC_([\d.]+)", symbols))
-            assert newest[:2] <= OLDEST_GLIBC, f"{library.name} needs glibc {newest}"
-            print(f"{library.name} needs glibc {'.'.join(map(str, newest))}", flush=True)
+            assert newest[:2] <= OLDEST_GLIBC, f"{file.name} needs glibc {newest}"
+            print(f"{file.name} needs glibc {'.'.join(map(str, newest))}", flush=True)
 
 
 def check_headers(dist: Path) -> None:
@@ -282,6 +304,8 @@ def main() -> None:
         begun = time.monotonic()
         if check == "source":
             source(dist)
+        elif check == "image":
+            image(dist, target)
         elif check == "cross":
             with tempfile.TemporaryDirectory() as folder:
                 cross(CrossSystem(target, dist.with_name("dist-roots"), Path(folder) / check), dist, target)

@@ -168,7 +168,7 @@ def inspect(system: System, host: Host) -> None:
     system.say("key file that only root can read", "refused, and not restarted")
 
     host.run("apt-get purge -y -qq gossip-agent")
-    left = host.run("find /etc/systemd /usr/lib/python3 -name 'gossip*'")
+    left = host.run("find /etc/systemd /usr/bin /usr/lib/systemd -name 'gossip*'")
     assert not left and host.key(), left
     system.say("apt-get purge", "removes the service and keeps the keys")
 
@@ -187,6 +187,7 @@ def main() -> None:
         [package] = dist.glob(f"gossip-agent_*_{system.run('dpkg --print-architecture')}.deb")
         system.copy(package)
         system.install(f"systemd /tmp/{package.name}")
+        assert not system.run("command -v python3 || true"), "the package must not need Python"
         system.run(CONFIGURE)
         run(["cp", "-a", first, second])
         with booted(first) as ada, booted(second) as bob:

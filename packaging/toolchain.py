@@ -46,6 +46,16 @@ class Target:
         """The name that GCC and zig use."""
         return f"{self.qemu}-linux-{self.triple.rpartition('-')[2]}"
 
+    @property
+    def with_musl(self) -> str:
+        """The target of the static command for this processor."""
+        return self.triple.replace("-gnu", "-musl")
+
+    @property
+    def static_command(self) -> str:
+        """The name of that program in a release. Docker calls these processors as Debian does."""
+        return f"gossip-linux-{self.debian}"
+
     def compiler(self, cpp: bool = False) -> list[str]:
         """The command that compiles C or C++."""
         if self.is_musl:

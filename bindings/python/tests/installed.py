@@ -49,6 +49,10 @@ for part in (
     "gossip/manual/python-recipes.md",
 ):
     assert part in files, part
+# The command is a part of the compiled module, so that the package has the core only once.
+compiled = [str(file) for file in found.files or [] if file.read_binary().startswith(b"\x7fELF")]
+# For musl, maturin adds a copy of libgcc.
+assert [name for name in compiled if "libgcc" not in name] == [f"gossip/_core{suffix}"], compiled
 for page in (here.parent / "manual").glob("*.md"):
     text = re.sub(r"```.*?```|`[^`\n]*`", "", page.read_text(encoding="utf-8"), flags=re.DOTALL)
     for link in re.findall(r"\]\(([\w./-]+)[#)]", text):
