@@ -24,7 +24,7 @@ spec:
     spec:
       containers:
         - name: gossip
-          image: YOUR-IMAGE              # with the Python package
+          image: YOUR-IMAGE              # with the command gossip, such as that of the Containerfile
           command: [gossip, agent]       # the first process, so that it leaves on SIGTERM
           # A pod that starts isn't ready until three are running. So an update with a mistake halts, and the old pods
           # keep running. The number must be more than twice maxSurge, because maxSurge doesn't count terminating

@@ -29,7 +29,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 10001, fsGroup: 10001}
       containers:
         - name: gossip
-          image: YOUR-IMAGE              # with the Python package
+          image: YOUR-IMAGE              # with the command gossip, such as that of the Containerfile
           command: [gossip, agent]       # the first process, so that it leaves and saves on SIGTERM
           # DNS lists only the running pods. With min_hosts=2, one pod with a new or restored volume doesn't become ready by itself.
           args: [--pool, "1,map_size=64MiB,map_file=/var/lib/gossip/pool-1.map,min_hosts=2"]
