@@ -7,7 +7,7 @@ crates=$target/package/alone
 cargo=${CARGO:-cargo}
 
 rm -f "$target"/package/gossip-*.crate
-set -- --locked --no-verify --allow-dirty -p gossip-os -p gossip-core -p gossip-command
+set -- --locked --no-verify --allow-dirty -p gossip-order -p gossip-os -p gossip-core -p gossip-command
 "$cargo" package --quiet --offline "$@" 2>/dev/null || "$cargo" package "$@"
 rm -rf "$crates"
 mkdir -p "$crates"
@@ -30,4 +30,5 @@ check() { # check CRATE OPTION...
         --config "profile.dev.debug='line-tables-only'" --config "profile.dev.lto='off'"
 }
 check gossip-core
-check gossip-command --config "patch.crates-io.gossip-core.path='$(echo "$crates"/gossip-core-*)'"
+check gossip-command --config "patch.crates-io.gossip-core.path='$(echo "$crates"/gossip-core-*)'" \
+    --config "patch.crates-io.gossip-order.path='$(echo "$crates"/gossip-order-*)'"

@@ -27,6 +27,19 @@ pub(super) enum Parsed {
 
 /// The whole command line.
 pub(super) fn definition() -> clap::Command {
+    root().mut_subcommands(with_help)
+}
+
+/// Completes only the command with this name, because the others would cost a tenth of a short command's time.
+fn definition_for(name: Option<&OsString>) -> clap::Command {
+    let root = root();
+    match name.and_then(|name| name.to_str()).filter(|name| root.find_subcommand(name).is_some()) {
+        Some(name) => root.mut_subcommand(name, with_help),
+        None => root,
+    }
+}
+
+fn root() -> clap::Command {
     let root = Command::augment_subcommands(clap::Command::new("gossip"));
     let mut list = String::new();
     for command in root.get_subcommands() {
@@ -50,7 +63,6 @@ pub(super) fn definition() -> clap::Command {
         .args_override_self(true)
         .no_binary_name(true)
         .bin_name("gossip")
-        .mut_subcommands(with_help)
 }
 
 pub(super) fn about(command: &clap::Command) -> String {
@@ -102,7 +114,7 @@ pub(super) fn parse(words: &[OsString]) -> Result<Parsed> {
             return Err(Failure::usage(format!("{text}; see gossip --help")));
         }
     }
-    match definition()
+    match definition_for(words.first())
         .try_get_matches_from(words.iter().map(marked_if_value))
         .and_then(|matches| Command::from_arg_matches(&matches))
     {
