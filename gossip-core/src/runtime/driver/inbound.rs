@@ -92,7 +92,8 @@ impl Driver {
     /// Needs no task, because a new connection has room for the notice. If that is lost, the peer's next attempt gets one.
     #[cold]
     fn refuse_stray(&mut self, now: Time, inbound: InboundStream, mut stray: Box<StrayStream>) {
-        let is_waiting = self.machine.judge_stray(now, inbound.peer).or(stray.is_allowed.then_some(true));
+        let so_far = stray.is_allowed.then_some(true);
+        let is_waiting = self.machine.judge_stray(now, inbound.peer).or(so_far);
         if is_waiting != Some(false)
             && let Some(next) = stray.other_pools.pop()
         {

@@ -117,7 +117,9 @@ impl RollKeeper {
             let forgotten = forgotten.or_else(|| settled.first().cloned()).unwrap_or_default();
             self.schedule.tell(context, Telling { is_for_all: true, forgotten, ..Telling::default() });
         }
-        settled.into_iter().for_each(|name| self.evidence.settle(name));
+        for name in settled {
+            self.evidence.settle(name);
+        }
         has_changed
     }
 }
