@@ -89,8 +89,9 @@ def test_a_wrong_id_is_refused_if_any_pool_allows_the_source(closed_id: int) -> 
 def test_a_refusal_says_that_the_node_waits_only_if_all_pools_do(waiting_ids: set[int], is_waiting: int) -> None:
     with reserved_port() as absent, gossip.Gossip(config("seed")) as seed:
         for number in (1, 2):
-            waits = {"seeds": [f"127.0.0.1:{absent}"], "min_hosts": 2} if number in waiting_ids else {}
-            seed.register_pool(gossip.PoolConfig.lan(number, allow_unencrypted=True).replace(**waits))
+            ready = gossip.PoolConfig.lan(number, allow_unencrypted=True)
+            waiting = ready.replace(seeds=[f"127.0.0.1:{absent}"], min_hosts=2)
+            seed.register_pool(waiting if number in waiting_ids else ready)
 
         with socket.create_connection(seed.address, DEADLINE) as stream:
             # The prefix of pool 3, and the first byte of a push/pull.
