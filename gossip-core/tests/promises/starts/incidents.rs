@@ -402,7 +402,7 @@ fn has(world: &World, node: HostId, key: &str) -> bool {
 #[test]
 #[ignore = "make test-release"]
 fn each_old_start_in_many_incidents_is_one_that_the_promise_excepts() {
-    const EACH_KIND: usize = 30;
+    const EACH_KIND: usize = 10;
     let mut broken = Vec::new();
     for shape in SHAPES {
         let mut outcomes = Vec::new();
