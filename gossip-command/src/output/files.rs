@@ -68,15 +68,16 @@ impl<'a> Replacement<'a> {
         let had_file = exists();
         // After a failed rename, the hidden file may be the only copy.
         drop(self.removal_at_signal);
-        if let Err(failed) = self.file.persist(self.target) {
-            // On SMB, a rename can remove the old file and then fail.
-            if !had_file || exists() {
-                return Err(failed.error);
-            }
-            let _ = failed.file.keep();
+        let renamed = fs::rename(self.file.path(), self.target);
+        // On SMB, a rename can remove the old file and then fail.
+        if renamed.is_err() && (!had_file || exists()) {
+            return renamed;
+        }
+        let _ = self.file.keep();
+        if let Err(error) = renamed {
             return Err(io::Error::other(format!(
                 "{}; the failed rename has removed it, and its new content is in a hidden file beside it",
-                reason(&failed.error)
+                reason(&error)
             )));
         }
         // Without this, a power failure can bring back the old file (fsync(2)). Not every file system supports it.
