@@ -41,7 +41,9 @@ def test_only_the_node_of_a_backend_prints_and_only_without_a_handler(site: Site
 
 def test_a_command_names_a_wrong_seed(site: Site) -> None:
     status, output = site.command("say", seeds=[f"127.0.0.1:{site.port}"], bind_port=0).end()
-    (line,) = without_pauses(output).splitlines()
+    # The pool itself names the seed too, if the command has run for five seconds.
+    of_pool = f"cannot join a seed addr=127.0.0.1:{site.port} "
+    (line,) = (line for line in without_pauses(output).splitlines() if of_pool not in line)
 
     assert status == 0 and "no other process was found" in line and str(site.port) in line
 
