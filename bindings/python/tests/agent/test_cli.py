@@ -11,7 +11,6 @@ import sys
 import tempfile
 import tomllib
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 
 import gossip
@@ -290,19 +289,6 @@ def open_key_file() -> Iterator[str]:
     with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
         Path(folder).chmod(0o755)
         yield key_file(Path(folder), KEYS[0], mode=0o644)
-
-
-def test_a_key_file_that_others_can_read_is_refused_on_a_host(
-    tmp_path: Path, open_key_file: str, node: gossip.Gossip
-) -> None:
-    with suppress(gossip.ConfigError):
-        node.register_pool(gossip.PoolConfig.lan(1, key_file=open_key_file))
-        pytest.skip("this machine is a container; tests/workers/test_open_key_files.py imitates a host")
-
-    done = run(tmp_path, "agent", "--check", "--key-file", open_key_file)
-
-    text = f"key file {open_key_file} has mode 0644: other users could read or change it; run: chmod 600"
-    assert done.returncode == USAGE and text in done.stderr
 
 
 def test_a_key_file_that_others_can_read_gets_a_warning_in_a_container(tmp_path: Path, open_key_file: str) -> None:
