@@ -41,6 +41,8 @@ class Client:
         return await self.sio.call(event, arguments, timeout=DEADLINE)
 
 
+# The polling client of python-socketio sometimes leaves a connection of aiohttp open when it disconnects.
+@pytest.mark.filterwarnings("ignore:Unclosed connection Connection<:ResourceWarning")
 def test_clients_of_three_servers_share_rooms(deployment: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
     for package in ("socketio", "aiohttp", "uvicorn", "wsproto"):
         need(package)
