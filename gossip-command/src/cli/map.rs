@@ -205,7 +205,7 @@ fn dump(agent: &Agent, options: &Map, out: &mut Stdout) -> Result<u8> {
     }
     let lines = saved_lines(agent, &head, body, false)?;
     if lines.is_empty() {
-        // This is no failure, because a healthy map can be empty too.
+        // The command succeeds, because a healthy map can be empty too.
         let which = if options.prefix.as_ref().is_some_and(|prefix| !prefix.is_empty()) {
             " with this prefix"
         } else {

@@ -70,7 +70,7 @@ pub(super) fn warn_if_incomplete(agent: &Agent, is_complete: Option<bool>, has_w
     match agent.own_pool() {
         _ if is_complete != Some(false) => {}
         None => warn(format_args!("{INCOMPLETE}; if this lasts, check its seeds, map_size and min_members")),
-        // A command that writes to the map file of stopped workers has nobody to receive a map from.
+        // A command that writes to the map file of stopped workers cannot receive a map from any member.
         Some(pool) if has_written && pool.num_members() == 1 => {}
         Some(_) => warn(
             "this command has not received the whole map; check GOSSIP_SEEDS, and that the workers are ready",

@@ -127,7 +127,7 @@ pub(super) fn access_warning(path: &Path, kind: &str) -> Option<String> {
     mode_warning(path, kind, SecretAccess::OpenInContainer, flaw)
 }
 
-/// A warning if the group can change a file. It is no error, because `fsGroup` in Kubernetes sets it at each mount.
+/// A warning if the group can change a file. The file is accepted, because `fsGroup` in Kubernetes sets that mode.
 pub(crate) fn group_warning(path: &Path, kind: &str) -> Option<String> {
     let flaw = "its group can change it; run chmod g-w on it, unless that is intended, as with fsGroup in Kubernetes";
     mode_warning(path, kind, SecretAccess::GroupWrites, flaw)

@@ -53,7 +53,7 @@ impl Stdout {
         self.buffer.clear();
     }
 
-    /// A reader that ends early, as `head` does, is no failure, and must not change the exit status.
+    /// A reader that ends early, as `head` does, must not change the exit status.
     pub(crate) fn flush(&mut self) -> Result<()> {
         self.write_buffer();
         match self.error {

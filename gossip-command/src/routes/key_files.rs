@@ -139,7 +139,7 @@ impl KeyFiles {
     /// Lets the pool move to a key that its operator has chosen, even if the key file is read-only.
     ///
     /// After a leak, the key must be replaced at once. A rotation to any other key still stops at such a file, because
-    /// nobody on this machine would know that the agent cannot restart.
+    /// this machine's operator would not learn that the agent cannot restart.
     pub(super) fn allow_unsaved(&self, pool: &Pool, key: &Key) {
         self.with(pool.id(), |record| {
             if savable(record.file.as_deref()).is_ok_and(is_read_only) {
