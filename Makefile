@@ -200,7 +200,7 @@ promises publications:
 planted:
 	CARGO=$(CARGO) $(PYTHON) gossip-core/tests/promises/planted/run.py $(BUG)
 
-# Compares the library with others, in about 40 minutes, and writes bench/results.md, docs/performance.md and the README's table.
+# Compares the library with others, in about 40 minutes, and writes bench/results.md, docs/reference/performance.md and the README's table.
 # A single case only prints its figures, unless PUBLISH is set: make bench CASE=crash ROUNDS=9 PUBLISH=1
 MODE = $(if $(SHORT),--short) $(if $(PUBLISH),--publish)
 bench:

@@ -5,7 +5,7 @@
     bench.py MEASUREMENT [ARGUMENT...]
 
 A run of all cases stores its results in bench/results, and writes bench/results.md and the figures in
-docs/performance.md and README.md. A run of selected cases only prints its tables, unless it is to publish them.
+docs/reference/performance.md and README.md. A run of selected cases only prints its tables, unless it is to publish them.
 bench/README.md describes the method.
 """
 
@@ -28,7 +28,7 @@ from harness.tables import Row, Table
 from harness.units import cost
 from measurements import MEASUREMENTS, become
 
-WRITTEN = "wrote bench/results.md, docs/performance.md and README.md"
+WRITTEN = "wrote bench/results.md, docs/reference/performance.md and README.md"
 
 
 def overdue(*_: object) -> None:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what the records of deletions cost workers with a map file, and prints the table of map-file.md.
+"""Measures what the records of deletions cost workers with a map file, and prints the table of guides/map-file.md.
 
 It takes about 10 minutes, and waits most of that time for the records to grow old. For published figures, first run
 `python3 bindings/python/dev_build.py --release`, or set BENCH_PACKAGE to the folder that contains the package.
@@ -25,7 +25,7 @@ from harness import pages
 from harness.machine import Machine
 from rig.process import Process
 
-PAGE = Path(__file__).resolve().parent / "map-file.md"
+PAGE = Path(__file__).resolve().parent / "guides/map-file.md"
 WORKERS = 2
 LASTING = 1000
 """Entries that are never deleted."""
@@ -144,7 +144,7 @@ def main() -> None:
     """Measures a control without deletions first."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--deletions", type=int, default=350_000)
-    parser.add_argument("--publish", action="store_true", help="also write the table into map-file.md")
+    parser.add_argument("--publish", action="store_true", help="also write the table into guides/map-file.md")
     parser.add_argument("--worker", nargs=2, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.worker:

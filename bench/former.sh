@@ -11,7 +11,7 @@ copy=$(python3 tests/compat/history.py bench "$commit")
 # tar keeps the times of the files, so cargo builds only what has changed.
 rm -rf "$copy/bench/rust" "$copy/bench/go" "$copy/bench/cases" "$copy/bench/results" "$copy/tests/rig"
 tar -c --exclude=bench/results --exclude=bench/core --exclude=__pycache__ \
-    bench tests/rig packaging/scripts docs/performance.md Makefile | tar -x -C "$copy"
+    bench tests/rig packaging/scripts docs/reference/performance.md Makefile | tar -x -C "$copy"
 # Today's benchmarks may need other crates than those of that commit.
 "${CARGO:-cargo}" update --quiet --workspace --manifest-path "$copy/Cargo.toml"
 if [ $# -eq 0 ]; then

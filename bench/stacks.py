@@ -1,4 +1,4 @@
-"""`bench.py stacks`: prints the stack that the threads of a worker in C use. docs/embedding.md quotes upper limits."""
+"""`bench.py stacks`: prints the stack that the threads of a worker in C use. docs/integrations/embedding.md quotes upper limits."""
 
 import re
 import secrets

@@ -80,7 +80,7 @@ if(GOSSIP_STATIC)
     install(FILES "${gossip_out}/gossip-static.pc" DESTINATION "${gossip_pkgconfig}")
 endif()
 
-# CMake. A project that asks for 0.1 also gets 0.2, because its sources still compile; see docs/compatibility.md.
+# CMake. A project that asks for 0.1 also gets 0.2, because its sources still compile; see docs/reference/compatibility.md.
 configure_package_config_file(cmake/gossipConfig.cmake.in "${gossip_out}/gossipConfig.cmake"
     INSTALL_DESTINATION "${gossip_package}" PATH_VARS CMAKE_INSTALL_INCLUDEDIR CMAKE_INSTALL_LIBDIR
     NO_SET_AND_CHECK_MACRO NO_CHECK_REQUIRED_COMPONENTS_MACRO)

@@ -1,4 +1,4 @@
-# Three agents in Kubernetes; see containers.md in the manual. First create their encryption key:
+# Three agents in Kubernetes; see operations/containers.md in the manual. First create their encryption key:
 #
 #     gossip keys generate | kubectl create secret generic gossip-key --from-file=key=/dev/stdin
 apiVersion: v1

@@ -1,5 +1,5 @@
 # Alerts for Prometheus 2.26 or later. They work with the metrics of a host's workers (gossip_pool_all_metrics), of a
-# single node, or of an agent. Scrape at least once a minute. operations.md in the manual has the procedures that the
+# single node, or of an agent. Scrape at least once a minute. operations/operations.md in the manual has the procedures that the
 # alerts mention.
 #
 # All workers of a host see the same trouble, so each rule drops the label worker, and fires once for the host.
@@ -72,7 +72,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The key file of {{ $labels.instance }} does not match the keys in use'
-          description: Do not restart its workers yet. Their log names a rescue copy of the keys, and key-rotation.md in the manual has the steps.
+          description: Do not restart its workers yet. Their log names a rescue copy of the keys, and operations/key-rotation.md in the manual has the steps.
 
   # A member whose handler is slow, fails or hangs still answers probes. If your handlers reject or decline requests in
   # normal operation, or your callers cancel them, leave out that outcome.
@@ -156,7 +156,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has reached a limit: {{ $labels.reason }}'
-          description: limits.md in the manual explains it.
+          description: reference/limits.md in the manual explains it.
       # A busy host delays a timer now and then. The rule fires above one such stall in two seconds.
       - alert: GossipStalled
         expr: max without (worker) (rate(gossip_pool_stalls_total[3m])) > 0.5

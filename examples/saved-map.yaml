@@ -1,4 +1,4 @@
-# Three agents in Kubernetes whose shared map survives a restart of all pods. See containers.md in the manual.
+# Three agents in Kubernetes whose shared map survives a restart of all pods. See operations/containers.md in the manual.
 # First create their encryption key:
 #
 #     gossip keys generate | kubectl create secret generic gossip-key --from-file=key=/dev/stdin

@@ -73,7 +73,7 @@ spec:
             - {name: NODE_PORT, value: "7946"}
             # Names or addresses, separated by commas.
             - {name: SEEDS, value: settings-members}
-            # A secret is read-only, so update it before a rotation; see key-rotation.md in the manual.
+            # A secret is read-only, so update it before a rotation; see operations/key-rotation.md in the manual.
             - {name: KEY_FILE, value: /run/secrets/settings/key}
             # Seconds after which a copy logs why it isn't ready. Without --min-members, a copy that has found no other
             # member by then serves alone.

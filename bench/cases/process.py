@@ -72,7 +72,7 @@ def process(table: Table, options: Options) -> None:
     )
     table.note(
         "A host with one node pays the resident memory. Each further copy of the same program adds only the private "
-        "memory, which excludes shared code. The node is a Rust program with [ordered functions](../docs/rust.md#memory); "
+        "memory, which excludes shared code. The node is a Rust program with [ordered functions](../docs/languages/rust.md#memory); "
         "the peers have no such order. The Python node includes its interpreter."
     )
     table.note(

@@ -81,7 +81,7 @@ def publish() -> None:
     results = table.load()
     pages.fill(pages.FAULTS, "make faults", table.text(titles, results))
     pages.fill(pages.PERFORMANCE, "make faults", table.text({name: titles[name] for name in HEADLINES}, results))
-    print("wrote bench/faults.md and docs/performance.md")
+    print("wrote bench/faults.md and docs/reference/performance.md")
 
 
 def main(options: argparse.Namespace) -> int:

@@ -1,4 +1,4 @@
-"""Writes all tables to bench/results.md, and the main figures to docs/performance.md and the README."""
+"""Writes all tables to bench/results.md, and the main figures to docs/reference/performance.md and the README."""
 
 from collections.abc import Sequence
 from dataclasses import replace

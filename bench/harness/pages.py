@@ -5,7 +5,7 @@ from pathlib import Path
 from .programs import ROOT, Broken
 
 README = ROOT / "README.md"
-PERFORMANCE = ROOT / "docs" / "performance.md"
+PERFORMANCE = ROOT / "docs" / "reference/performance.md"
 CAPACITY = ROOT / "bench" / "capacity.md"
 RELIABILITY = ROOT / "design" / "RELIABILITY.md"
 FAULTS = ROOT / "bench" / "faults.md"

@@ -1,4 +1,4 @@
-//! Orders the functions, as docs/rust.md describes.
+//! Orders the functions, as docs/languages/rust.md describes.
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");

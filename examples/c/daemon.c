@@ -1,7 +1,7 @@
 /* A daemon that serves prices from the shared map, and counts the views of each item. It authenticates no client.
  *
  *     cc daemon.c -lgossip -pthread -o daemon
- *     ./daemon &                            # docs/deployment.md has the variables for several hosts
+ *     ./daemon &                            # docs/start/production.md has the variables for several hosts
  *     gossip map --app shop --set tea 3.50
  *     echo price tea | nc 127.0.0.1 7946    # also over UDP; "view tea" needs TCP
  *     curl 127.0.0.1:7946/price/tea         # also /view/tea, /readyz and /metrics

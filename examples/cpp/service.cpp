@@ -2,7 +2,7 @@
 // It authenticates no client.
 //
 //     c++ -std=c++23 service.cpp $(pkg-config --cflags --libs gossip) -pthread -o service
-//     ./service &                                  # start several; docs/deployment.md has the variables for several hosts
+//     ./service &                                  # start several; docs/start/production.md has the variables for several hosts
 //     echo set tea 3.50 | nc -N 127.0.0.1 7946     # writes to the shared map
 //     echo price tea | nc -N 127.0.0.1 7946        # reads this copy's map
 //     echo view tea | nc -N 127.0.0.1 7946         # calls the copy that counts the views of tea
@@ -157,7 +157,7 @@ public:
         std::println("listening at {}", pool_.own_node()->local_addr());
     }
 
-    // Stops in the order that docs/lifecycle.md explains.
+    // Stops in the order that docs/guides/start-and-stop.md explains.
     awaitable<void> stop(std::chrono::seconds drain)
     {
         // Fail the probe, but keep serving until the load balancers have noticed.

@@ -1,5 +1,5 @@
 /* Calls all servers of the topic "price".
- * services.md in the manual explains it, and shows how to run it. */
+ * guides/calls.md in the manual explains it, and shows how to run it. */
 #include <gossip/gossip.h>
 #include <stdio.h>
 #include <stdlib.h>

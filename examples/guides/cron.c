@@ -1,5 +1,5 @@
 /* Runs a periodic job in only one of its copies, until Ctrl-C.
- * routing-keys.md in the manual explains it, and shows how to run it. */
+ * guides/routing-keys.md in the manual explains it, and shows how to run it. */
 #define _POSIX_C_SOURCE 200809L
 #include <gossip/gossip.h>
 #include <signal.h>

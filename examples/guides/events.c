@@ -1,5 +1,5 @@
 /* Prints every event until Ctrl-C.
- * events.md in the manual explains it, and shows how to run it. */
+ * guides/events.md in the manual explains it, and shows how to run it. */
 #include <gossip/gossip.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Writes, reads, lists and deletes entries of the shared map.
- * map.md in the manual explains it, and shows how to run it. */
+ * guides/map.md in the manual explains it, and shows how to run it. */
 #include <gossip/gossip.h>
 #include <stdio.h>
 #include <stdlib.h>

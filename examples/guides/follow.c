@@ -1,5 +1,5 @@
 /* Follows one key of the shared map until Ctrl-C.
- * map.md in the manual explains it, and shows how to run it. */
+ * guides/map.md in the manual explains it, and shows how to run it. */
 #define _POSIX_C_SOURCE 200809L
 #include <gossip/gossip.h>
 #include <signal.h>

@@ -1,5 +1,5 @@
 /* Greets the clients of its own protocol until Ctrl-C. With an address, it is such a client.
- * port.md in the manual explains it, and shows how to run it. */
+ * guides/own-protocols.md in the manual explains it, and shows how to run it. */
 #define _POSIX_C_SOURCE 200809L
 #include <gossip/gossip.h>
 #include <signal.h>

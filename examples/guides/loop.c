@@ -1,5 +1,5 @@
 /* Serves and calls the topic "echo" from one loop around poll(2), until the end of its input.
- * event-loops.md in the manual explains it, and shows how to run it. */
+ * integrations/event-loops.md in the manual explains it, and shows how to run it. */
 #include <gossip/gossip.h>
 #include <poll.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Joins a pool of memberlist nodes, sends a message to each member, and prints those that it receives.
- * memberlist.md in the manual explains it, and shows how to run it. */
+ * memberlist/memberlist.md in the manual explains it, and shows how to run it. */
 #define _POSIX_C_SOURCE 200809L
 #include <gossip/gossip.h>
 #include <signal.h>

@@ -1,5 +1,5 @@
 /* Lists the members. Its argument, and then each line of its input, becomes its metadata.
- * members.md in the manual explains it, and shows how to run it. */
+ * guides/members.md in the manual explains it, and shows how to run it. */
 #include <gossip/gossip.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Prints the log in its own format, and the metrics for each line of its input.
- * c.md in the manual explains it, and shows how to run it. */
+ * languages/c.md in the manual explains it, and shows how to run it. */
 #include <gossip/gossip.h>
 #include <stdio.h>
 #include <stdlib.h>

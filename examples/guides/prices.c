@@ -1,5 +1,5 @@
 /* Serves the topic "price" until Ctrl-C.
- * services.md in the manual explains it, and shows how to run it. */
+ * guides/calls.md in the manual explains it, and shows how to run it. */
 #define _POSIX_C_SOURCE 200809L
 #include <gossip/gossip.h>
 #include <signal.h>

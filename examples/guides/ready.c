@@ -1,5 +1,5 @@
 /* Connects without waiting, reports its readiness, and leaves on SIGTERM or Ctrl-C.
- * lifecycle.md in the manual explains it, and shows how to run it. */
+ * guides/start-and-stop.md in the manual explains it, and shows how to run it. */
 #define _POSIX_C_SOURCE 200809L
 #include <gossip/gossip.h>
 #include <signal.h>

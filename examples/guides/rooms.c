@@ -1,5 +1,5 @@
 /* Publishes its argument in a room, and prints the publications of all rooms until Ctrl-C.
- * publish.md in the manual explains it, and shows how to run it. */
+ * guides/publish.md in the manual explains it, and shows how to run it. */
 #define _POSIX_C_SOURCE 200809L
 #include <gossip/gossip.h>
 #include <signal.h>

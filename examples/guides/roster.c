@@ -1,5 +1,5 @@
 /* Prints each member that joins, changes its metadata, leaves or fails, until Ctrl-C.
- * members.md in the manual explains it, and shows how to run it. */
+ * guides/members.md in the manual explains it, and shows how to run it. */
 #include <gossip/gossip.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Builds a worker with a callback and a second pool, and runs until the end of its input.
- * own-node.md in the manual explains it, and shows how to run it. */
+ * integrations/own-node.md in the manual explains it, and shows how to run it. */
 #include <gossip/gossip.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -278,7 +278,7 @@ fn the_owners_of_a_port_notice_nothing_of_many_attackers() {
         eventually("a message arrives", || owner.messages.load(SeqCst) > 0);
     }
     // On a busy machine, the garbage displaces probes, so a pool opens a tunnel. Both ends then keep one file descriptor,
-    // as they do after their first request; see docs/limits.md.
+    // as they do after their first request; see docs/reference/limits.md.
     let has_opened_a_tunnel = |(pool, _): &(Pool, _)| pool.stats().unwrap().machine.tunnels_opened > 0;
     let doorbells = || {
         let ends = pools_of_a.iter().zip(&pools_of_b);

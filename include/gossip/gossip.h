@@ -3,7 +3,7 @@
  *
  * SPDX-License-Identifier: MIT OR Apache-2.0
  *
- * This file is the reference for the C interface; docs/c.md is the guide. The pages of docs/ are
+ * This file is the reference for the C interface; docs/languages/c.md is the guide. The pages of docs/ are
  * installed in share/doc/gossip/manual, and the example programs in share/doc/gossip/examples.
  *
  * The file is generated from the doc comments in gossip-ffi. To change it, edit those and run:
@@ -12,38 +12,38 @@
  *
  * The functions that most programs need
  * -------------------------------------
- * Start and stop (docs/lifecycle.md)
+ * Start and stop (docs/guides/start-and-stop.md)
  *   gossip_connect            joins the other processes of your application, which form a pool
  *   gossip_pool_wait_ready    waits for the join, if you gave gossip_connect the timeout 0
  *   gossip_disconnect         leaves the pool and frees it
  *   gossip_error_message      explains why a call has failed
  *
- * Members and their metadata (docs/members.md)
+ * Members and their metadata (docs/guides/members.md)
  *   gossip_pool_members       lists the members: see gossip_members_get and gossip_member_name
  *   gossip_pool_update_node   sets this member's metadata, which gossip_member_meta reads
  *
- * The shared map (docs/map.md)
+ * The shared map (docs/guides/map.md)
  *   gossip_pool_put           writes or deletes an entry
  *   gossip_pool_get           reads an entry
  *   gossip_pool_entries       lists entries: see gossip_entries_get and gossip_entry_value
  *
- * Calls, or RPC (docs/services.md)
+ * Calls, or RPC (docs/guides/calls.md)
  *   gossip_pool_serve_with    runs your handler for each request to a topic
  *   gossip_event_reply_bytes  answers a request
  *   gossip_pool_call          calls a member that serves the topic, and waits for the reply
  *   gossip_event_data         returns the bytes of a request, a reply or a publication
  *
- * Publish and subscribe (docs/publish.md)
+ * Publish and subscribe (docs/guides/publish.md)
  *   gossip_pool_publish       sends data to all subscribers of a subject
  *   gossip_pool_subscribe     puts the publications of a subject into a queue
  *
- * Follow changes of the members and the map (docs/events.md)
+ * Follow changes of the members and the map (docs/guides/events.md)
  *   gossip_queue_new          creates an event queue, which you pass to gossip_connect
  *   gossip_queue_poll         returns the next event, which you free with gossip_event_free
  *   gossip_event_type         says what has happened: see gossip_event_member and gossip_event_entry
  *   gossip_queue_fd           returns a file descriptor for your event loop
  *
- * The log and metrics (docs/metrics.md)
+ * The log and metrics (docs/reference/metrics.md)
  *   gossip_pool_node          returns the pool's node, which gossip_set_log needs
  *   gossip_set_log            passes the log to your callback instead of standard error
  *   gossip_pool_all_metrics   returns the metrics of all processes on this host, for Prometheus
@@ -58,7 +58,7 @@
  * use the protocol of hashicorp/memberlist. gossip_start starts the node, and gossip_pool_join joins
  * a cluster. gossip_pool_request calls a single member.
  *
- * Your own protocols can share the port (docs/port.md): gossip_listen, gossip_listen_prefix and
+ * Your own protocols can share the port (docs/guides/own-protocols.md): gossip_listen, gossip_listen_prefix and
  * gossip_listen_tcp give you ordinary sockets, and gossip_packets gives you datagrams.
  *
  *
@@ -1242,7 +1242,7 @@ gossip_status_t gossip_addr_format(const gossip_addr_t *addr,
 GOSSIP_API gossip_status_t gossip_config_new(gossip_config_t **config);
 
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
-/// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
+/// docs/reference/settings.md and `gossip_config_key_at` list the settings. On failure nothing changes.
 ///
 /// Durations and sizes have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. A plain size is
 /// bytes. A plain duration is milliseconds if `key` ends in `_ms`; otherwise only 0 needs no unit.
@@ -1317,7 +1317,7 @@ gossip_status_t gossip_pool_config_further_pool(const gossip_pool_config_t *firs
 
 /// Changes the setting named `key`:
 /// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
-/// docs/configuration.md and `gossip_pool_config_key_at` list the settings. On failure nothing
+/// docs/reference/settings.md and `gossip_pool_config_key_at` list the settings. On failure nothing
 /// changes. Values are written as for `gossip_config_set`. An empty `key_file` is an error, so that an
 /// unset variable can't turn encryption off. `(none)` means no file.
 ///
@@ -1434,8 +1434,8 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 
 /// Connects this process to the other processes of the application `name`, and waits until it is
 /// ready. Any number of processes can call this with the same arguments. Each becomes a *worker*,
-/// and together they form one pool. docs/configuration.md lists the defaults, and
-/// docs/lifecycle.md the environment variables.
+/// and together they form one pool. docs/reference/settings.md lists the defaults, and
+/// docs/guides/start-and-stop.md the environment variables.
 ///
 /// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
 /// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`
@@ -2751,7 +2751,7 @@ gossip_status_t gossip_event_header_at(const gossip_event_t *event,
 // The shared map
 // =================================================================================================
 
-/// Writes or deletes an entry of the shared map (see docs/map.md). This node sees the change at
+/// Writes or deletes an entry of the shared map (see docs/guides/map.md). This node sees the change at
 /// once, and the other members milliseconds later. The pool needs the setting `map_size`, which
 /// `gossip_connect` sets for you.
 ///
@@ -4158,7 +4158,7 @@ GOSSIP_API gossip_status_t gossip_stats(const gossip_t *node, gossip_stats_t **s
 GOSSIP_API gossip_status_t gossip_pool_stats(const gossip_pool_t *pool, gossip_stats_t **stats);
 
 /// Writes the metrics of the port, its listeners and all pools in the Prometheus text format.
-/// docs/metrics.md lists them. Serve them as `text/plain; version=0.0.4; charset=utf-8`. The text
+/// docs/reference/metrics.md lists them. Serve them as `text/plain; version=0.0.4; charset=utf-8`. The text
 /// may grow between calls, so after BUFFER_TOO_SMALL allow somewhat more than `len`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: no.

@@ -3,7 +3,7 @@
  *
  * SPDX-License-Identifier: MIT OR Apache-2.0
  *
- * This file and the parts that it includes are the reference for the C++ interface; docs/cpp.md is the
+ * This file and the parts that it includes are the reference for the C++ interface; docs/languages/cpp.md is the
  * guide. The pages of docs/ are installed in share/doc/gossip/manual.
  *
  * Include only this file. It has only inline functions on top of gossip.h, so link with -lgossip.

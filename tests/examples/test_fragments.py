@@ -27,7 +27,7 @@ def test_the_example_in_the_header_compiles() -> None:
 
 
 def test_the_fragments_in_the_manual_compile() -> None:
-    blocks = re.findall(r"(?s)```cpp\n(.*?)```", read("docs/cpp.md") + read("docs/callbacks.md"))
+    blocks = re.findall(r"(?s)```cpp\n(.*?)```", read("docs/languages/cpp.md") + read("docs/integrations/callbacks.md"))
     # tests/pages runs the program. The fragments for asio and gRPC are parts of other programs.
     scopes = [f"{{\n{block}}}\n" for block in blocks if not re.search("int main|async_wait|grpc::", block)]
     assert len(scopes) > 2
@@ -41,7 +41,7 @@ def test_the_fragments_in_the_manual_compile() -> None:
 
 @pytest.mark.parametrize(
     ("page", "heading", "program"),
-    [("docs/cpp.md", "With asio", "tests/loops/asio.cpp"), ("docs/event-loops.md", "**libuv**", "tests/loops/libuv.c")],
+    [("docs/languages/cpp.md", "With asio", "tests/loops/asio.cpp"), ("docs/integrations/event-loops.md", "**libuv**", "tests/loops/libuv.c")],
 )
 def test_a_recipe_for_an_event_loop_is_part_of_its_program(page: str, heading: str, program: str) -> None:
     _, *lines = read(page).split(heading, 1)[1].split("```")[1].splitlines()

@@ -1,4 +1,4 @@
-"""The code of docs/embedding.md does what the page says. `python3 tests/run.py readme` plays its first program."""
+"""The code of docs/integrations/embedding.md does what the page says. `python3 tests/run.py readme` plays its first program."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from rig.process import Process
 from rig.sandbox import Sandbox
 from rig.waiting import eventually
 
-PAGE = (ROOT / "docs/embedding.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/integrations/embedding.md").read_text(encoding="utf-8")
 OUTLINE, *FRAGMENTS = re.findall(r"```c\n(.*?)```", PAGE, re.DOTALL)
 PRELUDE = r"""
 #include <signal.h>
@@ -128,7 +128,7 @@ def test_a_signal_cancels_a_call(sandbox: Sandbox) -> None:
 @pytest.mark.needs("luajit")
 def test_the_script_for_luajit(sandbox: Sandbox) -> None:
     (script,) = re.findall(
-        r"```lua\n(.*?)```", (ROOT / "docs/other-languages.md").read_text(encoding="utf-8"), re.DOTALL
+        r"```lua\n(.*?)```", (ROOT / "docs/languages/other-languages.md").read_text(encoding="utf-8"), re.DOTALL
     )
     (SCRATCH / "libgossip.so").symlink_to(sandbox.library)
     os.environ["LD_LIBRARY_PATH"] = str(SCRATCH)

@@ -170,7 +170,7 @@ class TestManual:
         (folder.parent / "outside.md").touch()
         (folder / "manual/README.md").write_text("# The `C` manual\n```sh\n# comment\n```\n")
         faults = {
-            "[a](../manual/README.md#the-c-manual), [b](https://example.org/b.md), `[c](c.md)`, `README.md`": 0,
+            "[a](../manual/README.md#the-c-manual), [b](https://example.org/b.md), `[c](languages/c.md)`, `README.md`": 0,
             "[a](gone.md)": 1,
             "![a](gone.png)": 1,
             "[a]: gone.md": 1,
@@ -443,7 +443,7 @@ class TestCMake:
         assert not (prefix / "bin/gossip").exists()
 
     def test_what_the_manual_says_about_cmake_and_pkg_config(self) -> None:
-        pages = "".join((ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "docs/install.md"))
+        pages = "".join((ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "docs/languages/install.md"))
 
         def block(mark: str) -> str:
             found = re.search(rf"<!-- {mark} -->\n```\w+\n(.*?)```", pages, re.DOTALL)

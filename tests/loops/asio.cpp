@@ -1,4 +1,4 @@
-// The recipe of docs/cpp.md: the events of a queue and the connections of a listener in asio's loop.
+// The recipe of docs/languages/cpp.md: the events of a queue and the connections of a listener in asio's loop.
 // ctest: needs(asio.hpp)
 #include <asio.hpp>
 #include <gossip/gossip.hpp>

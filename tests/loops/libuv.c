@@ -1,4 +1,4 @@
-/* The recipe of docs/event-loops.md: the events of a queue and the connections of a listener in libuv's loop. */
+/* The recipe of docs/integrations/event-loops.md: the events of a queue and the connections of a listener in libuv's loop. */
 // ctest: needs(uv.h uv)
 #include "../c/check.h"
 

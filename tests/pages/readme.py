@@ -3,7 +3,7 @@
 
     readme.py COMPILE_C... -- COMPILE_CPP... -- LINK...     the arguments before and after a file on a compiler's line
 
-These are the programs of the README, and the one that follows `<!-- tested: cpp -->` in docs/cpp.md.
+These are the programs of the README, and the one that follows `<!-- tested: cpp -->` in docs/languages/cpp.md.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def command_for(language: str, source: Path, compilers: dict[str, list[str]], li
 def main(arguments: list[str]) -> int:
     c, cpp, link = split(arguments)
     compilers = {"c": c, "cpp": cpp}
-    (in_cpp,) = BLOCK_OF_CPP.findall((ROOT / "docs/cpp.md").read_text(encoding="utf-8"))
+    (in_cpp,) = BLOCK_OF_CPP.findall((ROOT / "docs/languages/cpp.md").read_text(encoding="utf-8"))
     programs = readme_programs() | {"hello.cpp": in_cpp}
     # Some systems run no programs from /tmp.
     with tempfile.TemporaryDirectory(dir=TARGET) as folder:

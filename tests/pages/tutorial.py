@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Does what docs/tutorial.md says, with its own programs, on a loopback address of their own.
+"""Does what docs/start/tutorial.md says, with its own programs, on a loopback address of their own.
 
     tutorial.py COMPILE_C... -- LINK...     the arguments before and after a file on the compiler's command line
 
@@ -21,7 +21,7 @@ from rig.paths import ROOT, TARGET
 from rig.waiting import eventually
 from terminal import PATIENCE, Terminal, new_host
 
-PAGE = ROOT / "docs" / "tutorial.md"
+PAGE = ROOT / "docs" / "start/tutorial.md"
 BLOCK = re.compile(r"<!-- tutorial: (\w+) -->\n```\w+\n(.*?)```", re.DOTALL)
 FILES = {"python": "tutorial.py", "c": "tutorial.c"}
 

@@ -119,7 +119,7 @@ def test_mistakes_in_the_environment(lab: Lab) -> None:
 
 
 def test_the_program_of_the_manual(lab: Lab, sandbox: Sandbox) -> None:
-    text = (ROOT / "docs/lifecycle.md").read_text().split("```c\n")[1].split("```")[0]
+    text = (ROOT / "docs/guides/start-and-stop.md").read_text().split("```c\n")[1].split("```")[0]
     (source := SCRATCH / "shop.c").write_text(text)
     program = sandbox.build(source)
     [host] = lab.make(1)

@@ -1,4 +1,4 @@
-"""The commands of docs/operations.md and docs/key-rotation.md, as they are written there, on three hosts."""
+"""The commands of docs/operations/operations.md and docs/operations/key-rotation.md, as they are written there, on three hosts."""
 
 import re
 import shutil
@@ -20,7 +20,7 @@ from rig.compiling import compile_c, link_flags
 from rig.paths import ROOT
 from rig.waiting import eventually
 
-PAGES = (ROOT / "docs/operations.md").read_text() + (ROOT / "docs/key-rotation.md").read_text()
+PAGES = (ROOT / "docs/operations/operations.md").read_text() + (ROOT / "docs/operations/key-rotation.md").read_text()
 COMMAND = f'gossip() {{ PYTHONPATH="{ROOT}/bindings/python/src" "{sys.executable}" -m gossip "$@"; }}\n'
 
 
@@ -56,7 +56,7 @@ def keys(host: Host) -> list[str]:
 
 
 def test_the_host_that_stopped_last_never_returns(lab: Lab) -> None:
-    """Its removal from the seeds ends the wait too. `test_rolls.py` has the steps of docs/outages.md."""
+    """Its removal from the seeds ends the wait too. `test_rolls.py` has the steps of docs/operations/outages.md."""
     lab.size = 1
     *remaining, gone = lab.make(GOSSIP_MAP_FILE="shop.map")
     use_key_files(lab)

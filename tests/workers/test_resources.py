@@ -1,4 +1,4 @@
-"""A node without other members has the threads and the file descriptors that docs/limits.md lists."""
+"""A node without other members has the threads and the file descriptors that docs/reference/limits.md lists."""
 
 import re
 from pathlib import Path
@@ -9,7 +9,7 @@ from rig.paths import ROOT
 from rig.sandbox import Sandbox
 from rig.waiting import eventually
 
-PAGE = (ROOT / "docs/limits.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/limits.md").read_text(encoding="utf-8")
 
 
 def listed(row: str) -> list[int]:

@@ -1,4 +1,4 @@
-"""A key file that no longer matches its pool: the steps of docs/key-rotation.md, and changes that only look like it."""
+"""A key file that no longer matches its pool: the steps of docs/operations/key-rotation.md, and changes that only look like it."""
 
 import re
 from pathlib import Path

@@ -3,7 +3,7 @@
  *
  *     http {
  *         gossip_listen 10.0.0.1:7946;            # TCP and UDP
- *         gossip name web1;                       # keys of a node and its pool: docs/configuration.md
+ *         gossip name web1;                       # keys of a node and its pool: docs/reference/settings.md
  *         gossip seeds 10.0.0.2,10.0.0.3;
  *         gossip key_file /var/lib/nginx/pool.key; # the same key on all hosts, readable by the workers' user
  *         server { location = /cluster { gossip_page; } }

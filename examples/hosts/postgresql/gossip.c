@@ -6,7 +6,7 @@
  *
  *     shared_preload_libraries = 'gossip'          # postgresql.conf
  *     gossip.database = 'postgres'                 # where the tables are
- *     gossip.seeds = '10.0.0.2,10.0.0.3'           # this and all other keys: docs/configuration.md
+ *     gossip.seeds = '10.0.0.2,10.0.0.3'           # this and all other keys: docs/reference/settings.md
  *     gossip.key_file = 'pool.key'                 # in the data directory; the same key on all hosts
  *
  *     SELECT * FROM gossip.members;

@@ -8,7 +8,7 @@
  *     GOSSIP.SEND text             to every other member
  *     GOSSIP.JOIN seed [seed ...]  adds seeds, and keeps trying to join them
  *
- * The arguments of the module are the keys of a node and its pool (docs/configuration.md). The module publishes
+ * The arguments of the module are the keys of a node and its pool (docs/reference/settings.md). The module publishes
  * messages in the channel gossip:messages, members in gossip:members, as "join red 10.0.0.2:7946".
  *
  * Redis has one thread that may call its functions, so everything comes through a queue, whose descriptor is in the

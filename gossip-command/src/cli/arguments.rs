@@ -113,7 +113,7 @@ pub(super) enum Command {
     #[command(subcommand, subcommand_value_name = "ACTION", subcommand_help_heading = "actions")]
     #[command(
         before_help = "rotate changes the key of the whole cluster; install, use and remove change one agent.\n\
-        Agents and workers save each change in their key files. See key-rotation.md in the manual."
+        Agents and workers save each change in their key files. See operations/key-rotation.md in the manual."
     )]
     Keys(Keys),
     /// print a shell completion script
@@ -144,7 +144,7 @@ pub(super) enum Keys {
     /// give the whole cluster a new key
     #[command(
         before_help = "The new key is sent, encrypted with the old one. If that may have leaked, or a key file is\n\
-        read-only, see key-rotation.md in the manual first.\n\
+        read-only, see operations/key-rotation.md in the manual first.\n\
         The command names the members and hosts that it leaves behind."
     )]
     Rotate(Rotate),

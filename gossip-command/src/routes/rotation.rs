@@ -23,7 +23,7 @@ pub(super) const ACTIONS: [(&str, bool); 4] =
     [("rotate", true), ("rotate_held", false), ("rotate_until", true), ("rotate_held_until", false)];
 
 const MANUAL: &str = "change that key by hand: gossip keys install, use, remove";
-const READ_ONLY: &str = "for a read-only key file, first run gossip keys install on that agent, or see key-rotation.md in the manual";
+const READ_ONLY: &str = "for a read-only key file, first run gossip keys install on that agent, or see operations/key-rotation.md in the manual";
 const SHUT_OUT: &str = "install the key on your own members (gossip keys install), and then reload any workers; use \
                         --shut-out to exclude the others";
 

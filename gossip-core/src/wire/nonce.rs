@@ -1,4 +1,4 @@
-//! Nonces for AES-GCM: 12 random bytes each. `docs/security.md` says how many messages a key allows.
+//! Nonces for AES-GCM: 12 random bytes each. `docs/operations/security.md` says how many messages a key allows.
 //!
 //! Each is drawn when it is needed. A nonce that waited in memory would be used twice by a virtual machine that is
 //! resumed twice from one snapshot, and AES-GCM then keeps no secret. [`Nonces`] cannot be cloned: two copies with a

@@ -96,7 +96,7 @@ fn the_configuration_reference_is_that_of_the_source() {
     for key in NODE_KEYS {
         node += &key_row(key, &Config::default(), &[]);
     }
-    check("configuration.md", "node", &node);
+    check("reference/settings.md", "node", &node);
 
     let presets = [("wan", PoolConfig::wan(0)), ("local", PoolConfig::local(0))];
     let mut left: Vec<_> = POOL_KEYS.iter().collect();
@@ -110,7 +110,7 @@ fn the_configuration_reference_is_that_of_the_source() {
         }
     }
     assert!(left.is_empty(), "add {left:?} to a group");
-    check("configuration.md", "pool", &(pool + "\n"));
+    check("reference/settings.md", "pool", &(pool + "\n"));
 }
 
 /// The rows of the settings that differ between `usual` and `worker`.
@@ -125,7 +125,7 @@ fn the_defaults_of_connect_are_those_of_the_source() {
     let of_node = differences(NODE_KEYS, &Config::default(), &worker.node);
     let of_pool = differences(POOL_KEYS, &PoolConfig::lan(1), &worker.pool);
     check(
-        "configuration.md",
+        "reference/settings.md",
         "connect",
         &format!("| setting | default |\n| --- | --- |\n{of_node}{of_pool}"),
     );
@@ -164,11 +164,11 @@ fn the_metrics_are_those_of_the_source() {
             if has_types {
                 let _ = writeln!(rows, "| `{name}{labels}` | {kind} | {help} |");
             } else {
-                assert_eq!(kind, type_by_name(name), "{name} breaks the rule in docs/metrics.md");
+                assert_eq!(kind, type_by_name(name), "{name} breaks the rule in docs/reference/metrics.md");
                 let _ = writeln!(rows, "| `{name}{labels}` | {help} |");
             }
         }
-        check("metrics.md", part, &rows);
+        check("reference/metrics.md", part, &rows);
     }
 }
 
@@ -190,7 +190,7 @@ fn the_statuses_are_those_of_the_header() {
         let _ = writeln!(rows, "| `{name}` | {number} | {retriable} | {meaning} |");
     }
     assert!(rows.contains("| yes |"), "the header marks no status as retriable");
-    check("statuses.md", "statuses", &rows);
+    check("reference/statuses.md", "statuses", &rows);
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn the_refusals_of_each_language_and_the_manual_are_those_of_the_core() {
         rows.push(format!("| `{upper}`{in_rust} | {meaning} |\n"));
     }
     rows.sort();
-    check("statuses.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
+    check("reference/statuses.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
     check_part("gossip-ffi/src/values/error.rs", "// generated: refusals\n", "    // end", &c);
     check_part("include/gossip/errors.hpp", "// generated: refusals\n", "    // end", &cpp);
     check_part("bindings/python/src/gossip/errors.py", "# generated: refusals\n", "    # end", &python);

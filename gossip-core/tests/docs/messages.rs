@@ -53,17 +53,17 @@ fn every_warning_has_a_hint() {
 
 #[test]
 fn the_symptoms_quote_warnings_that_exist() {
-    let (page, warnings) = (read("docs/troubleshooting.md"), warnings());
+    let (page, warnings) = (read("docs/operations/troubleshooting.md"), warnings());
     let (symptoms, _) = page.split_once("\n## ").unwrap();
     let mut quotes: Vec<_> = quoted(symptoms, '"').collect();
     assert!(quotes.len() > 15, "only {} warnings seen", quotes.len());
     quotes.retain(|quote| !warnings.iter().filter_map(|call| message(call)).any(|text| text.contains(quote)));
-    assert!(quotes.is_empty(), "docs/troubleshooting.md quotes warnings that do not exist: {quotes:#?}");
+    assert!(quotes.is_empty(), "docs/operations/troubleshooting.md quotes warnings that do not exist: {quotes:#?}");
 }
 
 /// The texts in the first column of the table of error messages.
 fn listed_errors() -> Vec<String> {
-    let page = read("docs/troubleshooting.md");
+    let page = read("docs/operations/troubleshooting.md");
     let section = page.split("\n## ").find(|section| section.starts_with("Error messages")).unwrap();
     let cells = section.lines().filter_map(|row| row.split('|').nth(1));
     cells.flat_map(|cell| quoted(cell, '"')).map(str::to_owned).collect()
@@ -92,5 +92,5 @@ fn every_listed_error_is_in_the_source() {
     let mut listed = listed_errors();
     assert!(listed.len() > 20, "only {} errors seen", listed.len());
     listed.retain(|quote| !formats.iter().any(|format| contains(format, quote)));
-    assert!(listed.is_empty(), "docs/troubleshooting.md quotes errors that do not exist: {listed:#?}");
+    assert!(listed.is_empty(), "docs/operations/troubleshooting.md quotes errors that do not exist: {listed:#?}");
 }

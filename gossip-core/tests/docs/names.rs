@@ -33,7 +33,7 @@ fn every_reason_and_every_queue_is_explained() {
     let loopback = vec![[127, 0, 0, 1].into()];
     let node = Gossip::new(Config { bind_addr: loopback, bind_port: 0, ..Config::default() }).unwrap();
     node.register_pool(PoolConfig::lan(1), None).unwrap();
-    let pages = read("docs/metrics.md") + &read("design/LIMITS.md");
+    let pages = read("docs/reference/metrics.md") + &read("design/LIMITS.md");
 
     let mut seen = 0;
     for line in node.metrics().lines() {
@@ -41,7 +41,7 @@ fn every_reason_and_every_queue_is_explained() {
             let Some(value) = between(line, label, "\"").next() else { continue };
             assert!(
                 pages.contains(&format!("`{value}`")),
-                "docs/metrics.md does not explain {label}{value}\""
+                "docs/reference/metrics.md does not explain {label}{value}\""
             );
             seen += 1;
         }
@@ -65,10 +65,10 @@ fn the_pages_for_operators_name_metrics_and_settings_that_exist() {
         .chain(functions(&header))
         .chain(METHODS.iter().copied())
         .collect();
-    let prose = prose(&read("docs/troubleshooting.md"))
-        + &section("docs/operations.md", "Alerts")
-        + &section("docs/configuration.md", "Tuning")
-        + &section("docs/limits.md", "Sizes and queues");
+    let prose = prose(&read("docs/operations/troubleshooting.md"))
+        + &section("docs/operations/operations.md", "Alerts")
+        + &section("docs/reference/settings.md", "Tuning")
+        + &section("docs/reference/limits.md", "Sizes and queues");
     let is_name =
         |name: &&str| name.contains('_') && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
     let names: Vec<_> =

@@ -38,7 +38,7 @@ fn is_foreign(name: &str, folder: &Path) -> bool {
 #[test]
 fn the_pages_of_all_folders_are_found() {
     let pages = pages();
-    for page in ["README.md", "docs/map.md", "design/LINKS.md", "gossip-core/tests/vectors/README.md"] {
+    for page in ["README.md", "docs/guides/map.md", "design/LINKS.md", "gossip-core/tests/vectors/README.md"] {
         assert!(pages.iter().any(|found| found == page), "{page} is not in {pages:#?}");
     }
 }

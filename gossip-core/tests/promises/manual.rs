@@ -19,7 +19,7 @@ pub const fn millis(milliseconds: u64) -> Duration {
 pub struct Limits {
     /// Rule 6: after a few round trips
     pub round_trips: Duration,
-    /// map.md: about a second
+    /// guides/map.md: about a second
     pub about_a_second: Duration,
     /// Rule 7: `query_timeout` and 10 s
     pub response_valid: Duration,
@@ -27,7 +27,7 @@ pub struct Limits {
     pub address_check: Duration,
     /// Rule 15: about `reconnect_interval`
     pub reunion: Duration,
-    /// messages.md: two push/pull intervals
+    /// memberlist/messages.md: two push/pull intervals
     pub stored: Duration,
     /// The time to fetch a missing broadcast, even without UDP.
     pub repair: Duration,

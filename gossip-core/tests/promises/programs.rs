@@ -75,7 +75,7 @@ impl Run {
         }
         if self.mix.joining == Joining::Setting {
             config.seeds = self.seeds();
-            // outages.md: Half of the seed hosts or more are gone for good
+            // operations/outages.md: Half of the seed hosts or more are gone for good
             if self.mix.has_silent_seed && config.seeds.len() == 2 {
                 config.min_hosts = 1;
             }

@@ -35,7 +35,7 @@ pub enum gossip_put_t {
     GOSSIP_PUT_OWN = 1,
 }
 
-/// Writes or deletes an entry of the shared map (see docs/map.md). This node sees the change at
+/// Writes or deletes an entry of the shared map (see docs/guides/map.md). This node sees the change at
 /// once, and the other members milliseconds later. The pool needs the setting `map_size`, which
 /// `gossip_connect` sets for you.
 ///

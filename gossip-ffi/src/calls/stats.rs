@@ -47,7 +47,7 @@ pub extern "C-unwind" fn gossip_pool_stats(
 }
 
 /// Writes the metrics of the port, its listeners and all pools in the Prometheus text format.
-/// docs/metrics.md lists them. Serve them as `text/plain; version=0.0.4; charset=utf-8`. The text
+/// docs/reference/metrics.md lists them. Serve them as `text/plain; version=0.0.4; charset=utf-8`. The text
 /// may grow between calls, so after BUFFER_TOO_SMALL allow somewhat more than `len`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: any. Blocks: no.

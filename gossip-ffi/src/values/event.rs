@@ -591,7 +591,7 @@ mod tests {
     const C_HEADER: &str = include_str!("../../../include/gossip/gossip.h");
     const CPP_EVENTS: &str = include_str!("../../../include/gossip/events.hpp");
     const CPP_HOOKS: &str = include_str!("../../../include/gossip/delegates.hpp");
-    const MANUAL: &str = include_str!("../../../docs/events.md");
+    const MANUAL: &str = include_str!("../../../docs/guides/events.md");
 
     fn assert_is_declared(kind: gossip_event_type_t, sample: &dyn std::fmt::Debug) {
         assert_ne!(kind, GOSSIP_EVENT_NONE, "{sample:?} has no event type");
@@ -608,7 +608,7 @@ mod tests {
 
             let cell = format!("| {} |", kind.name().to_string_lossy().to_uppercase());
             let Some(row) = MANUAL.lines().find(|line| line.contains(&cell)) else {
-                panic!("events.md has no row for {kind:?}");
+                panic!("guides/events.md has no row for {kind:?}");
             };
             let callback = row.split('`').nth(1).expect("the row names a callback");
             // The manual says that this event is only available from a queue.

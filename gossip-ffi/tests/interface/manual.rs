@@ -64,7 +64,7 @@ type KeyAt = extern "C-unwind" fn(
 
 #[test]
 fn the_manual_lists_every_key_that_c_finds_with_its_range_and_meaning() {
-    let page = fs::read_to_string(root().join("docs/configuration.md")).expect("the page is there");
+    let page = fs::read_to_string(root().join("docs/reference/settings.md")).expect("the page is there");
     let tables: [(&str, usize, KeyAt); 2] = [
         ("node", gossip_config_key_count(), gossip_config_key_at),
         ("pool", gossip_pool_config_key_count(), gossip_pool_config_key_at),

@@ -1,4 +1,4 @@
-/* A node's whole life on a thread with the stack that docs/limits.md asks for. */
+/* A node's whole life on a thread with the stack that docs/reference/limits.md asks for. */
 #include "../check.h"
 
 #include <pthread.h>

@@ -9,11 +9,11 @@ from .servers import Cluster, Host, Worker
 from .timeline import LONG_AGO, Line, now
 from .traffic import POLL
 
-# map.md: "about a second", on a machine that runs many campaigns
+# guides/map.md: "about a second", on a machine that runs many campaigns
 SPREADS_WITHIN = 8
-# members.md: "about 30 s"
+# guides/members.md: "about 30 s"
 HEALS_WITHIN = 45
-# publish.md: the report of a lost publication can take this long
+# guides/publish.md: the report of a lost publication can take this long
 REPORTED_WITHIN = 10
 
 # The time of each key's write, which may be a deletion.

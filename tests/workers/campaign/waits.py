@@ -1,4 +1,4 @@
-"""Measures how long each new worker waits, and checks the time to ready that lifecycle.md promises."""
+"""Measures how long each new worker waits, and checks the time to ready that guides/start-and-stop.md promises."""
 
 from dataclasses import dataclass
 

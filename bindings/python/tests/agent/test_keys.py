@@ -185,7 +185,7 @@ def test_a_read_only_file_stops_a_rotation_until_it_has_the_new_key(agent: Start
 
 @pytest.mark.slow
 def test_a_rotation_follows_a_read_only_secret_step_by_step(agent: StartAgent, tmp_path: Path) -> None:
-    """The steps for a read-only file in key-rotation.md."""
+    """The steps for a read-only file in operations/key-rotation.md."""
     secret = key_file(folder(tmp_path, "secret"), OLD, mode=0o400)
     # A member that fails during a pause would block the rotation.
     pool = "1,preset=local,suspicion_mult=60"

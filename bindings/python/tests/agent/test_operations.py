@@ -54,6 +54,6 @@ def test_the_plain_man_page_has_every_route_and_event_and_no_troff(tmp_path: Pat
 
 def test_the_manual_lists_every_metric_of_an_agent(agent: StartAgent) -> None:
     names = re.findall(r"^# TYPE (\w+)", agent().tell("metrics").stdout, re.MULTILINE)
-    page = (ROOT / "docs/metrics.md").read_text()
+    page = (ROOT / "docs/reference/metrics.md").read_text()
 
     assert "gossip_build_info" in names and [name for name in names if f"`{name}" not in page] == []

@@ -22,7 +22,7 @@ from .hosts import Host, never_ready, new_address
 from .hosts import host as host
 
 StartWorker = Callable[..., gossip.Pool]
-PAGES = ("docs/python.md", "docs/operations.md")
+PAGES = ("docs/languages/python.md", "docs/operations/operations.md")
 
 
 @pytest.fixture

@@ -43,7 +43,7 @@ def test_a_child_that_clears_its_environment_stays_isolated(host: Host) -> None:
 
 @pytest.mark.slow
 def test_the_real_map_stays_empty(host: Host) -> None:
-    page = (ROOT / "docs/python-testing.md").read_text()
+    page = (ROOT / "docs/integrations/python-testing.md").read_text()
     Path("conftest.py").write_text(re.findall(r"conftest\.py.*?```python\n(.*?)```", page, re.DOTALL)[0])
     Path("test_shop.py").write_text(TESTS)
     host.set(PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")

@@ -248,7 +248,7 @@ def test_isolated_pools_are_empty_and_apart(host: Host) -> None:
     assert not open_workers() and pool.config.min_hosts == 2 and not Path("blog.map").exists()
 
 
-@pytest.mark.parametrize("page", ["python.md", "python-testing.md"])
+@pytest.mark.parametrize("page", ["languages/python.md", "integrations/python-testing.md"])
 def test_the_manual(page: str) -> None:
     (code,) = re.findall(r"with isolated -->\n```python\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)
     with isolated():

@@ -57,7 +57,7 @@ COMMANDS = {
 
 
 def start(host: Host, server: str) -> tuple[Program, int]:
-    page = (ROOT / "docs/python.md").read_text()
+    page = (ROOT / "docs/languages/python.md").read_text()
     [(title, line, kind)] = re.findall(rf"^\| ({server}.*?) \| `(.*?)` \| `(.sgi)\.py`", page, re.MULTILINE)
     if not (file := Path(f"{kind}.py")).exists():
         file.write_text(SITE.format(kind=kind, line=line))

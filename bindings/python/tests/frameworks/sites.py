@@ -16,7 +16,7 @@ from frameworks.deployment import Deployment
 
 
 def recipe(name: str) -> str:
-    page = (ROOT / "docs" / "python-backends.md").read_text()
+    page = (ROOT / "docs" / "integrations/python-backends.md").read_text()
     (block,) = re.findall(rf"<!-- tested: {name} -->\n```python\n(.*?)```", page, re.DOTALL)
     return str(block)
 

@@ -92,7 +92,7 @@ def test_wrong_settings_are_refused_at_once(pool: Any, settings: dict[str, Any],
 
 
 def test_the_settings_in_the_manual() -> None:
-    page = (ROOT / "docs" / "python-backends.md").read_text()
+    page = (ROOT / "docs" / "integrations/python-backends.md").read_text()
     (block,) = re.findall(r"<!-- tested: frameworks -->\n```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, Any] = {"socketio": need("socketio")}
     exec(block, names)

@@ -7,7 +7,7 @@ from gossip import _core, aio
 from gossip._values.events import KINDS, Dropped, Kept, Overflow, event
 from support import ROOT
 
-PAGES = [ROOT / "docs/events.md", ROOT / "docs/callbacks.md"]
+PAGES = [ROOT / "docs/guides/events.md", ROOT / "docs/integrations/callbacks.md"]
 
 
 def test_every_event_has_an_exported_class() -> None:

@@ -1,4 +1,4 @@
-"""`shop.py` of docs/python.md, the recipes that extend it, and the trap that each recipe names."""
+"""`shop.py` of docs/languages/python.md, the recipes that extend it, and the trap that each recipe names."""
 
 import asyncio
 import re
@@ -76,7 +76,7 @@ def test_no_block_is_untested_or_longer_than_25_lines() -> None:
 
 def test_the_manual_has_only_the_web_service_that_the_tests_run() -> None:
     pages = [ROOT / "README.md", *(ROOT / "docs").glob("*.md")]
-    assert [page.name for page in pages for _ in re.findall("def set_price", page.read_text())] == ["python.md"]
+    assert [page.name for page in pages for _ in re.findall("def set_price", page.read_text())] == ["languages/python.md"]
 
 
 def test_two_servers_share_their_prices_their_rooms_and_a_background_worker(host: Host) -> None:
@@ -201,7 +201,7 @@ def test_a_script_fails_unless_its_flag_is_kept(host: Host) -> None:
 
 def test_a_backup_replaces_newer_values(host: Host) -> None:
     export_map_file(host)
-    dump, load = map(shlex.split, re.findall("(?m)^gossip map .*", (ROOT / "docs" / "operations.md").read_text()))
+    dump, load = map(shlex.split, re.findall("(?m)^gossip map .*", (ROOT / "docs" / "operations/operations.md").read_text()))
     with pool:
         pool.map["payments"] = b"off"
         assert host.start("-m", *dump).end() == 0
@@ -213,7 +213,7 @@ def test_a_backup_replaces_newer_values(host: Host) -> None:
 
 @pytest.mark.slow
 def test_the_variables_and_commands_of_the_checklist_work(host: Host) -> None:
-    checklist = (ROOT / "docs" / "deployment.md").read_text().split("\n## ")[1]
+    checklist = (ROOT / "docs" / "start/production.md").read_text().split("\n## ")[1]
     addresses = {name: new_address() for name in ("web1", "web2", "web3")}
     checklist = re.sub(r"(web\d)(:7946)?", lambda found: addresses[found[1]], checklist)
     (make_key,) = re.findall(r"`(\(umask .*?)`", checklist)

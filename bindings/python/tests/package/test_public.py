@@ -108,9 +108,9 @@ def blocks(page: Path) -> list[str]:
 
 PAGES = [
     PACKAGE / "README.md",
-    ROOT / "docs" / "callbacks.md",
-    ROOT / "docs" / "own-node.md",
-    ROOT / "docs" / "python.md",
+    ROOT / "docs" / "integrations/callbacks.md",
+    ROOT / "docs" / "integrations/own-node.md",
+    ROOT / "docs" / "languages/python.md",
 ]
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from support import ROOT, need
 
-BLOCKS = re.findall(r"<!-- tested -->\n```python\n(.*?)```", (ROOT / "docs/python-testing.md").read_text(), re.S)
+BLOCKS = re.findall(r"<!-- tested -->\n```python\n(.*?)```", (ROOT / "docs/integrations/python-testing.md").read_text(), re.S)
 
 
 def test_the_page_has_its_examples() -> None:
@@ -19,7 +19,7 @@ def test_the_page_has_its_examples() -> None:
 def test_the_examples_of_the_page_run() -> None:
     for block in BLOCKS:
         names: dict[str, Any] = {}
-        exec(compile(block, "docs/python-testing.md", "exec"), names)
+        exec(compile(block, "docs/integrations/python-testing.md", "exec"), names)
 
 
 @pytest.mark.parametrize("seed", ["", "7"])

@@ -101,7 +101,7 @@ def check_only_tls(address: tuple[str, int], certificate: Path) -> None:
 
 
 def test_every_row_has_a_test() -> None:
-    page = (ROOT / "docs" / "python-servers.md").read_text()
+    page = (ROOT / "docs" / "integrations/python-servers.md").read_text()
     rows = re.findall(r"^\| ([\w`.]+)", page.partition("| server |")[2].partition("\n\n")[0], re.MULTILINE)
 
     # Those of gRPC are in test_grpc.py.

@@ -317,7 +317,7 @@ def test_a_subscription_begins_with_the_members_and_the_map(pools: Pools) -> Non
     pools.run(scenario, CONFIG.replace(map_size=1 << 20))
 
 
-# The differences that docs/python-testing.md lists
+# The differences that docs/integrations/python-testing.md lists
 
 
 def test_only_a_simulated_pool_acknowledges_a_message_without_a_reader(pools: Pools) -> None:

@@ -178,7 +178,7 @@ brief!(
         Ok(self.0.stats(self.0.request(Command::Stats).await?))
     }
 
-    /// The pool's metrics in the Prometheus text format 0.0.4, as listed in `docs/metrics.md`. They are 0 before the
+    /// The pool's metrics in the Prometheus text format 0.0.4, as listed in `docs/reference/metrics.md`. They are 0 before the
     /// start and keep their last values after the shutdown. It never waits for a callback.
     pub async fn metrics(&self) -> String {
         metrics::text(None, std::slice::from_ref(&self.0)).await

@@ -1,6 +1,6 @@
 //! The metrics as text for Prometheus, generated from one table.
 //!
-//! [`table`] lists the name, type, help text and source of each metric. `docs/metrics.md` is generated from it too.
+//! [`table`] lists the name, type, help text and source of each metric. `docs/reference/metrics.md` is generated from it too.
 //! memberlist's own metrics have the names that its Prometheus sink gives them, so that existing dashboards work. All
 //! others follow the conventions of Prometheus.
 

@@ -84,7 +84,7 @@ impl Expiries {
 
     /// Whether `entry` may appear although `gone`, which has the same or a higher version, has disappeared.
     fn allow(&self, now: Time, entry: &MapEntry, gone: &MapEntry) -> bool {
-        // The clocks of two writers decide, and all members keep the same value until it expires (map.md).
+        // The clocks of two writers decide, and all members keep the same value until it expires (guides/map.md).
         if version(entry).boot_id != version(gone).boot_id && self.expired(now, gone).is_some() {
             return true;
         }
@@ -93,7 +93,7 @@ impl Expiries {
         if written.is_some_and(|&written| self.expired(written, gone).is_some()) {
             return true;
         }
-        // An expired entry can appear again if a member was suspended, or a connection stalled (map.md).
+        // An expired entry can appear again if a member was suspended, or a connection stalled (guides/map.md).
         self.expired(now, entry).is_some_and(|expiry| {
             // It stays for the time to live that it had left when the delay began.
             entry.expires() <= Some(expiry.delayed + TRAVEL)

@@ -173,7 +173,7 @@ pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage)
 pub fn is_from_before_the_join(run: &Run, pid: Pid, number: usize) -> bool {
     let process = &run.processes[pid];
     let broadcast = &run.broadcasts.sent[number];
-    // messages.md: unless they are still being passed on
+    // memberlist/messages.md: unless they are still being passed on
     // That includes the time in the queue, and the members that had missed it and are getting it only now.
     let done = process.member_since - run.limits.about_a_second * 2;
     let Some(first_met) = process.first_met.filter(|_| broadcast.at < done) else { return false };

@@ -62,7 +62,7 @@ pub fn on_seeds_added(run: &mut Run, pid: Pid) {
         if process.has_stayed_since(added) && !process.was_paused_since(added) {
             let results = run.world.seeds_tried(process.host);
             let is_complete = match results {
-                // own-node.md: the result for each seed. If the map is still loading at the timeout, a name stays one seed.
+                // integrations/own-node.md: the result for each seed. If the map is still loading at the timeout, a name stays one seed.
                 [result]
                     if run.mix.has_map
                         && result.reached.is_empty()

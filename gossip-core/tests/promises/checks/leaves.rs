@@ -110,11 +110,11 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
             limit = limit.max((process.started + secs(2) + run.limits.round_trips).since(leave.begun));
         }
     }
-    // messages.md: up to 64 KiB more in each following `gossip_interval`
+    // memberlist/messages.md: up to 64 KiB more in each following `gossip_interval`
     limit += run.limits.gossip_interval * (leave.queued * 1400).div_ceil(64 << 10) as u32;
     limit += run.network.delay_by_losses(&[process.host], leave.begun - run.limits.about_a_second);
     limit += run.delay_by_tunnels();
-    // lifecycle.md: It delivers its pending publications, broadcasts and reliable messages
+    // guides/start-and-stop.md: It delivers its pending publications, broadcasts and reliable messages
     limit += reliable::held_up_until(run, leave.leaver, leave.begun).since(leave.begun);
     if limit >= TIMEOUT {
         return;
@@ -148,7 +148,7 @@ fn check_notified(run: &mut Run, leave: &Leave) {
         // Rule 17: `leave` retries for about a second
         // So neither light loss nor a short cut is an excuse.
         let is_reachable = run.network.is_brief(&hosts, leave.begun - run.limits.recovery, millis(500));
-        // network.md: When a packet is lost, the datagrams behind it wait until TCP has sent it again
+        // operations/network.md: When a packet is lost, the datagrams behind it wait until TCP has sent it again
         let has_waited_in_tunnel =
             run.network.firewall.has_begun(run.now()) && run.network.has_lost_on_stream(&hosts, leave.begun);
         if run.processes[member].has_stayed_since(leave.begun) && is_reachable && !has_waited_in_tunnel {

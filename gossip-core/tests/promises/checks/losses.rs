@@ -12,13 +12,13 @@ use crate::process::{Pid, Process};
 use crate::run::Run;
 use crate::table::Promise;
 
-/// messages.md: up to 4 MiB
+/// memberlist/messages.md: up to 4 MiB
 const STORED_BYTES: usize = 4 << 20;
 
 /// Whether a member that asks for a broadcast at `time` is sure to find it in the stores.
 fn is_stored(run: &Run, broadcast: &Broadcast, time: Time) -> bool {
     let asking = run.limits.about_a_second * 2 + run.limits.round_trips;
-    // messages.md: if other members still store it
+    // memberlist/messages.md: if other members still store it
     time + asking <= broadcast.at + run.limits.stored
         && run.broadcasts.bytes - broadcast.bytes_before <= STORED_BYTES
 }
@@ -115,7 +115,7 @@ fn check_need(run: &mut Run, pid: Pid) {
 pub fn on_left(run: &mut Run, leave: &Leave) {
     let now = run.now();
     let mut members = leave.members.clone();
-    // lifecycle.md: It delivers its pending broadcasts. Only members that respond can get them.
+    // guides/start-and-stop.md: It delivers its pending broadcasts. Only members that respond can get them.
     members.retain(|&member| {
         run.processes[member].has_stayed_since(leave.begun)
             && !run.is_cut(&[member, leave.leaver], leave.begun)
@@ -169,8 +169,8 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
     let remains = |&(other, &since): &(&Pid, &Time)| {
         run.processes[*other].has_stayed_since(since) && (*other == pid || receiver.met.contains(other))
     };
-    // messages.md: and remains one
-    // messages.md: if all members that knew of the broadcast have ended
+    // memberlist/messages.md: and remains one
+    // memberlist/messages.md: if all members that knew of the broadcast have ended
     if !receiver.has_stayed_since(at) || !knowers(broadcast).any(|knower| remains(&knower)) {
         return true;
     }
@@ -199,7 +199,7 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
         Some((since.max(at + run.limits.stored), knower))
     };
     let Some((since, other)) = holder.or_else(knower) else { return false };
-    // messages.md: up to 64 KiB more in each following `gossip_interval`
+    // memberlist/messages.md: up to 64 KiB more in each following `gossip_interval`
     let backlog = run.limits.gossip_interval * (run.broadcasts.bytes.min(STORED_BYTES) >> 16) as u32;
     let patience = run.limits.repair + backlog + delay(run, [pid, other], since);
     if run.now() < since + patience {

@@ -86,7 +86,7 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
     let Write { writer, at, .. } = run.writes.all[id];
     let mut members = run.staying();
     members.retain(|&member| run.processes[writer].is_with(&run.processes[member], at));
-    // map.md: milliseconds later
+    // guides/map.md: milliseconds later
     run.after(run.limits.round_trips, move |run| {
         let recent = run.writes.all.iter().rev().take_while(|write| write.at + secs(1) >= at);
         let weights = recent
@@ -103,7 +103,7 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
             // A datagram to a member that has just left or moved is lost.
             let has_changed = is_relayed && run.last_change + run.limits.address_check > at;
             let is_steady = !has_changed && run.have_stayed(&way, at) && run.is_perfect(&way, at);
-            // map.md: After packet loss, a bulk load or a partition, members catch up in about a second
+            // guides/map.md: After packet loss, a bulk load or a partition, members catch up in about a second
             let mut limit = run.limits.round_trips;
             if is_bulk || !is_steady {
                 limit += run.limits.about_a_second;
@@ -289,7 +289,7 @@ pub fn on_reunion(run: &mut Run, pid: Pid, other: Pid) {
     let mut writes = run.read_all(other);
     writes.retain(|&id| run.writes.all[id].slot.1.is_none_or(|owner| owner == other));
     writes.retain(|&id| !run.has(pid, id));
-    // map.md: or a partition, members catch up in about a second
+    // guides/map.md: or a partition, members catch up in about a second
     let limit = run.limits.about_a_second + run.limits.round_trips * 2;
     run.after(limit, move |run| {
         let pair = [pid, other];

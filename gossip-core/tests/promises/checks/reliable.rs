@@ -80,7 +80,7 @@ pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
         }
         _ => {}
     }
-    // messages.md: after a broken connection or a timeout, the message may have arrived, or the receiver has restarted
+    // memberlist/messages.md: after a broken connection or a timeout, the message may have arrived, or the receiver has restarted
     // exemptions.md#messages: keep connections open for 10 seconds
     let process = &run.processes[receiver];
     let may_have_connection = run.reliable[..number].iter().any(|earlier| {

@@ -114,7 +114,7 @@ class Play:
         names_host = f"no worker runs on the seed host {victim.address}" in text
         finds_nobody = status == UNREACHABLE and "no process of 'shop' was found" in text
         finds_nobody = finds_nobody and "none responds at the seeds (" in text
-        # network.md: while all listed hosts are down, a host that starts can't find the others. The command then
+        # operations/network.md: while all listed hosts are down, a host that starts can't find the others. The command then
         # meets them only if they happen to try their seed while it runs.
         can_find_others = any(map(self._service.is_seed, others))
         if not names_host and (can_find_others or not finds_nobody):

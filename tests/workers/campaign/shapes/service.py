@@ -184,7 +184,7 @@ class Service:
         self._reload_seeds()
 
     def _reload_seeds(self) -> None:
-        """operations.md: if the seeds list the hosts, each is reloaded with the new list."""
+        """operations/operations.md: if the seeds list the hosts, each is reloaded with the new list."""
         if self._shape.seeds == "addresses":
             self.update(self.hosts[0])
 

@@ -2,7 +2,7 @@
 
     sio = socketio.AsyncServer(client_manager=AsyncGossipManager(seeds=["web.internal"], key_file="gossip.key"))
 
-The manual's page docs/python-backends.md explains how to deploy them, and lists the differences from Redis.
+The manual's page docs/integrations/python-backends.md explains how to deploy them, and lists the differences from Redis.
 
 **Settings.** Further keywords are the settings of `gossip.connect`. Each process opens a worker when it first needs
 one, so a manager may be created before a fork. That worker has no label and no map, and takes any free port unless you
