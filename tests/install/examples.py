@@ -21,7 +21,7 @@ from rig.process import Process
 
 # Arguments and standard input.
 NEEDS: dict[str, tuple[list[str], str]] = {
-    "hello": (["ada", "0"], "\n"),
+    "own_node": (["ada", "0"], "\n"),
     "map": (["ada", "http://ada"], "\n"),
     "publish": (["room:42", "hello"], ""),
     "chat": (["ada", "0"], "hello\n"),

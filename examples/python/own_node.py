@@ -1,4 +1,4 @@
-"""A cluster in ten lines: `hello.py alice` in one terminal, `hello.py bob 127.0.0.1:7946` in the next."""
+"""A node of your own: `own_node.py alice` in one terminal, `own_node.py bob 127.0.0.1:7946` in the next."""
 
 import sys
 

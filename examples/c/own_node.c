@@ -1,8 +1,8 @@
 /*
  * Joins a pool and prints its members.
  *
- *     ./hello blue 7946                       in one terminal
- *     ./hello green 7947 127.0.0.1:7946       in another
+ *     ./own_node blue 7946                       in one terminal
+ *     ./own_node green 7947 127.0.0.1:7946       in another
  */
 #include <gossip/gossip.h>
 #include <stdio.h>
@@ -30,7 +30,7 @@ int main(int argc, char **argv)
     gossip_members_t *members;
 
     if (argc < 3) {
-        fprintf(stderr, "usage: hello NAME PORT [SEED...]\n");
+        fprintf(stderr, "usage: own_node NAME PORT [SEED...]\n");
         return 2;
     }
     TRY(gossip_config_new(&config));
