@@ -41,7 +41,10 @@ def test_the_fragments_in_the_manual_compile() -> None:
 
 @pytest.mark.parametrize(
     ("page", "heading", "program"),
-    [("docs/languages/cpp.md", "With asio", "tests/loops/asio.cpp"), ("docs/integrations/event-loops.md", "**libuv**", "tests/loops/libuv.c")],
+    [
+        ("docs/languages/cpp.md", "With asio", "tests/loops/asio.cpp"),
+        ("docs/integrations/event-loops.md", "**libuv**", "tests/loops/libuv.c"),
+    ],
 )
 def test_a_recipe_for_an_event_loop_is_part_of_its_program(page: str, heading: str, program: str) -> None:
     _, *lines = read(page).split(heading, 1)[1].split("```")[1].splitlines()

@@ -53,7 +53,7 @@ def main() -> None:
     # Some blocks read the variables of `connect`, which could lead to a real pool.
     for name in [name for name in os.environ if name.startswith("GOSSIP_")]:
         del os.environ[name]
-    pages = sorted(DOCS.glob("*.md"))
+    pages = sorted(DOCS.rglob("*.md"))
     blocks = [block for page in pages for block in BLOCK.findall(page.read_text())]
     if not blocks:
         sys.exit("the manual has no marked block")

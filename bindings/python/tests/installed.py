@@ -45,15 +45,15 @@ for part in (
     "gossip/py.typed",
     "gossip/_core.pyi",
     f"gossip/_core{suffix}",
-    "gossip/manual/python.md",
-    "gossip/manual/python-recipes.md",
+    "gossip/manual/languages/python.md",
+    "gossip/manual/integrations/python-recipes.md",
 ):
     assert part in files, part
 # The command is a part of the compiled module, so that the package has the core only once.
 compiled = [str(file) for file in found.files or [] if file.read_binary().startswith(b"\x7fELF")]
 # For musl, maturin adds a copy of libgcc.
 assert [name for name in compiled if "libgcc" not in name] == [f"gossip/_core{suffix}"], compiled
-for page in (here.parent / "manual").glob("*.md"):
+for page in (here.parent / "manual").rglob("*.md"):
     text = re.sub(r"```.*?```|`[^`\n]*`", "", page.read_text(encoding="utf-8"), flags=re.DOTALL)
     for link in re.findall(r"\]\(([\w./-]+)[#)]", text):
         assert (page.parent / link).exists(), f"{page.name} links to {link}, which is not installed"

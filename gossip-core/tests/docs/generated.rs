@@ -216,7 +216,11 @@ fn the_refusals_of_each_language_and_the_manual_are_those_of_the_core() {
         rows.push(format!("| `{upper}`{in_rust} | {meaning} |\n"));
     }
     rows.sort();
-    check("reference/statuses.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
+    check(
+        "reference/statuses.md",
+        "refusals",
+        &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()),
+    );
     check_part("gossip-ffi/src/values/error.rs", "// generated: refusals\n", "    // end", &c);
     check_part("include/gossip/errors.hpp", "// generated: refusals\n", "    // end", &cpp);
     check_part("bindings/python/src/gossip/errors.py", "# generated: refusals\n", "    # end", &python);

@@ -53,15 +53,15 @@ fn the_sizes_of_data_are_those_of_the_source() {
     let message = size(common(&[USER_MESSAGE_MAX, USER_STATE_MAX]));
     let rows: &[[&str; 2]] = &[
         [
-            "a key of the [map](guides/map.md), a topic, a subject",
+            "a key of the [map](../guides/map.md), a topic, a subject",
             &format!("1 to {name} of UTF-8, without a zero byte"),
         ],
         [
-            "a value of the map, a [request](guides/calls.md), a reply, a [publication](guides/publish.md)",
+            "a value of the map, a [request](../guides/calls.md), a reply, a [publication](../guides/publish.md)",
             &format!("{value} each"),
         ],
         [
-            "the [headers](guides/calls.md#headers-and-tracing) of a request or publication",
+            "the [headers](../guides/calls.md#headers-and-tracing) of a request or publication",
             &format!(
                 "{MAX_HEADERS} headers, with {headers} in all. A header's name has at most {header_name}"
             ),
@@ -71,14 +71,14 @@ fn the_sizes_of_data_are_those_of_the_source() {
             &format!("{metadata} each"),
         ],
         [
-            "a [reliable message](memberlist/messages.md#messages); a program's [state](memberlist/messages.md#state)",
+            "a [reliable message](../memberlist/messages.md#messages); a program's [state](../memberlist/messages.md#state)",
             &format!(
                 "{message} each. A node that receives a larger one counts it in `gossip_pool_refused_total`"
             ),
         ],
         [
             "a best-effort message, a broadcast",
-            "[what fits into one datagram](memberlist/messages.md#messages) of `udp_buffer_size`",
+            "[what fits into one datagram](../memberlist/messages.md#messages) of `udp_buffer_size`",
         ],
     ];
     check_table("sizes", ["what", "limit"], rows);
@@ -89,7 +89,7 @@ fn the_limits_on_members_seeds_and_topics_are_those_of_the_source() {
     let rows: &[[&str; 3]] = &[
         [
             "members of a pool, including recently dead ones",
-            "`max_members`. The [practical size](reference/performance.md#capacity) is far smaller",
+            "`max_members`. The [practical size](performance.md#capacity) is far smaller",
             "further nodes are ignored, and counted as `members_full`",
         ],
         [
@@ -132,7 +132,7 @@ fn the_limits_on_queues_and_memory_are_those_of_the_source() {
     let in_transit = size(IN_TRANSIT * SLOTS_PER_PLACE * SLOT);
     let rows: &[[&str; 3]] = &[
         [
-            "events in an [event queue](guides/events.md#when-the-queue-is-full): messages, states, questions and log \
+            "events in an [event queue](../guides/events.md#when-the-queue-is-full): messages, states, questions and log \
              records",
             &format!(
                 "the numbers of events and bytes that you gave the queue. If you gave no number of bytes, \
@@ -211,7 +211,7 @@ fn the_limits_on_connections_are_those_of_the_source() {
         ],
         [
             "connections that wait for your program to accept them",
-            "[`listener_backlog`](guides/own-protocols.md#the-backlog-of-a-listener) for each listener",
+            "[`listener_backlog`](../guides/own-protocols.md#the-backlog-of-a-listener) for each listener",
             "`gossip_listener_dropped_total`",
         ],
         [
@@ -224,7 +224,7 @@ fn the_limits_on_connections_are_those_of_the_source() {
             "",
         ],
         [
-            "[tunnels](operations/network.md#if-udp-is-blocked) of the whole process, in each direction",
+            "[tunnels](../operations/network.md#if-udp-is-blocked) of the whole process, in each direction",
             &format!("{tunnels} of the limit on file descriptors, and at most {}", common(&most_tunnels)),
             "`gossip_pool_tunnels_crowded_out_total`",
         ],

@@ -58,7 +58,10 @@ fn the_symptoms_quote_warnings_that_exist() {
     let mut quotes: Vec<_> = quoted(symptoms, '"').collect();
     assert!(quotes.len() > 15, "only {} warnings seen", quotes.len());
     quotes.retain(|quote| !warnings.iter().filter_map(|call| message(call)).any(|text| text.contains(quote)));
-    assert!(quotes.is_empty(), "docs/operations/troubleshooting.md quotes warnings that do not exist: {quotes:#?}");
+    assert!(
+        quotes.is_empty(),
+        "docs/operations/troubleshooting.md quotes warnings that do not exist: {quotes:#?}"
+    );
 }
 
 /// The texts in the first column of the table of error messages.
@@ -92,5 +95,8 @@ fn every_listed_error_is_in_the_source() {
     let mut listed = listed_errors();
     assert!(listed.len() > 20, "only {} errors seen", listed.len());
     listed.retain(|quote| !formats.iter().any(|format| contains(format, quote)));
-    assert!(listed.is_empty(), "docs/operations/troubleshooting.md quotes errors that do not exist: {listed:#?}");
+    assert!(
+        listed.is_empty(),
+        "docs/operations/troubleshooting.md quotes errors that do not exist: {listed:#?}"
+    );
 }

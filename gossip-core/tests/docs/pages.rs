@@ -38,7 +38,8 @@ fn is_foreign(name: &str, folder: &Path) -> bool {
 #[test]
 fn the_pages_of_all_folders_are_found() {
     let pages = pages();
-    for page in ["README.md", "docs/guides/map.md", "design/LINKS.md", "gossip-core/tests/vectors/README.md"] {
+    for page in ["README.md", "docs/guides/map.md", "design/LINKS.md", "gossip-core/tests/vectors/README.md"]
+    {
         assert!(pages.iter().any(|found| found == page), "{page} is not in {pages:#?}");
     }
 }
@@ -110,10 +111,10 @@ fn every_page_that_the_source_names_is_there() {
     let mut seen = 0;
     for file in files {
         let text = fs::read_to_string(&file).unwrap_or_default();
-        for page in
-            text.split("docs/").skip(1).filter_map(|rest| rest.split_once(".md")).map(|(page, _)| page)
-        {
-            if page.chars().all(|c| c.is_ascii_lowercase() || c == '-') {
+        // Other projects have a folder `docs` too.
+        let words = text.split_whitespace().filter(|word| !word.contains("://"));
+        for page in words.flat_map(|word| between(word, "docs/", ".md")) {
+            if page.chars().all(|c| c.is_ascii_lowercase() || matches!(c, '-' | '/')) {
                 assert!(
                     root().join(format!("docs/{page}.md")).exists(),
                     "{}: docs/{page}.md",
@@ -123,7 +124,7 @@ fn every_page_that_the_source_names_is_there() {
             }
         }
     }
-    assert!(seen > 10, "only {seen} seen");
+    assert!(seen > 50, "only {seen} seen");
 }
 
 #[test]
@@ -140,12 +141,16 @@ fn every_promise_cites_a_rule_or_a_page_that_is_there() {
 /// Packages install `docs` and `examples` side by side, without the rest of the repository.
 #[test]
 fn links_work_in_the_installed_manual() {
-    let mut outside = Vec::new();
+    let (mut outside, mut seen) = (Vec::new(), 0);
     for file in pages().iter().filter(|file| file.starts_with("docs/")) {
         let prose = prose(&read(file));
-        let links = between(&prose, "](../", ")").filter(|link| !link.starts_with("examples"));
-        outside.extend(links.map(|link| format!("{file}: ../{link}")));
+        let to_root = format!("]({}", "../".repeat(file.matches('/').count()));
+        let (examples, others): (Vec<_>, Vec<_>) =
+            between(&prose, &to_root, ")").partition(|link| link.starts_with("examples"));
+        seen += examples.len();
+        outside.extend(others.iter().map(|link| format!("{file}: {link}")));
     }
+    assert!(seen > 20, "only {seen} links to the examples seen");
     assert!(outside.is_empty(), "not installed, so name them without a link: {outside:#?}");
 }
 

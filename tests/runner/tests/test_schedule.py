@@ -171,13 +171,10 @@ def test_no_job_runs_make() -> None:
 
 def test_the_pages_name_only_targets_that_exist() -> None:
     targets = " ".join(re.findall(r"(?m)^\.PHONY: (.*)", (ROOT / "Makefile").read_text())).split()
-    pages = [
-        page
-        for folder in (".", "docs", "design", "tests", "bench", "bindings/python")
-        for page in (ROOT / folder).glob("*.md")
-    ]
-    for page in pages:
-        if page.name != "CHANGELOG.md":
+    for folder in (".", "docs/**", "design", "tests", "bench", "bindings/python"):
+        pages = [page for page in ROOT.glob(f"{folder}/*.md") if page.name != "CHANGELOG.md"]
+        assert pages, folder
+        for page in pages:
             named = re.findall(
                 r"(?m)(?:`|^ *\$ |^    |^sudo |sh\n)make ([a-z][a-z-]+)", page.read_text(encoding="utf-8")
             )

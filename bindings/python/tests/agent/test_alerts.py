@@ -125,6 +125,6 @@ def test_the_manual_has_a_valid_configuration_and_names_only_these_alerts(tmp_pa
     shutil.copy(RULES, tmp_path)
 
     subprocess.run(["promtool", "check", "config", "prometheus.yml"], cwd=tmp_path, check=True)
-    named = {name for page in ROOT.glob("docs/*.md") for name in re.findall(r"`(Gossip[A-Z]\w+)`", page.read_text())}
+    named = {name for page in ROOT.glob("docs/**/*.md") for name in re.findall(r"`(Gossip[A-Z]\w+)`", page.read_text())}
     assert "GossipHostMissing" in named
     assert not {name for name in named - FAULTS.keys() if not re.match("Gossip(Error|Verify|To|Nodes|Interval)", name)}

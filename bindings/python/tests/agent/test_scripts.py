@@ -39,7 +39,7 @@ class Recording:
         self.published.append(data.decode(errors="surrogateescape"))
         return {"pool": 1, "subject": body["subject"], "bytes": len(data), "count": 1}
 
-    def publish(self, text: str, *options: str) -> "subprocess.CompletedProcess[str]":
+    def publish(self, text: str, *options: str) -> subprocess.CompletedProcess[str]:
         return run(self.folder, "publish", "log", *options, "--lines", "--agent", self.address, input=text)
 
 
@@ -118,7 +118,9 @@ def test_lines_arrive_while_the_input_is_open(agent: StartAgent, node: gossip.Go
 
 @pytest.mark.slow
 def test_the_request_in_the_manual_reaches_one_subscriber_after_another(agent: StartAgent) -> None:
-    [curl] = [line for line in (ROOT / "docs/operations/agent.md").read_text("utf-8").splitlines() if line.startswith("curl ")]
+    [curl] = [
+        line for line in (ROOT / "docs/operations/agent.md").read_text("utf-8").splitlines() if line.startswith("curl ")
+    ]
     *_, url, _, body = shlex.split(curl)
     a = agent("a", GOSSIP_TOKEN=TOKEN)
 

@@ -31,7 +31,7 @@ DOCS = ROOT / "docs"
 
 FRAGMENTS: list[str] = [
     block
-    for page in DOCS.glob("python*.md")
+    for page in DOCS.rglob("python*.md")
     for block in re.findall(r"(?<!-->\n)```python\n(.*?)```", page.read_text(), re.DOTALL)
 ]
 

@@ -21,7 +21,7 @@ from connect.hosts import host as host
 from gossip import aio
 from support import DEADLINE, ROOT, eventually, need, reserved_port
 
-PAGES = "".join(page.read_text() for page in sorted(ROOT.glob("docs/python*.md")))
+PAGES = "".join(page.read_text() for page in sorted(ROOT.glob("docs/**/python*.md")))
 BLOCKS: list[str] = re.findall(r"<!-- tested(?:: recipe| with uvicorn) -->\n```\w+\n(.*?)```", PAGES, re.DOTALL)
 
 pool = gossip.connect("shop")
@@ -75,8 +75,9 @@ def test_no_block_is_untested_or_longer_than_25_lines() -> None:
 
 
 def test_the_manual_has_only_the_web_service_that_the_tests_run() -> None:
-    pages = [ROOT / "README.md", *(ROOT / "docs").glob("*.md")]
-    assert [page.name for page in pages for _ in re.findall("def set_price", page.read_text())] == ["languages/python.md"]
+    pages = [ROOT / "README.md", *ROOT.glob("docs/**/*.md")]
+    found = [page for page in pages for _ in re.findall("def set_price", page.read_text())]
+    assert found == [ROOT / "docs/languages/python.md"]
 
 
 def test_two_servers_share_their_prices_their_rooms_and_a_background_worker(host: Host) -> None:
@@ -201,7 +202,9 @@ def test_a_script_fails_unless_its_flag_is_kept(host: Host) -> None:
 
 def test_a_backup_replaces_newer_values(host: Host) -> None:
     export_map_file(host)
-    dump, load = map(shlex.split, re.findall("(?m)^gossip map .*", (ROOT / "docs" / "operations/operations.md").read_text()))
+    dump, load = map(
+        shlex.split, re.findall("(?m)^gossip map .*", (ROOT / "docs" / "operations/operations.md").read_text())
+    )
     with pool:
         pool.map["payments"] = b"off"
         assert host.start("-m", *dump).end() == 0

@@ -9,7 +9,9 @@ from typing import Any
 import pytest
 from support import ROOT, need
 
-BLOCKS = re.findall(r"<!-- tested -->\n```python\n(.*?)```", (ROOT / "docs/integrations/python-testing.md").read_text(), re.S)
+BLOCKS = re.findall(
+    r"<!-- tested -->\n```python\n(.*?)```", (ROOT / "docs/integrations/python-testing.md").read_text(), re.S
+)
 
 
 def test_the_page_has_its_examples() -> None:
