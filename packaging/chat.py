@@ -6,13 +6,13 @@ import sys
 import time
 
 
-def begin(name: str, port: int, *seeds: str) -> "subprocess.Popen[str]":
+def begin(name: str, port: int, *seeds: str) -> subprocess.Popen[str]:
     """A node that says what is typed."""
     words = [sys.argv[1], name, str(port), *seeds]
     return subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
-def end(node: "subprocess.Popen[str]") -> None:
+def end(node: subprocess.Popen[str]) -> None:
     """The end of its input makes a node leave."""
     assert node.stdin
     node.stdin.close()
@@ -31,7 +31,7 @@ def wait_for_port(port: int) -> None:
             time.sleep(0.05)
 
 
-def hear(node: "subprocess.Popen[str]", text: str) -> None:
+def hear(node: subprocess.Popen[str], text: str) -> None:
     """Until a node has printed a line; its output ends when the caller's deadline ends it."""
     assert node.stdout
     heard = []

@@ -1,7 +1,5 @@
 """What the packages say of their contents: the version, the crates inside, and the licences."""
 
-from __future__ import annotations
-
 import functools
 import json
 import os

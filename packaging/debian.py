@@ -1,7 +1,5 @@
 """Debian packages: the library, its development files, and the agent."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import shutil

@@ -6,8 +6,6 @@ Debian packages. Every target also gets the command as a static program with mus
 builds the libraries and the wheel. OUT is emptied first.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import os

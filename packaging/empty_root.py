@@ -5,8 +5,6 @@ It diagnoses a running C service from there, and then runs an agent. The service
 It needs root, and has a network of its own.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Runs programs of other platforms with qemu, and provides the libraries and the Python that they need."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -12,8 +12,6 @@ The hottest functions don't get groups of their own. In the optimised build, sev
 memory, and their saving of CPU time was within the noise of the measurement.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

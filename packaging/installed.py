@@ -7,8 +7,6 @@ network namespace. They need root and debootstrap.
 Packages for another processor or for musl have the one check `cross`, which needs mmdebstrap and qemu.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

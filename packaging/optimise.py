@@ -8,8 +8,6 @@ folder. A build for another platform can't run here, so it gets fat LTO alone.
 LLVM_PROFDATA, RUSTC and CC name the tools.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import os

@@ -6,8 +6,6 @@ example configuration and encrypted pools, rotate a key, and come back after a c
 debootstrap, systemd-nspawn and a Debian mirror. The containers have no network except a link to each other.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

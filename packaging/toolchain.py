@@ -3,8 +3,6 @@
 Rust and zig are installed on first use, in ~/.cache/gossip. Debian's cross compilers must already be there.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

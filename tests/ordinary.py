@@ -7,8 +7,6 @@
 The copy is in target/ordinary. The user sees it in /home, in a mount namespace and a network namespace of its own.
 """
 
-from __future__ import annotations
-
 import filecmp
 import os
 import re

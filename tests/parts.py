@@ -1,7 +1,5 @@
 """The jobs of each tier, in the order in which they start. README.md in this folder says how a test gets its tier."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

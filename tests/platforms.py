@@ -5,8 +5,6 @@ Nothing can run for macOS, so it is only compiled; .ci/run tests its code paths 
 compiled too, but with all crates, tests and features. The output of each program is in target/tests.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import platform

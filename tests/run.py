@@ -12,8 +12,6 @@ target/tests has the output of each job. Its folder `failed` keeps that of every
 `make test-release` doesn't repeat a job whose inputs are unchanged. With CI=true, a skipped test fails the run.
 """
 
-from __future__ import annotations
-
 import argparse
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """Tests the steps of packaging/optimise.py with a tiny crate in the place of the library."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

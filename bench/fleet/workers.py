@@ -68,7 +68,7 @@ class Fleet:
         """Starts a worker for each item, all at once. Returns the seconds until each was ready."""
         programs = [self._running.enter_context(serving(self._command(host))) for host in hosts]
         begun = time.monotonic()
-        self.workers += map(Worker, hosts, programs, [begun] * len(hosts))
+        self.workers += map(Worker, hosts, programs, [begun] * len(hosts), strict=True)
         for program in programs:
             program.send("connect")
         return [program.receive()["ready"] - begun for program in programs]

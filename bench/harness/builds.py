@@ -8,12 +8,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
-from typing import TypeVar
 
 from .programs import BENCH, OUT, ROOT, Broken, Missing, gossip_bench, gossip_command, link_c
 from .runs import Command
 
-T = TypeVar("T")
 LIBRARY, MODULE, COMMAND = "libgossip.so", "_core.abi3.so", "gossip"
 
 
@@ -64,7 +62,7 @@ def plain_of(own: str) -> str:
     return f"{own}, plain build"
 
 
-def each_build(own: str, measure: Callable[[Build], T], file: str = LIBRARY) -> dict[str, Callable[[], T]]:
+def each_build[T](own: str, measure: Callable[[Build], T], file: str = LIBRARY) -> dict[str, Callable[[], T]]:
     """A contender that needs this file. If the optimised build has it, the plain build takes the next turn."""
     builds = {own: OPTIMISED, plain_of(own): PLAIN} if OPTIMISED and OPTIMISED.has(file) else {own: PLAIN}
     return {name: partial(measure, build) for name, build in builds.items()}

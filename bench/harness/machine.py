@@ -24,7 +24,7 @@ class Machine:
     commit: str
 
     @classmethod
-    def look(cls, seconds: float = 3.0) -> "Machine":
+    def look(cls, seconds: float = 3.0) -> Machine:
         """The machine as it is now. Call it before anything is measured."""
         cpus = os.cpu_count() or 1
         info = Path("/proc/cpuinfo").read_text()

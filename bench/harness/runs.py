@@ -147,7 +147,7 @@ def serving(command: Command) -> Iterator[Server]:
         try:
             process.stdin.close()
             process.wait(timeout=20)
-        except (BrokenPipeError, subprocess.TimeoutExpired):
+        except BrokenPipeError, subprocess.TimeoutExpired:
             process.kill()
             process.wait()
         process.stdout.close()

@@ -79,7 +79,7 @@ class _Run:
                 await node.request(self.server.name, "t", data, timeout=call.timeout)
         except gossip.NotTakenError:
             outcome = "not taken"
-        except (TimeoutError, gossip.RequestError):
+        except TimeoutError, gossip.RequestError:
             outcome = "in doubt"
         if call.counts:
             self.results.append((outcome, self.sim.now - begun))

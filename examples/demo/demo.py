@@ -5,8 +5,6 @@ Starts a C, a Python and a Rust node on loopback, tells them what to do, shows w
 say, and then kills one. Ends within a minute, with status 0 only if every step was seen.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

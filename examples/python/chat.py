@@ -34,7 +34,7 @@ BACKLOG = 2 * RECENT
 RELOAD = json.dumps({"type": "reload"})
 
 pool = aio.connect("chat")
-rooms: dict[str, "Room"] = {}
+rooms: dict[str, Room] = {}
 recent: OrderedDict[tuple[str, str], str] = OrderedDict()
 
 
@@ -109,7 +109,7 @@ async def serve(socket: WebSocket) -> None:
         async for sent in socket.iter_json():
             message = {"id": str(sent["id"]), "user": user, "text": str(sent["text"])}
             await pool.publish(f"room:{name}", json.dumps(message).encode())
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         await socket.close(1003, "expected JSON with an id and a text")
     finally:
         writing.cancel()

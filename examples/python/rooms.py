@@ -52,7 +52,7 @@ async def stream(room: str) -> AsyncIterator[str]:
             yield RELOAD
             while not stopping.is_set():
                 yield await next_event(subscription)
-    except (gossip.NotReadyError, gossip.ClosedError):
+    except gossip.NotReadyError, gossip.ClosedError:
         # A browser reconnects after the end of a stream, but gives up after an error status.
         yield ": this worker is starting or stopping\n\n"
 

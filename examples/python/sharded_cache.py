@@ -77,7 +77,7 @@ class Router:
         try:
             # While the owner is silent, the next copy responds. It stores nothing, so the key keeps a single writer.
             reply = await self.pool.call(TOPIC, request, key=key, timeout=TIMEOUT)
-        except (gossip.NotTakenError, gossip.RequestError, TimeoutError, ConnectionError):
+        except gossip.NotTakenError, gossip.RequestError, TimeoutError, ConnectionError:
             return self.shard.respond(request)
         return reply.data
 

@@ -33,7 +33,7 @@ def refresh(cache: gossip.SharedMap, key: str, load: Callable[[str], bytes | Non
     while (value := load(key)) is not None and value != cached:
         try:
             cache.put(key, cached := value, ttl=TTL)
-        except (gossip.MapFullError, gossip.MessageTooLargeError):
+        except gossip.MapFullError, gossip.MessageTooLargeError:
             # Only a stale value is deleted: deleting a key that isn't there would take room from the cache.
             with suppress(KeyError):
                 cache.pop(key)

@@ -6,8 +6,6 @@ prints a folder with the files of COMMIT, by default of the last release. Each N
 calls keep, along with whatever was built there.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -31,7 +29,7 @@ def require(commit: str) -> None:
     """Ends the program if the history lacks a commit. That is a skip, or a failure in CI."""
     try:
         git("rev-parse", "--quiet", "--verify", f"{commit}^{{commit}}")
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         print(f"SKIPPED: needs a git clone whose history has {commit}; in a shallow one, run: git fetch --unshallow")
         sys.exit(int(os.environ.get("CI") == "true"))
 
@@ -47,7 +45,7 @@ def extract(commit: str, folder: Path) -> Path:
 def main(name: str, commit: str = RELEASE) -> None:
     try:
         digest = git("rev-parse", "--quiet", "--verify", f"{commit}^{{commit}}").decode()[:12]
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         sys.exit(f"the history lacks {commit}; in a shallow git clone, run: git fetch --unshallow")
     folder = TARGET / "former" / f"{name}-{digest}"
     if not folder.exists():

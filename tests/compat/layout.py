@@ -1,7 +1,5 @@
 """Reads the layout of the types in the namespace `gossip` from a compiler's debug information (DWARF)."""
 
-from __future__ import annotations
-
 import difflib
 import re
 import subprocess

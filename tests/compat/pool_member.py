@@ -4,8 +4,6 @@ Each line of its input is a list in JSON: a method of `Commands`, and its argume
 JSON, and leaves at the end of its input. It may use only the interface of the last release.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

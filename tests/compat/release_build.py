@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Builds the Python package and the C library of the last release, with as little CPU time as possible."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -2,11 +2,8 @@
 
 import re
 from collections.abc import Callable
-from typing import TypeVar
 
 from rig.paths import ROOT
-
-Test = TypeVar("Test")
 
 # The words that the imported tests have quoted.
 FOLLOWED: list[str] = []
@@ -22,7 +19,7 @@ def bold_steps() -> list[str]:
     return re.findall(r"- \*\*(.+?)\*\*", upgrade_text())
 
 
-def follows(words: str) -> Callable[[Test], Test]:
+def follows[Test](words: str) -> Callable[[Test], Test]:
     """Marks a test that follows a step from a running release. The words are from the step's bold text."""
     FOLLOWED.append(words)
     return lambda test: test

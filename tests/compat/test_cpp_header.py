@@ -1,7 +1,5 @@
 """Files that were compiled with different versions of gossip.hpp can be parts of one program."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The command of the last release works with today's agent, and today's command with the agent of that release."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

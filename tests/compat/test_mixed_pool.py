@@ -1,7 +1,5 @@
 """Processes of the last release and of today's library share an encrypted pool."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """Workers of the last release and of today's library share a map file, while they replace each other under load."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Workers, agents and commands of the last release and of today's library, on the hosts of a sandbox."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

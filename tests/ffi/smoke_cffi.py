@@ -1,7 +1,5 @@
 """Two nodes by cffi: join, a message, one muxed connection, the end. Arguments: the library, its declarations."""
 
-from __future__ import annotations
-
 import socket
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Two nodes by ctypes: join, a message, one muxed connection, the end. Argument: the library."""
 
-from __future__ import annotations
-
 import ctypes
 import socket
 import sys

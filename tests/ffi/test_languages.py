@@ -4,8 +4,6 @@ Each program of this folder joins two nodes, sends a message, makes one muxed co
 missing is skipped in sight of all; with CI=true that is a failure. cffi, koffi and JNA are installed beside the library.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Debian's servers, each built with its module of examples/hosts, started and asked in the same way."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import os

@@ -4,8 +4,6 @@
 Each is given what it needs to come to an end by itself; without an entry below it is run alone, with nothing to read.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal

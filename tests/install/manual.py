@@ -4,8 +4,6 @@
 The folder is the one that contains `manual` and `examples`, such as share/doc/gossip.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

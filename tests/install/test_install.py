@@ -1,7 +1,5 @@
 """Installs libgossip and the command, moves the tree, and uses it as programs do. ctest runs these tests; see run.sh."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -443,7 +441,9 @@ class TestCMake:
         assert not (prefix / "bin/gossip").exists()
 
     def test_what_the_manual_says_about_cmake_and_pkg_config(self) -> None:
-        pages = "".join((ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "docs/languages/install.md"))
+        pages = "".join(
+            (ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "docs/languages/install.md")
+        )
 
         def block(mark: str) -> str:
             found = re.search(rf"<!-- {mark} -->\n```\w+\n(.*?)```", pages, re.DOTALL)

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Saves the README's programs and types its commands for them, after `make demo`. They must not build the library again."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

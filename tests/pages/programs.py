@@ -8,8 +8,6 @@
 A scene consists of programs and the console blocks after them. Each scene has a pool and a folder of its own.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import tempfile

@@ -6,8 +6,6 @@
 These are the programs of the README, and the one that follows `<!-- tested: cpp -->` in docs/languages/cpp.md.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -13,8 +13,6 @@ In an expected line, `...` matches any text, and `127.0.0.1:7947` any loopback a
 A program that still runs at the next command of its terminal, or at the end, is stopped and must end with status 0.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Runs the manual's programs as a reader does, each in its own terminal."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

@@ -6,8 +6,6 @@
 Each program is run beside one in the other language, so that both do both parts.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -47,7 +47,7 @@ class Evaluator(Process):
         text = self.line().partition(" ")[2]
         try:
             return literal_eval(text)
-        except (SyntaxError, ValueError):
+        except SyntaxError, ValueError:
             return text
 
     def do(self, *statements: str) -> None:

@@ -1,7 +1,5 @@
 """Hosts on one machine: network namespaces behind a bridge. Use them inside `namespaces.own_network`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A program that runs beside a test or a benchmark."""
 
-from __future__ import annotations
-
 import os
 import re
 import select

@@ -14,7 +14,7 @@ from .paths import LIBRARY
 from .process import Process, supervised, supervised_logs
 
 _programs: dict[tuple[str, tuple[str, ...]], bytes] = {}
-_current: list["Sandbox"] = []
+_current: list[Sandbox] = []
 
 
 class Sandbox:

@@ -2,15 +2,14 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 # Seconds after which something that should happen has happened, even on a busy machine.
 DEADLINE = 60
 
-T = TypeVar("T")
 
-
-def eventually(condition: Callable[[], T | None], what: str = "", seconds: float = DEADLINE, every: float = 0.2) -> T:
+def eventually[T](
+    condition: Callable[[], T | None], what: str = "", seconds: float = DEADLINE, every: float = 0.2
+) -> T:
     """Returns the first true result of `condition`. The pause between two checks grows until it is `every`."""
     start = time.monotonic()
     while True:

@@ -1,7 +1,5 @@
 """Reads from a job's output how many tests passed, failed and were skipped."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Keeps the settings of a user's profile from changing the results of the tests."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

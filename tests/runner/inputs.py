@@ -1,7 +1,5 @@
 """Computes one digest of everything that can affect a job's result."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
@@ -27,7 +25,7 @@ _VERSIONS = (
 def _output(command: Sequence[str], folder: Path) -> str:
     try:
         return os.fsdecode(subprocess.check_output(command, cwd=folder, stderr=subprocess.DEVNULL))
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
 
 

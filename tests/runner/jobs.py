@@ -1,7 +1,5 @@
 """What a job is, and how one has ended."""
 
-from __future__ import annotations
-
 import enum
 import os
 import signal

@@ -4,8 +4,6 @@ The keeper is a process of its own. It reads the process groups of the jobs from
 runner ends.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

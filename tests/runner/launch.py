@@ -1,7 +1,5 @@
 """Runs one job, with its output in a file."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

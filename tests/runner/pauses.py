@@ -1,7 +1,5 @@
 """Pauses random processes of a job, as a busy machine would. A test with a race then fails."""
 
-from __future__ import annotations
-
 import random
 import re
 import signal

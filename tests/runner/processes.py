@@ -1,7 +1,5 @@
 """Finds the processes of a job in /proc, whose files proc(5) describes. A system without /proc shows none."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

@@ -6,8 +6,6 @@
 Both write the list of the programs into a file, which `built` reads.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

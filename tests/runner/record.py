@@ -1,7 +1,5 @@
 """Remembers how each job has ended, so that a later run can resume where this one stopped."""
 
-from __future__ import annotations
-
 import json
 import time
 from contextlib import suppress

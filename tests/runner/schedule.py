@@ -1,7 +1,5 @@
 """Decides which jobs may start. If several may start, the first in the list wins."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Collection, Iterator, Mapping, Sequence

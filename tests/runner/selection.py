@@ -1,7 +1,5 @@
 """Chooses the jobs of a run from the tiers, by the command line and by the record of earlier runs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

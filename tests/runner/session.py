@@ -1,7 +1,5 @@
 """Runs a list of jobs side by side, and prints each result as soon as it is known."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Sequence

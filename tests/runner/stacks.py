@@ -1,7 +1,5 @@
 """Finds out where the processes of a job that hangs are."""
 
-from __future__ import annotations
-
 import re
 import resource
 import shutil

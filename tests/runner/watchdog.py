@@ -4,8 +4,6 @@ A job makes progress when it prints a new line. It hangs when it has used too mu
 which it waits for a CPU isn't its own, so a job that gets no CPU time never hangs, and one that sleeps or spins does.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The hosts of one trial, and the processes of worker.c on them."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

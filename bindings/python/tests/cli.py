@@ -72,7 +72,7 @@ def assert_no_crash(errors: str) -> None:
     assert "Traceback" not in errors and "panicked" not in errors, errors
 
 
-def run(folder: Path, *arguments: str, input: str | None = None, **more: str) -> "subprocess.CompletedProcess[str]":
+def run(folder: Path, *arguments: str, input: str | None = None, **more: str) -> subprocess.CompletedProcess[str]:
     """Runs a command to its end. In all texts, lone surrogates stand for bytes that aren't UTF-8."""
     done = subprocess.run(
         [*COMMAND, *arguments], input=input or "", capture_output=True, encoding="utf-8", errors="surrogateescape",
@@ -115,7 +115,7 @@ class AgentProcess:
             pass
         return str(text)
 
-    def tell(self, *arguments: str, **more: Any) -> "subprocess.CompletedProcess[str]":
+    def tell(self, *arguments: str, **more: Any) -> subprocess.CompletedProcess[str]:
         """Runs a command about this agent, over its control socket."""
         return run(self.folder, *arguments, "--agent", self.ready["control"], **more)
 

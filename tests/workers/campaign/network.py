@@ -1,7 +1,5 @@
 """What the campaign has done to each host's connection."""
 
-from __future__ import annotations
-
 from lab import FIREWALL
 from rig.network import Host, Network, register_names
 

@@ -1,7 +1,5 @@
 """The processes of worker.c, and the servers that keep them running on each host."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

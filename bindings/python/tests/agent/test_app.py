@@ -38,7 +38,7 @@ class Host:
         self.address = "127.{}.{}.{}".format(*(1 + byte % 254 for byte in os.urandom(3)))
         self.variables = {"GOSSIP_BIND": f"{self.address}:17946"}
 
-    def run(self, *words: str, app: str = "shop", **more: str) -> "subprocess.CompletedProcess[str]":
+    def run(self, *words: str, app: str = "shop", **more: str) -> subprocess.CompletedProcess[str]:
         return run(self.folder, *words, "--app", app, **self.variables, **more)
 
     def output(self, *words: str, **more: str) -> str:
@@ -53,7 +53,7 @@ class Forgiven(Host):
     def __init__(self, host: Host) -> None:
         self.folder, self.address, self.variables = host.folder, host.address, host.variables
 
-    def run(self, *words: str, app: str = "shop", **more: str) -> "subprocess.CompletedProcess[str]":
+    def run(self, *words: str, app: str = "shop", **more: str) -> subprocess.CompletedProcess[str]:
         done = super().run(*words, app=app, **more)
         done.stderr = without_pauses(done.stderr)
         return done

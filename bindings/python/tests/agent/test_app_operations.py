@@ -23,13 +23,13 @@ def variables() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if name.startswith("GOSSIP_")}
 
 
-def app(*words: str, status: int = DONE, **more: str) -> "subprocess.CompletedProcess[str]":
+def app(*words: str, status: int = DONE, **more: str) -> subprocess.CompletedProcess[str]:
     done = run(Path.cwd(), *words, "--app", "shop", **variables() | more)
     assert done.returncode == status, done.stderr
     return done
 
 
-def rows(done: "subprocess.CompletedProcess[str]") -> dict[str, str]:
+def rows(done: subprocess.CompletedProcess[str]) -> dict[str, str]:
     return {row["name"]: row["state"] for row in map(json.loads, done.stdout.splitlines())}
 
 

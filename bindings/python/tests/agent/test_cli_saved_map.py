@@ -27,7 +27,7 @@ ROOM = {"pool": 1, "map_size": 2 << 20, "live": 0, "deletions": 0, "needed": 0, 
 class Load:
     """A run of `gossip map --load`, and the requests that it has made."""
 
-    done: "subprocess.CompletedProcess[str]"
+    done: subprocess.CompletedProcess[str]
     fake: FakeAgent
 
     @property

@@ -167,7 +167,7 @@ def test_a_timeout_says_that_nothing_was_published(agent: StartAgent) -> None:
 def test_both_commands_need_the_token_even_if_reading_is_open(agent: StartAgent) -> None:
     a = agent("a", "--http", "open", GOSSIP_TOKEN=TOKEN, GOSSIP_READ_TOKEN=READ_TOKEN)
 
-    def over_tcp(*words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
+    def over_tcp(*words: str, **variables: str) -> subprocess.CompletedProcess[str]:
         return run(a.folder, *words, "--agent", a.address, **variables)
 
     long = "x" * 200_000

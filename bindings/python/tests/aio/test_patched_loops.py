@@ -12,21 +12,17 @@ from gossip import aio
 from support import DEADLINE, config, need, pool_config
 
 IMPORT = "import asyncio; from patched_program import main, nested"
-NEST = "import nest_asyncio; nest_asyncio.apply()"
+NEST = "import nest_asyncio2; nest_asyncio2.apply()"
 FACTORY = "runner = asyncio.Runner(); runner.get_loop().set_task_factory({}); runner.run(main()); runner.close()"
 
 PROGRAMS = {
     "uvloop in debug mode": [IMPORT, "import uvloop; uvloop.run(main(), debug=True)"],
     "asyncio without its C module": ["import sys; sys.modules['_asyncio'] = None", IMPORT, "asyncio.run(main())"],
+    "asyncio with eager tasks": [IMPORT, FACTORY.format("asyncio.eager_task_factory")],
+    "nest_asyncio2 after the import": [IMPORT, NEST, "asyncio.run(main())"],
+    "nest_asyncio2 before the import": [NEST, IMPORT, "asyncio.run(nested())"],
 }
 """The first word of each name is the package that the program needs."""
-
-# In later versions, nest_asyncio 1.6 breaks asyncio itself: `wait_for` and `timeout` find no current task.
-if sys.version_info < (3, 14):
-    PROGRAMS["nest_asyncio after the import"] = [IMPORT, NEST, "asyncio.run(main())"]
-    PROGRAMS["nest_asyncio before the import"] = [NEST, IMPORT, "asyncio.run(nested())"]
-if sys.version_info >= (3, 12):
-    PROGRAMS["asyncio with eager tasks"] = [IMPORT, FACTORY.format("asyncio.eager_task_factory")]
 
 
 @pytest.mark.parametrize("name", PROGRAMS)

@@ -23,7 +23,7 @@ def any_order_of_finalisers(monkeypatch: pytest.MonkeyPatch) -> None:
     """
     report = sys.unraisablehook
 
-    def report_others(error: "sys.UnraisableHookArgs") -> None:
+    def report_others(error: sys.UnraisableHookArgs) -> None:
         if str(error.exc_value) != "Invalid file descriptor: -1":
             report(error)
 

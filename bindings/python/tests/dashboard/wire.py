@@ -102,7 +102,7 @@ class Stream:
             self.close()
             raise
 
-    def __enter__(self) -> "Stream":
+    def __enter__(self) -> Stream:
         return self
 
     def __exit__(self, *error: object) -> None:

@@ -49,7 +49,7 @@ class Balancer:
                 self.served[address] += 1
             except ConnectionRefusedError:
                 self.refused[address] += 1
-            except (ConnectionError, HTTPException):
+            except ConnectionError, HTTPException:
                 self.broken[address] += 1
 
 

@@ -233,7 +233,7 @@ def test_two_copies_of_one_command_form_a_pool(command: list[str], start: Start)
 
 
 def test_the_example_reads_all_its_input_and_names_a_wrong_setting(command: list[str], variables: list[str]) -> None:
-    def run(*settings: str) -> "subprocess.CompletedProcess[bytes]":
+    def run(*settings: str) -> subprocess.CompletedProcess[bytes]:
         words, lines = ["env", *variables, *settings, *command], b"call shout a\ncall shout b"
         return subprocess.run(words, input=lines, capture_output=True, timeout=DEADLINE, check=False)
 

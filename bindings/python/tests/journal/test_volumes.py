@@ -42,7 +42,7 @@ def strace(host: Host, calls: str, injection: str | None = None) -> Command:
     return "strace", "-Df", "--seccomp-bpf", "-o", str(host.folder / "trace"), "-e", f"trace={calls}", *inject
 
 
-def run(host: Host, under: Command, code: str) -> "subprocess.CompletedProcess[str]":
+def run(host: Host, under: Command, code: str) -> subprocess.CompletedProcess[str]:
     start = "import gossip, os, threading, time\nconfig = gossip.Config(bind_addr='127.0.0.1', bind_port=0)\n"
     command = [*under, sys.executable, "-c", start + KEYS + textwrap.dedent(code)]
     return subprocess.run(

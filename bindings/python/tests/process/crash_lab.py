@@ -45,7 +45,7 @@ sys.stdin.read()
 class Namespace:
     """A network namespace, which a process keeps alive."""
 
-    def __init__(self, lab: "Lab") -> None:
+    def __init__(self, lab: Lab) -> None:
         self.holder = lab.spawn(["unshare", "--net", "sh", "-c", "echo ready; exec cat"])
         assert self.holder.line() == "ready"
 
@@ -92,7 +92,7 @@ class Member:
     def count(self, name: str) -> int:
         return int(self.do("counts")[name])
 
-    def departures(self, of: "Member") -> list[dict[str, Any]]:
+    def departures(self, of: Member) -> list[dict[str, Any]]:
         return [event for event in self.events if event["event"] == "left" and event["member"] == of.name]
 
 

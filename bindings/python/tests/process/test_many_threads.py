@@ -9,7 +9,6 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import TypeVar
 
 import gossip
 import pytest
@@ -22,7 +21,6 @@ from process.test_signals_and_forks import run
 
 pytestmark = pytest.mark.slow
 
-T = TypeVar("T")
 
 THREADS = 16
 
@@ -36,7 +34,7 @@ def frequent_switches() -> Iterator[None]:
     sys.setswitchinterval(before)
 
 
-def together(work: Callable[[int], T]) -> list[T]:
+def together[T](work: Callable[[int], T]) -> list[T]:
     """Starts `work` on all threads at once, with the thread's number. Returns the results, or raises an exception."""
     start = threading.Barrier(THREADS, timeout=DEADLINE)
     results: list[Future[T]] = [Future() for _ in range(THREADS)]

@@ -49,7 +49,7 @@ class Load:
                 result = "done"
             except gossip.NotTakenError:
                 result = "not taken"
-            except (TimeoutError, ConnectionError):
+            except TimeoutError, ConnectionError:
                 result = "in doubt"
             self.results[name, kind, number] = result
             self.counts[name, kind, result] += 1

@@ -6,8 +6,6 @@ The campaigns in `tests/links` and `tests/publications` must find the bugs whose
 `tests/promises` the others. If few deployments can show a bug, a line such as `Seeds: 2000` in its patch gives it more seeds.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import json
