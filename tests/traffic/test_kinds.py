@@ -1,4 +1,4 @@
-"""The kinds of traffic, from clients in Python. Where a plain socket differs, the table in docs/guides/own-protocols.md says so."""
+"""The kinds of traffic, from clients in Python. Where a plain socket differs, docs/reference/details/port.md says so."""
 
 import socket
 

@@ -114,8 +114,8 @@ def test_a_source_behind_a_slow_link(lab: Lab) -> None:
     for key, value in entries.items():
         source.do(f"put {key} {value}")
     far.run("tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "2mbit", "burst", "16k", "latency", "100ms")
-    # A seed that answers the join only after the load has ended comes too late (docs/operations/outages.md, "Rare
-    # cases"). A frozen worker keeps the load open, so that the source gets more than a few milliseconds.
+    # A seed that answers the join only after the load has ended comes too late (docs/reference/details/start.md).
+    # A frozen worker keeps the load open, so that the source gets more than a few milliseconds.
     frozen.freeze()
     begun = time.monotonic()
     found = near.worker().report()["map"]

@@ -1,5 +1,6 @@
 //! The tables between `<!-- generated: NAME -->` and `<!-- end -->` match the source.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
 
@@ -10,7 +11,7 @@ use gossip_core::internal::runtime::metrics::table;
 use gossip_core::{Config, ConnectSettings, PoolConfig, Refusal};
 use parking_lot::Mutex;
 
-use crate::text::{between, read, root};
+use crate::text::{between, quoted, read, root};
 
 /// Fails if the part `name` of the page `docs/FILE` is not `generated`; with `UPDATE_DOCS`
 /// set, rewrites it.
@@ -36,15 +37,52 @@ fn check_part(file: &str, begin: &str, end: &str, generated: &str) {
     }
 }
 
-/// The settings of a pool by subject, the usual ones first. Each row has the beginnings of their names.
+/// The settings that deployments need, the most common ones first.
+const FIRST: [&str; 15] = [
+    "seeds",
+    "key_file",
+    "map_file",
+    "keys",
+    "allow_unencrypted",
+    "bind_addr",
+    "bind_port",
+    "advertise_addr",
+    "worker_ports",
+    "min_hosts",
+    "map_size",
+    "log_level",
+    "name",
+    "meta",
+    "preset",
+];
+
+/// The default, the range and the meaning of the first settings that belong to neither the node nor the pool.
+const OF_THE_CALL: [(&str, [&str; 3]); 2] = [
+    (
+        "keys",
+        [
+            "empty",
+            "keys in base64, separated by commas",
+            "encryption keys, instead of `key_file`. The pool encrypts with the first one. Only `connect` has this setting; \
+         in Python, it also accepts a list of raw keys",
+        ],
+    ),
+    (
+        "preset",
+        [
+            "`lan`",
+            "lan, wan or local",
+            "the pool's [preset](#presets). Only `connect` and `gossip_open` have this setting",
+        ],
+    ),
+];
+
+/// The other settings of a pool by subject. Each row has the beginnings of their names.
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Usual settings", &["seeds", "key_file", "meta", "framing", "label", "map_", "name"]),
+    ("Identity and the map", &["name", "framing", "label", "map_"]),
     ("Readiness and calls by topic", &["ready_", "min_", "sticky_", "prefer_"]),
     ("Failure detection", &["crash_", "probe_", "indirect_", "disable_tcp", "awareness_", "suspicion_"]),
-    (
-        "Security",
-        &["allow_", "gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"],
-    ),
+    ("Security", &["gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"]),
     (
         "Gossip and reconnecting",
         &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "dead_", "dns_"],
@@ -74,6 +112,11 @@ fn shown<C>(key: &ConfigKey<C>, value: &str) -> String {
     }
 }
 
+fn row(cells: &[&str]) -> String {
+    let cells: Vec<_> = cells.iter().map(|cell| cell.replace('|', "\\|")).collect();
+    format!("| {} |\n", cells.join(" | "))
+}
+
 /// The row of a key, with the values of other presets where they differ from the default.
 fn key_row<C>(key: &ConfigKey<C>, default: &C, presets: &[(&str, C)]) -> String {
     let usual = (key.get)(default);
@@ -84,22 +127,60 @@ fn key_row<C>(key: &ConfigKey<C>, default: &C, presets: &[(&str, C)]) -> String 
             let _ = write!(defaults, "; `{name}`: {}", shown(key, &value));
         }
     }
-    let cells = [format!("`{}`", key.name), defaults, key.range.to_string(), key.about.to_owned()];
-    format!("| {} |\n", cells.map(|cell| cell.replace('|', "\\|")).join(" | "))
+    row(&[&format!("`{}`", key.name), &defaults, &key.range.to_string(), key.about])
+}
+
+/// The default, the range and the meaning of the key `name`, if it is one of `keys`.
+fn describe<C>(keys: &[ConfigKey<C>], config: &C, name: &str) -> Option<[String; 3]> {
+    let key = keys.iter().find(|key| key.name == name)?;
+    Some([shown(key, &(key.get)(config)), key.range.to_string(), key.about.to_owned()])
+}
+
+/// Each variable of `connect`, by its setting.
+fn variables() -> BTreeMap<String, String> {
+    let source = read("gossip-core/src/runtime/worker/connect/environment.rs");
+    let list = between(&source, "\nconst VARIABLES", "\n];").next().unwrap();
+    let texts: Vec<_> = quoted(list, '"').map(str::to_owned).collect();
+    let mut variables: BTreeMap<_, _> =
+        texts.as_chunks().0.iter().cloned().map(|[variable, setting]| (setting, variable)).collect();
+    // One variable has both the address and the port.
+    variables.insert("bind_port".to_owned(), variables["bind_addr"].clone());
+    variables
 }
 
 #[test]
-fn the_configuration_reference_is_that_of_the_source() {
+fn the_first_settings_are_those_of_the_source() {
+    let worker = ConnectSettings::read("shop", &[], []).unwrap();
+    let mut variables = variables();
+    let mut table =
+        String::from("| setting | default | variable | range | meaning |\n| --- | --- | --- | --- | --- |\n");
+    for name in FIRST {
+        let of_call = || OF_THE_CALL.iter().find(|row| row.0 == name).map(|row| row.1.map(str::to_owned));
+        let [default, range, meaning] = describe(NODE_KEYS, &worker.node, name)
+            .or_else(|| describe(POOL_KEYS, &worker.pool, name))
+            .or_else(of_call)
+            .unwrap_or_else(|| panic!("{name} is no setting"));
+        let variable = variables.remove(name).map_or("none".to_owned(), |variable| format!("`{variable}`"));
+        table += &row(&[&format!("`{name}`"), &default, &variable, &range, &meaning]);
+    }
+    assert!(variables.is_empty(), "add the settings of {variables:?} to FIRST");
+    check("reference/settings.md", "first", &table);
+}
+
+#[test]
+fn the_advanced_settings_are_those_of_the_source() {
     const HEAD: &str = "| setting | default | range | meaning |\n| --- | --- | --- | --- |\n";
 
     let mut node = HEAD.to_owned();
-    for key in NODE_KEYS {
+    for key in NODE_KEYS.iter().filter(|key| !FIRST.contains(&key.name)) {
         node += &key_row(key, &Config::default(), &[]);
     }
-    check("reference/settings.md", "node", &node);
+    check("reference/advanced-settings.md", "node", &node);
 
     let presets = [("wan", PoolConfig::wan(0)), ("local", PoolConfig::local(0))];
-    let mut left: Vec<_> = POOL_KEYS.iter().collect();
+    // The `name` among the first settings is that of the node.
+    let mut left: Vec<_> =
+        POOL_KEYS.iter().filter(|key| key.name == "name" || !FIRST.contains(&key.name)).collect();
     let mut pool = String::new();
     for (title, beginnings) in GROUPS {
         let _ = write!(pool, "\n### {title}\n\n{HEAD}");
@@ -110,25 +191,26 @@ fn the_configuration_reference_is_that_of_the_source() {
         }
     }
     assert!(left.is_empty(), "add {left:?} to a group");
-    check("reference/settings.md", "pool", &(pool + "\n"));
+    check("reference/advanced-settings.md", "pool", &(pool + "\n"));
 }
 
 /// The rows of the settings that differ between `usual` and `worker`.
 fn differences<C>(keys: &[ConfigKey<C>], usual: &C, worker: &C) -> String {
-    let differing = keys.iter().filter(|key| (key.get)(usual) != (key.get)(worker));
-    differing.map(|key| format!("| `{}` | {} |\n", key.name, shown(key, &(key.get)(worker)))).collect()
+    let rows = keys.iter().filter_map(|key| {
+        let [usual, worker] = [usual, worker].map(|config| shown(key, &(key.get)(config)));
+        (usual != worker).then(|| row(&[&format!("`{}`", key.name), &usual, &worker]))
+    });
+    rows.collect()
 }
 
 #[test]
 fn the_defaults_of_connect_are_those_of_the_source() {
+    const HEAD: &str = "| setting | in a node of your own | with `connect` |\n| --- | --- | --- |\n";
+
     let worker = ConnectSettings::read("shop", &[], []).unwrap();
     let of_node = differences(NODE_KEYS, &Config::default(), &worker.node);
     let of_pool = differences(POOL_KEYS, &PoolConfig::lan(1), &worker.pool);
-    check(
-        "reference/settings.md",
-        "connect",
-        &format!("| setting | default |\n| --- | --- |\n{of_node}{of_pool}"),
-    );
+    check("reference/settings.md", "connect", &format!("{HEAD}{of_node}{of_pool}"));
 }
 
 fn type_by_name(name: &str) -> &'static str {

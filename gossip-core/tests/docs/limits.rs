@@ -211,7 +211,7 @@ fn the_limits_on_connections_are_those_of_the_source() {
         ],
         [
             "connections that wait for your program to accept them",
-            "[`listener_backlog`](../guides/own-protocols.md#the-backlog-of-a-listener) for each listener",
+            "[`listener_backlog`](details/port.md#the-backlog-of-a-listener) for each listener",
             "`gossip_listener_dropped_total`",
         ],
         [

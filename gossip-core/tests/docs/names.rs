@@ -67,7 +67,7 @@ fn the_pages_for_operators_name_metrics_and_settings_that_exist() {
         .collect();
     let prose = prose(&read("docs/operations/troubleshooting.md"))
         + &section("docs/operations/operations.md", "Alerts")
-        + &section("docs/reference/settings.md", "Tuning")
+        + &section("docs/reference/advanced-settings.md", "Tuning")
         + &section("docs/reference/limits.md", "Sizes and queues");
     let is_name =
         |name: &&str| name.contains('_') && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');

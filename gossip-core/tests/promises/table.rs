@@ -83,10 +83,10 @@ promises! {
     LostMembersBlockRotations: Safety, "operations/key-rotation.md", "a rotation doesn't succeed beside a host that is cut off", "when it ends";
     WorkersKeepTheirNames: Safety, "rule 8", "workers that start before their network have no name conflict", "once all hosts run";
     KeylessPoolIsClosed: Safety, "operations/security.md", "without a key, a pool admits no other host, and workers no other user", "after such an attempt";
-    LockedOutWorkerReturns: Eventually, "operations/key-rotation.md", "a worker that has missed a rotation takes the key from its file, and rejoins", "45 s after its pause";
-    RetiredKeyStaysRetired: Safety, "operations/key-rotation.md", "a worker never returns to a key that it has retired", "after an old key file was restored";
+    LockedOutWorkerReturns: Eventually, "reference/details/keys.md", "a worker that has missed a rotation takes the key from its file, and rejoins", "45 s after its pause";
+    RetiredKeyStaysRetired: Safety, "reference/details/keys.md", "a worker never returns to a key that it has retired", "after an old key file was restored";
     LastHostReloads: Eventually, "rule 24", "the last running host can replace all its workers", "after its reload";
-    MajorityServesInTime: Timeliness, "guides/start-and-stop.md", "beside a healthy majority, a worker is ready within ready_timeout and 2 s", "after a reload beside troubled hosts";
+    MajorityServesInTime: Timeliness, "reference/details/start.md", "beside a healthy majority, a worker is ready within ready_timeout and 2 s", "after a reload beside troubled hosts";
     ReadyHostIsCurrent: Safety, "rule 23", "no ready worker lacks a saved write, unless the promise in ROLL.md excepts it", "when it becomes ready";
     OneActionEndsWaits: Timeliness, "operations/outages.md", "gossip forget on one host ends the wait of all hosts", "at the end of an incident";
 
@@ -116,11 +116,11 @@ promises! {
     EntriesExpire: Safety, "guides/map.md", "a time to live doesn't depend on the clocks", "when it has passed";
     JoinBringsTheMap: Safety, "guides/map.md", "a node has what each responding seed had or was loading", "when join succeeds";
     FirstEventHasTheMap: Safety, "guides/map.md", "with seeds, the first event means the same", "at the first event";
-    CompleteNeedsEvidence: Safety, "guides/map.md", "a node that has reached no seed has no complete map", "when its join has failed";
+    CompleteNeedsEvidence: Safety, "reference/details/map.md", "a node that has reached no seed has no complete map", "when its join has failed";
     FirstEventComes: Timeliness, "guides/map.md", "the first event comes within the time of one attempt", "after that time";
     LeaveHandsOverTheMap: Safety, "guides/start-and-stop.md", "a successful leave has lost no write", "when leave returns";
-    ConfirmedLeaveKeepsTheMap: Safety, "integrations/own-node.md", "after a confirmed leave, a member that stays has all of the node's shared entries", "when leave returns";
-    ScriptsWriteArrives: Safety, "guides/start-and-stop.md", "a write from before the join arrives, or the leave isn't confirmed", "after the run";
+    ConfirmedLeaveKeepsTheMap: Safety, "reference/details/stop.md", "after a confirmed leave, a member that stays has all of the node's shared entries", "when leave returns";
+    ScriptsWriteArrives: Safety, "reference/details/stop.md", "a write from before the join arrives, or the leave isn't confirmed", "after the run";
     OwnEntriesPrecedeTheLeave: Safety, "guides/start-and-stop.md", "own entries reach the members before the leave", "at the event left";
     MapsMergeAfterPartition: Timeliness, "guides/map.md", "the sides have the same map soon after they meet", "about a second after the event joined";
     MapHasRoom: Safety, "guides/map.md", "keys that come and go don't fill the map", "at each write";

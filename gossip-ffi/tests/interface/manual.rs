@@ -62,17 +62,29 @@ type KeyAt = extern "C-unwind" fn(
     Option<&mut MaybeUninit<*const c_char>>,
 ) -> i32;
 
+/// The rows of the generated table `part` in `docs/reference/PAGE`.
+fn rows(page: &str, part: &str) -> BTreeSet<String> {
+    let page = fs::read_to_string(root().join("docs/reference").join(page)).expect("the page is there");
+    let (_, rest) = page.split_once(&format!("<!-- generated: {part} -->\n")).expect("it has the table");
+    let (table, _) = rest.split_once("<!-- end -->").expect("the table ends");
+    table.lines().filter(|line| line.starts_with("| `")).map(str::to_owned).collect()
+}
+
+/// Removes the row of the setting `key`, and returns it.
+fn take_row(rows: &mut BTreeSet<String>, key: &str) -> Option<String> {
+    let row = rows.iter().find(|row| row.starts_with(&format!("| `{key}` |")))?.clone();
+    rows.take(&row)
+}
+
 #[test]
 fn the_manual_lists_every_key_that_c_finds_with_its_range_and_meaning() {
-    let page = fs::read_to_string(root().join("docs/reference/settings.md")).expect("the page is there");
+    let mut first = rows("settings.md", "first");
     let tables: [(&str, usize, KeyAt); 2] = [
         ("node", gossip_config_key_count(), gossip_config_key_at),
         ("pool", gossip_pool_config_key_count(), gossip_pool_config_key_at),
     ];
     for (part, count, key_at) in tables {
-        let (_, rest) = page.split_once(&format!("<!-- generated: {part} -->\n")).expect("it has the table");
-        let (table, _) = rest.split_once("<!-- end -->").expect("the table ends");
-        let mut listed: BTreeSet<_> = table.lines().filter(|line| line.starts_with("| `")).collect();
+        let mut listed = rows("advanced-settings.md", part);
         for index in 0..count {
             let (mut name, mut range, mut about) =
                 (MaybeUninit::uninit(), MaybeUninit::uninit(), MaybeUninit::uninit());
@@ -81,7 +93,7 @@ fn the_manual_lists_every_key_that_c_finds_with_its_range_and_meaning() {
             let [name, range, about] = [name, range, about].map(|it| text(unsafe { it.assume_init() }));
             // In C a duration has its unit in its name; the table has it in the range.
             let key = name.strip_suffix("_ms").unwrap_or(name);
-            let row = listed.iter().copied().find(|row| row.starts_with(&format!("| `{key}` |")));
+            let row = take_row(&mut listed, key).or_else(|| take_row(&mut first, key));
             let row = row.unwrap_or_else(|| panic!("the manual does not list {name}"));
             assert_eq!(name != key, row.contains("| 1 ms to "), "{name}: {row}");
             assert!(row.contains(range) || range.is_empty(), "{name}: {range} is not in {row}");
@@ -89,8 +101,12 @@ fn the_manual_lists_every_key_that_c_finds_with_its_range_and_meaning() {
                 row.replace("\\|", "|").ends_with(&format!("| {about} |")),
                 "{name}: {about} is not in {row}"
             );
-            listed.remove(row);
         }
         assert!(listed.is_empty(), "C does not find {listed:?}");
     }
+    // These belong to the call that starts the node.
+    for key in ["keys", "preset"] {
+        assert!(take_row(&mut first, key).is_some(), "the manual does not list {key}");
+    }
+    assert!(first.is_empty(), "C does not find {first:?}");
 }

@@ -1,4 +1,4 @@
-"""Measures how long each new worker waits, and checks the time to ready that guides/start-and-stop.md promises."""
+"""Measures how long each new worker waits, and checks the time to ready that reference/details/start.md promises."""
 
 from dataclasses import dataclass
 

@@ -120,7 +120,7 @@ def test_the_health_score_of_a_node_that_is_left_alone_raises_no_alert(tmp_path:
 
 
 def test_the_manual_has_a_valid_configuration_and_names_only_these_alerts(tmp_path: Path) -> None:
-    [configuration] = re.findall(r"(?s)```yaml\n(.*?)```", (ROOT / "docs/operations/operations.md").read_text())
+    [configuration] = re.findall(r"(?s)```yaml\n(.*?)```", (ROOT / "docs/start/production.md").read_text())
     (tmp_path / "prometheus.yml").write_text(configuration)
     shutil.copy(RULES, tmp_path)
 

@@ -34,7 +34,7 @@ PYTHON_ENTRANCES = {
 
 
 def test_the_manual_names_everything(tmp_path: Path) -> None:
-    manual = (ROOT / "docs" / "operations/agent.md").read_text()
+    manual = "".join((ROOT / "docs/operations" / page).read_text() for page in ("command.md", "agent.md"))
     named = set(re.findall(r"`([^`\n]+)`", manual))
     for name in (*EVENTS, *completions(tmp_path, "agent", "--http", ""), "GOSSIP_AGENT"):
         assert name in named or f"--http {name}" in named, name

@@ -22,7 +22,7 @@ from .hosts import Host, never_ready, new_address
 from .hosts import host as host
 
 StartWorker = Callable[..., gossip.Pool]
-PAGES = ("docs/languages/python.md", "docs/operations/operations.md")
+PAGE = ROOT / "docs/start/service-python.md"
 
 
 @pytest.fixture
@@ -164,8 +164,8 @@ def test_a_simulated_node_is_the_only_worker_of_its_host() -> None:
 def test_the_route_of_the_manual_serves_them(worker: StartWorker) -> None:
     need("fastapi")
     names: dict[str, Any] = {}
-    blocks = [re.findall(r"(?s)```python\n(.*?)```", (ROOT / page).read_text()) for page in PAGES]
-    exec("".join(block for found in blocks for block in found if "@app." in block), names)
+    blocks = re.findall(r"(?s)```python\n(.*?)```", PAGE.read_text())
+    exec("".join(block for block in blocks if "@app." in block), names)
     worker(map_file="shop.map")
 
     eventually(lambda: len(values(asyncio.run(names["metrics"]()).body.decode(), "gossip_pool_ready")) == 2)

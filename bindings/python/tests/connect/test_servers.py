@@ -67,7 +67,7 @@ class Forgiven(Program):
 def first_program(host: Host) -> str:
     """Returns the manual's `shop.py`, and sets the variable with which the manual runs it."""
     host.set(GOSSIP_MAP_FILE="shop.map")
-    page = (ROOT / "docs/languages/python.md").read_text()
+    page = (ROOT / "docs/start/service-python.md").read_text()
     return str(re.findall(r"with uvicorn -->\n```python\n(.*?)```", page, re.DOTALL)[0])
 
 

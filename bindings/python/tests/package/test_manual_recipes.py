@@ -1,4 +1,4 @@
-"""`shop.py` of docs/languages/python.md, the recipes that extend it, and the trap that each recipe names."""
+"""`shop.py` of docs/start/service-python.md, the recipes that extend it, and the trap that each recipe names."""
 
 import asyncio
 import re
@@ -21,7 +21,8 @@ from connect.hosts import host as host
 from gossip import aio
 from support import DEADLINE, ROOT, eventually, need, reserved_port
 
-PAGES = "".join(page.read_text() for page in sorted(ROOT.glob("docs/**/python*.md")))
+SERVICE = ROOT / "docs/start/service-python.md"
+PAGES = "".join(page.read_text() for page in (SERVICE, *sorted(ROOT.glob("docs/**/python*.md"))))
 BLOCKS: list[str] = re.findall(r"<!-- tested(?:: recipe| with uvicorn) -->\n```\w+\n(.*?)```", PAGES, re.DOTALL)
 
 pool = gossip.connect("shop")
@@ -77,7 +78,7 @@ def test_no_block_is_untested_or_longer_than_25_lines() -> None:
 def test_the_manual_has_only_the_web_service_that_the_tests_run() -> None:
     pages = [ROOT / "README.md", *ROOT.glob("docs/**/*.md")]
     found = [page for page in pages for _ in re.findall("def set_price", page.read_text())]
-    assert found == [ROOT / "docs/languages/python.md"]
+    assert found == [SERVICE]
 
 
 def test_two_servers_share_their_prices_their_rooms_and_a_background_worker(host: Host) -> None:

@@ -148,7 +148,7 @@ fn check_notified(run: &mut Run, leave: &Leave) {
         // Rule 17: `leave` retries for about a second
         // So neither light loss nor a short cut is an excuse.
         let is_reachable = run.network.is_brief(&hosts, leave.begun - run.limits.recovery, millis(500));
-        // operations/network.md: When a packet is lost, the datagrams behind it wait until TCP has sent it again
+        // reference/details/port.md: When a packet is lost, the datagrams behind it wait until TCP has sent it again
         let has_waited_in_tunnel =
             run.network.firewall.has_begun(run.now()) && run.network.has_lost_on_stream(&hosts, leave.begun);
         if run.processes[member].has_stayed_since(leave.begun) && is_reachable && !has_waited_in_tunnel {

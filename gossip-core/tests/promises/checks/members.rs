@@ -288,7 +288,7 @@ pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
     let restarted = unnoticed_restart(run, pid, subject).unwrap_or(subject);
     let count = run.processes[pid].restarts_notified.entry(restarted).or_default();
     *count += 1;
-    // integrations/own-node.md: The event *restarted* can occur more than once
+    // reference/details/members.md: The event *restarted* can occur more than once
     let is_true = *count <= 2 && run.predecessor(subject).is_some();
     run.check(Promise::RestartedIsTrue, is_true, |run| {
         format!("{} is notified that {} was restarted", run.processes[pid], run.processes[subject])

@@ -44,7 +44,7 @@ pub fn replace_a_server(run: &mut Run, mut members: Vec<HostId>) {
             && owners(&key, &later).next().is_some_and(|new| *new.name() == name)
     };
     let is_right = arrival.is_some_and(|(server, _)| server == owner || has_taken_over(server));
-    // operations/network.md#if-udp-is-blocked: a new node may not list the members behind a firewall yet
+    // reference/details/port.md#the-costs-of-tunnels: a new node may not list the members behind a firewall yet
     let is_right = is_right || arrival.is_some() && run.network.firewall.surprises_new_nodes();
     run.check(Promise::FirstCallReachesOwner, is_right, |run| {
         let server = arrival.map(|(server, _)| run.world.name(server));

@@ -75,7 +75,7 @@ pub(super) fn play(stage: &mut Stage<'_>) {
     stage.step(&format!("{frozen:?} continues"));
     stage.world.resume(frozen);
     workers.push(frozen);
-    // operations/key-rotation.md: That takes up to about 40 s
+    // reference/details/keys.md: That takes up to about 40 s
     stage.expect_one_ready_pool(Promise::LockedOutWorkerReturns, secs(45));
     stage.check(Promise::LockedOutWorkerReturns, have_only_new_key(&stage.world, &workers), |_| {
         "a worker still has the old key".to_owned()

@@ -160,7 +160,7 @@ impl Deployment<'_, '_> {
         for host in self.shuffled_hosts() {
             self.start(host);
             if self.running() >= self.majority() && !self.hosts[*last].is_empty() {
-                // guides/start-and-stop.md: within `ready_timeout` plus 2 s
+                // reference/details/start.md: within `ready_timeout` plus 2 s
                 self.stage.expect_one_ready_pool(Promise::MajorityServesInTime, secs(12));
             }
             self.pause(&[0, 1000, 30_000, 30_000]);

@@ -93,7 +93,7 @@ fn a_source_that_freezes_during_the_load_costs_about_a_second() {
 #[test]
 fn a_worker_whose_ready_neighbour_was_cut_off_also_merges_the_other_hosts() {
     for_each_seed(20, |world| {
-        // A seed that responds only after the neighbour has supplied its map comes too late; see docs/operations/outages.md.
+        // A seed that responds only after the neighbour has supplied its map comes too late; see docs/reference/details/start.md.
         world.set_quality(Quality::lan().with_latency(Latency::Uniform(SECOND / 200, SECOND / 100)));
         let [a, b, c] = three_hosts(world, &saving(2));
         let cut = world.partition(&[&a, &[b.clone(), c].concat()]);
