@@ -9,13 +9,14 @@ from pathlib import Path
 import gossip
 import pytest
 from breaks import STEPS, assert_intended, has_upgrade_step
+from programs import pages_of
 from rig.commands import run
 from rig.paths import LIBRARY, ROOT
 
 
 @pytest.fixture(scope="module")
 def manual(released_files: Path) -> str:
-    pages = [released_files / "README.md", released_files / "examples/README.md", *released_files.glob("docs/*.md")]
+    pages = [*pages_of(released_files), released_files / "examples/README.md"]
     return "\n".join(page.read_text("utf-8") for page in pages)
 
 
@@ -24,9 +25,10 @@ def assert_exist(kind: str, released: set[str], today: set[str], at_least: int) 
     assert_intended({f"{kind} {name}": "it is gone" for name in sorted(released - today)})
 
 
-def generated_rows(page: Path, table: str = r"\w+") -> dict[str, str]:
-    """The first two cells of each row."""
-    tables = re.findall(rf"(?s)<!-- generated: {table} -->(.*?)<!-- end -->", page.read_text("utf-8"))
+def generated_rows(tree: Path, pages: str, table: str = r"\w+") -> dict[str, str]:
+    """The first two cells of each row, on the pages whose names match the pattern, in any folder."""
+    text = "".join(page.read_text("utf-8") for page in tree.glob(f"docs/**/{pages}"))
+    tables = re.findall(rf"(?s)<!-- generated: {table} -->(.*?)<!-- end -->", text)
     return dict(re.findall(r"(?m)^\| `(\w+)[^`]*` \| (.*?) \|", "".join(tables)))
 
 
@@ -37,14 +39,14 @@ def test_each_listed_break_has_its_upgrade_step() -> None:
 @pytest.mark.parametrize(("table", "settings"), [("node", gossip.Config()), ("pool", gossip.PoolConfig.lan(1))])
 def test_settings_and_their_defaults(released_files: Path, table: str, settings: object) -> None:
     """`make docs` writes today's table from the library, and another test fails while it is stale."""
-    released, today = (generated_rows(tree / "docs/configuration.md", table) for tree in (released_files, ROOT))
+    released, today = (generated_rows(tree, "*.md", table) for tree in (released_files, ROOT))
     assert_exist("setting", set(released), {name for name in today if hasattr(settings, name)}, at_least=10)
     changed = {name for name in released.keys() & today.keys() if released[name] != today[name]}
     assert_intended({f"default {name}": f"it was {released[name]}, and is {today[name]}" for name in changed})
 
 
 def test_metrics(released_files: Path) -> None:
-    released, today = (set(generated_rows(tree / "docs/metrics.md")) for tree in (released_files, ROOT))
+    released, today = (set(generated_rows(tree, "metrics.md")) for tree in (released_files, ROOT))
     assert_exist("metric", released, today, at_least=100)
 
 

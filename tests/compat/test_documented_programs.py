@@ -18,6 +18,7 @@ import pytest
 import tutorial
 from breaks import assert_intended
 from example_runs import NOT_RUN, RUNS, SEED_PORT
+from programs import pages_of
 from rig.commands import run
 from rig.compiling import compile_c, link_flags
 from rig.paths import ROOT, TARGET
@@ -28,7 +29,7 @@ from terminal import allow_ctrl_c, new_host
 
 Build = Callable[[Path], list[str | Path]]
 
-# What the fragments of docs/cpp.md take for granted.
+# What the fragments in C++ take for granted.
 BEFORE_FRAGMENTS = """#include <gossip/gossip.hpp>
 #include <iostream>
 using namespace std::chrono_literals;
@@ -46,7 +47,7 @@ def folder() -> Iterator[Path]:
 
 
 @pytest.fixture(scope="module")
-def build(folder: Path) -> Build:
+def build(folder: Path, released_files: Path) -> Build:
     """A function that compiles a file in any language, and returns the command that runs it."""
     link = link_flags(folder)
     # With the packages of `make built`, cargo reuses that build of the core.
@@ -72,7 +73,8 @@ def build(folder: Path) -> Build:
             return [program]
         module = MODULES.get(source.name)
         others = run("pkg-config", "--cflags", "--libs", module).split() if module else []
-        standard = "-std=c++17" if source.suffix == ".cpp" else "-std=gnu99"
+        standard = dialects_of(released_files)[source.suffix]
+        standard = standard if source.suffix == ".cpp" else standard.replace("=c", "=gnu")
         return [compile_c(source, program, standard, *link, *others, is_strict=False)]
 
     return build
@@ -86,8 +88,9 @@ def check_each(tree: Path, files: Iterable[Path], check: Callable[[Path], object
     assert_intended({name: repr(error) for name, result in results.items() if (error := result.exception())})
 
 
-def pages_of(tree: Path) -> list[Path]:
-    return [tree / "README.md", *sorted(tree.glob("docs/*.md"))]
+def dialects_of(tree: Path) -> dict[str, str]:
+    """The programs of 0.2.0, whose manual has no folders, are in older dialects."""
+    return programs.DIALECTS if (tree / "docs/start").is_dir() else {".c": "-std=c99", ".cpp": "-std=c++17"}
 
 
 def environment() -> dict[str, str]:
@@ -98,14 +101,19 @@ def test_the_terminal_sessions_of_the_pages(released_files: Path, folder: Path) 
     (buffering := folder / "buffering.c").write_text(programs.LINE_BUFFERED, "utf-8")
     flags = [str(buffering), *link_flags(folder)]
     counts: list[int] = []
-    check_each(released_files, pages_of(released_files), lambda page: counts.append(programs.check(page, flags)), 4)
+    dialects = dialects_of(released_files)
+    check_each(
+        released_files, pages_of(released_files), lambda it: counts.append(programs.check(it, flags, dialects)), 4
+    )
     assert sum(counts) > 10
 
 
 def test_the_tutorial(released_files: Path, build: Build, monkeypatch: pytest.MonkeyPatch) -> None:
-    def follow(page: Path) -> None:
+    shown = tutorial.programs_of(released_files)
+
+    def follow(_: Path) -> None:
         commands = []
-        for language, text in tutorial.BLOCK.findall(page.read_text("utf-8")):
+        for language, (page, text) in shown.items():
             (source := page.with_name(tutorial.FILES[language])).write_text(text, "utf-8")
             commands.append(list(map(str, build(source))))
         for first, second in (commands, reversed(commands)):
@@ -113,8 +121,8 @@ def test_the_tutorial(released_files: Path, build: Build, monkeypatch: pytest.Mo
                 tutorial.follow(first, second, stack)
 
     monkeypatch.setenv("PYTHONPATH", environment()["PYTHONPATH"])
-    monkeypatch.setattr(tutorial, "PAGE", released_files / "docs/tutorial.md")
-    check_each(released_files, [tutorial.PAGE], follow)
+    # The programs run together, so a break of either is listed under the page for C.
+    check_each(released_files, [shown["c"][0]], follow)
 
 
 def test_the_other_programs_of_the_pages(released_files: Path, build: Build, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -141,7 +149,13 @@ def test_the_other_programs_of_the_pages(released_files: Path, build: Build, mon
             # The fragment for asio is a function of its own.
             if "async_wait" not in block:
                 (source := page.with_suffix(".cpp")).write_text(f"{BEFORE_FRAGMENTS}{{\n{block}}}\n", "utf-8")
-                compile_c(source, source.with_suffix(".o"), "-std=c++17", "-fsyntax-only", is_strict=False)
+                compile_c(
+                    source,
+                    source.with_suffix(".o"),
+                    dialects_of(released_files)[".cpp"],
+                    "-fsyntax-only",
+                    is_strict=False,
+                )
 
     for name in [name for name in os.environ if name.startswith("GOSSIP_")]:
         monkeypatch.delenv(name)

@@ -52,7 +52,7 @@ def references_to_the_source(page: Path, installed: set[str]) -> Iterator[str]:
         yield f"refers to the source tree: {passage}"
     # The text of a link may name any page, because the link itself is checked.
     for name in re.findall(r"`([\w./-]+\.md)`(?!\]\()", text):
-        if name.removeprefix("docs/") not in installed:
+        if name not in installed and f"manual/{name.removeprefix('docs/')}" not in installed:
             yield f"names {name}, which is not installed"
 
 

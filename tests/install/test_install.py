@@ -12,7 +12,7 @@ import pytest
 from rig.commands import run
 from rig.paths import ROOT, TARGET
 from rig.skipping import need
-from terminal import readme_programs, run_first_program
+from terminal import new_host, readme_programs, run_first_program
 
 import examples
 
@@ -101,7 +101,7 @@ class TestTree:
             "share/doc/gossip/LICENSE-MIT",
             "share/doc/gossip/LICENSE-APACHE",
             "share/doc/gossip/THIRD_PARTY.md",
-            "share/doc/gossip/manual/c.md",
+            "share/doc/gossip/manual/languages/c.md",
             "share/gossip/valgrind.supp",
             "share/gossip/tsan.supp",
         }
@@ -442,7 +442,8 @@ class TestCMake:
 
     def test_what_the_manual_says_about_cmake_and_pkg_config(self) -> None:
         pages = "".join(
-            (ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "docs/languages/install.md")
+            (ROOT / name).read_text(encoding="utf-8")
+            for name in ("README.md", "docs/languages/install.md", "docs/start/service-c.md")
         )
 
         def block(mark: str) -> str:
@@ -452,7 +453,7 @@ class TestCMake:
 
         folder = WORK / "manual"
         folder.mkdir()
-        (folder / "service.c").write_text(readme_programs()["hello.c"])
+        (folder / "service.c").write_text(readme_programs()["examples/hello.c"])
         (folder / "CMakeLists.txt").write_text(block("tested in tests/install: CMakeLists.txt"))
         build = self.consumers("manual-build", f"-DCMAKE_PREFIX_PATH={TREE}", source=folder)
         run_first_program(".c", [str(build / "service")], folder)
@@ -463,8 +464,12 @@ class TestCMake:
         run("sh", "-euc", block("tested in tests/install: pkg-config"), cwd=folder, env=environment)
         run_first_program(".c", [str(folder / "service")], folder, environment)
 
-        (folder / "service.c").rename(folder / "hello.c")
+        (folder / "examples").symlink_to(ROOT / "examples")
         (home := WORK / "manual-home").mkdir()
         (home / ".local").symlink_to(tree)
         run("sh", "-euc", block("tested in tests/install: hello"), cwd=folder, env=os.environ | {"HOME": str(home)})
         run_first_program(".c", [str(folder / "hello")], folder)
+
+        run("sh", "-euc", block("tested in tests/install: shop").splitlines()[-1], cwd=folder, env=environment)
+        assert "libgossip" not in run(need("readelf"), "--dynamic", folder / "shop")
+        examples.stop_when_ready(folder / "shop", [], "listening", new_host())

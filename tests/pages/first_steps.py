@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""Saves the README's programs and types its commands for them, after `make demo`. They must not build the library again."""
+"""Types the README's commands for its programs, after `make demo`. They must not build the library again."""
 
 import os
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 from terminal import readme_programs, run_first_program
@@ -30,16 +29,12 @@ def main() -> None:
     # A make below another one would print its folder.
     for variable in ("MAKEFLAGS", "MAKELEVEL"):
         os.environ.pop(variable, None)
-    # The user may have files of these names in the clone.
-    with tempfile.TemporaryDirectory(prefix="my programs ") as folder:
-        for name, program in readme_programs().items():
-            file = Path(folder, name)
-            file.write_text(program, encoding="utf-8")
-            words = ["make", "run", f"FILE={file}"]
-            print("$", *words, flush=True)
-            print(output := run_first_program(file.suffix, words, ROOT), end="")
-            if "Compiling" in output:
-                sys.exit("the command has built the library again")
+    for name in readme_programs():
+        words = ["make", "run", f"FILE={name}"]
+        print("$", *words, flush=True)
+        print(output := run_first_program(Path(name).suffix, words, ROOT), end="")
+        if "Compiling" in output:
+            sys.exit("the command has built the library again")
     if not output_of("make gossip ARGS=--version").startswith("gossip "):
         sys.exit("make gossip printed no version")
 

@@ -4,8 +4,8 @@ set -eu
 build=$(CDPATH='' cd "${CARGO_TARGET_DIR:-target}" && pwd)
 python=${PYTHON:-python3}
 export PYTHONPATH="$PWD/bindings/python/src"
-c99="${CC:-cc} -std=c99 -Wall -Wextra -pedantic -Iinclude"
-cxx17="${CXX:-c++} -std=c++17 -Wall -Wextra -pedantic -Iinclude"
+c23="${CC:-cc} -std=c23 -Wall -Wextra -pedantic -Iinclude"
+cxx23="${CXX:-c++} -std=c++23 -Wall -Wextra -pedantic -Iinclude"
 # The flags with which a program finds the library by its run path.
 set -- -L"$build/debug" -lgossip -Xlinker -rpath -Xlinker "$build/debug"
 
@@ -13,8 +13,8 @@ sh examples/demo/play.sh
 
 # shellcheck disable=SC2086 # A compiler and its flags are separate words.
 {
-    "$python" tests/pages/readme.py $c99 -- $cxx17 -- "$@"
+    "$python" tests/pages/readme.py $c23 -- $cxx23 -- "$@"
     "$python" tests/pages/guides.py
     "$python" tests/pages/programs.py
-    "$python" tests/pages/tutorial.py $c99 -- "$@"
+    "$python" tests/pages/tutorial.py $c23 -- "$@"
 }

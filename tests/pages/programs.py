@@ -5,12 +5,15 @@
 
 `<!-- tested: program NAME.c -->` marks a program, and `<!-- played -->` a console block; `session.py` describes its lines.
 `<!-- tested: excerpt of NAME.c -->` marks some lines of a program in examples/guides.
+A program whose name begins with `examples/` must equal that file. So must a block after `<!-- tested: examples/NAME.c -->`,
+which isn't played, because the file has a test of its own.
 A scene consists of programs and the console blocks after them. Each scene has a pool and a folder of its own.
 """
 
 import re
 import sys
 import tempfile
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -23,26 +26,38 @@ from terminal import allow_ctrl_c
 
 BLOCK = re.compile(r"<!-- (?:tested: (program|excerpt of) (\S+)|played) -->\n```\w+\n(.*?)```", re.DOTALL)
 BLOCK_OF_C = re.compile(r"^([^\n]*)\n```c\n(.*?)```", re.DOTALL | re.MULTILINE)
+SHOWN_FILE = re.compile(r"<!-- tested: (?:program )?(examples/\S+) -->\n```\w+\n(.*?)```", re.DOTALL)
+DIALECTS = {".c": "-std=c23", ".cpp": "-std=c++23"}
 # The output of the programs goes to a pipe, but they are written for a terminal.
 LINE_BUFFERED = """#include <stdio.h>
 __attribute__((constructor)) static void as_in_a_terminal(void) { setvbuf(stdout, NULL, _IOLBF, 0); }
 """
 
 
-def build(source: Path, text: str, flags: list[str]) -> tuple[str, Program]:
+def pages_of(tree: Path) -> list[Path]:
+    """The README and the manual of a checkout."""
+    manual = sorted(tree.glob("docs/**/*.md"))
+    assert len(manual) > 40, f"{tree} has only the pages {manual}"
+    return [tree / "README.md", *manual]
+
+
+def tree_of(page: Path) -> Path:
+    return next(folder for folder in page.resolve().parents if (folder / "examples/guides").is_dir())
+
+
+def build(folder: Path, name: str, text: str, flags: list[str], dialects: Mapping[str, str]) -> tuple[str, Program]:
     """Returns the program, and what a reader types to start it."""
-    source.write_text(text, encoding="utf-8")
+    (source := folder / Path(name).name).write_text(text, encoding="utf-8")
     if source.suffix == ".py":
         command = [sys.executable, "-u", str(source)]
-        return f"python3 {source.name}", Program(command, "KeyboardInterrupt" in text)
-    standard = "-std=c++17" if source.suffix == ".cpp" else "-std=c99"
-    program = compile_c(source, source.with_suffix(""), standard, "-pedantic", *flags)
+        return f"python3 {name}", Program(command, "KeyboardInterrupt" in text)
+    program = compile_c(source, source.with_suffix(""), dialects[source.suffix], "-pedantic", *flags)
     return f"./{source.stem}", Program([str(program)], "SIGINT" in text)
 
 
 def whole_program(page: Path, name: str, excerpt: str) -> str:
     """Fails unless the program has the lines of the excerpt, in the same order."""
-    text = (page.parent / "../examples/guides" / name).read_text(encoding="utf-8")
+    text = (tree_of(page) / "examples/guides" / name).read_text(encoding="utf-8")
     remaining = (line.strip() for line in text.splitlines())
     for line in map(str.strip, excerpt.splitlines()):
         if line not in ("", "/* ... */", "/* In main: */"):
@@ -50,11 +65,13 @@ def whole_program(page: Path, name: str, excerpt: str) -> str:
     return text
 
 
-def check(page: Path, flags: list[str]) -> int:
+def check(page: Path, flags: list[str], dialects: Mapping[str, str] = DIALECTS) -> int:
     """Returns the number of programs."""
     text = page.read_text(encoding="utf-8")
     for mark, block in BLOCK_OF_C.findall(text):
         assert "int main(" not in block or mark.startswith(("<!-- tested", "<!-- tutorial")), "a program has no mark"
+    for name, block in SHOWN_FILE.findall(text):
+        assert block == (tree_of(page) / name).read_text(encoding="utf-8"), f"the block differs from {name}"
     programs: dict[str, Program] = {}
     scenes = [""]
     # Some systems run no programs from /tmp.
@@ -64,7 +81,7 @@ def check(page: Path, flags: list[str]) -> int:
                 scenes[-1] += block
                 continue
             source = block if kind == "program" else whole_program(page, name, block)
-            typed, program = build(Path(folder, name), source, flags)
+            typed, program = build(Path(folder), name, source, flags, dialects)
             assert typed not in programs, f"two programs are named {name}"
             programs[typed] = program
             scenes.append("")
@@ -77,7 +94,7 @@ def check(page: Path, flags: list[str]) -> int:
 
 
 def main(arguments: list[str]) -> int:
-    pages = [Path(page) for page in arguments] or [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+    pages = [Path(page) for page in arguments] or pages_of(ROOT)
     allow_ctrl_c()
     with tempfile.TemporaryDirectory(dir=TARGET) as folder, ThreadPoolExecutor(4) as threads:
         (buffering := Path(folder, "buffering.c")).write_text(LINE_BUFFERED, encoding="utf-8")

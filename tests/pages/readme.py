@@ -57,7 +57,7 @@ def main(arguments: list[str]) -> int:
                 if os.environ.get("CI"):
                     return 1
                 continue
-            source = Path(folder, name)
+            source = Path(folder, Path(name).name)
             source.write_text(text, encoding="utf-8")
             command = command_for(language, source, compilers, link)
             output = run_first_program(source.suffix, command, Path(folder))

@@ -6,6 +6,8 @@ import secrets
 import signal
 import sys
 from collections.abc import Mapping
+from contextlib import closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
@@ -44,10 +46,10 @@ class Terminal(Process):
 
 
 def readme_programs() -> dict[str, str]:
-    """The README's programs, by the names of their files."""
+    """The README's programs, by their paths in the clone."""
     text = (ROOT / "README.md").read_text(encoding="utf-8")
-    programs = dict(re.findall(r"<!-- tested: program (\S+) -->\n```\w+\n(.*?)```", text, re.DOTALL))
-    assert list(programs) == ["hello.py", "hello.c"], f"the README has the programs {list(programs)}"
+    programs = dict(re.findall(r"<!-- tested: (?:program )?(examples/\S+) -->\n```\w+\n(.*?)```", text, re.DOTALL))
+    assert list(programs) == ["examples/hello.c", "examples/hello.py"], f"the README has the programs {list(programs)}"
     assert all(f"make run FILE={name}" in text for name in programs), "the README should say how to run them"
     return programs
 
@@ -55,25 +57,42 @@ def readme_programs() -> dict[str, str]:
 def run_first_program(suffix: str, command: list[str], folder: Path, variables: Mapping[str, str] = os.environ) -> str:
     """Checks the first program of a language, and returns its output. Those of the README are started twice."""
     host = new_host(variables)
-    argument = [] if suffix != ".c" else ["ARGS=red" if command[0] == "make" else "red"]
-    with Terminal([*command, *argument], folder, host) as ada:
+    with Terminal(command, folder, host) as ada:
         if suffix == ".cpp":
             ada.says(r"ada-\S+ says hi")
             ada.finish()
             return ada.output()
-        if suffix == ".py":
+        if suffix == ".c":
+            ada.says("listening")
+        else:
             ada.send("tea")
-        ada.says("the colour is red" if suffix == ".c" else r"1 running: TEA from ada-\S+")
+            ada.says(r"1 running: TEA from ada-\S+")
         with Terminal(command, folder, host | {"GOSSIP_NAME": "bob"}) as bob:
             if suffix == ".c":
-                bob.says("the colour is red")
+                count_over_http(ada, bob, host["GOSSIP_BIND"])
             else:
                 eventually(lambda: is_answered_by_ada(bob), "ada answers a call of bob", PATIENCE)
-            ada.finish()
-            bob.finish()
+                ada.finish()
+                bob.finish()
     output = ada.output() + bob.output()
     assert "Traceback" not in output, output
     return output
+
+
+def count_over_http(first: Terminal, second: Terminal, address: str) -> None:
+    """The first copy has the seed port, so the second one must take that over."""
+
+    def answer() -> bytes:
+        with suppress(ConnectionError), closing(HTTPConnection(address, timeout=PATIENCE)) as connection:
+            connection.request("GET", "/")
+            return connection.getresponse().read()
+        return b""
+
+    second.says("listening")
+    eventually(lambda: answer() == b"2 running\n", "both copies are counted", PATIENCE)
+    first.press_ctrl_c()
+    eventually(lambda: answer() == b"1 running\n", "only the second copy is counted", PATIENCE)
+    second.press_ctrl_c()
 
 
 def is_answered_by_ada(caller: Terminal) -> bool:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Does what docs/start/tutorial.md says, with its own programs, on a loopback address of their own.
+"""Does what the tutorials in docs/start say, with their own programs, on a loopback address of their own.
 
     tutorial.py COMPILE_C... -- LINK...     the arguments before and after a file on the compiler's command line
 
@@ -19,9 +19,19 @@ from rig.paths import ROOT, TARGET
 from rig.waiting import eventually
 from terminal import PATIENCE, Terminal, new_host
 
-PAGE = ROOT / "docs" / "start/tutorial.md"
 BLOCK = re.compile(r"<!-- tutorial: (\w+) -->\n```\w+\n(.*?)```", re.DOTALL)
 FILES = {"python": "tutorial.py", "c": "tutorial.c"}
+
+
+def programs_of(tree: Path) -> dict[str, tuple[Path, str]]:
+    """The page and the program of each language, in a checkout."""
+    programs = {}
+    for page in tree.glob("docs/**/tutorial*.md"):
+        text = page.read_text(encoding="utf-8")
+        assert "Hello, Alan" in text and "Welcome, Alan" in text, f"{page.name} doesn't show the replies"
+        programs |= {language: (page, program) for language, program in BLOCK.findall(text)}
+    assert set(programs) == set(FILES), f"the tutorials should be in {list(FILES)}, not {list(programs)}"
+    return programs
 
 
 def build(source: Path, text: str, compiler: list[list[str]]) -> list[str]:
@@ -37,8 +47,6 @@ def build(source: Path, text: str, compiler: list[list[str]]) -> list[str]:
 
 def call_until(caller: Terminal, server: Terminal, reply: str, *, may_be_late: bool = False) -> None:
     """Types a name until `server` gives this reply. A test types sooner than a change can spread."""
-    if reply not in PAGE.read_text(encoding="utf-8"):
-        sys.exit(f"{PAGE.name} doesn't show {reply!r}")
 
     def has_replied() -> bool:
         caller.send("Alan")
@@ -80,16 +88,14 @@ def follow(first: list[str], second: list[str], stack: ExitStack) -> None:
 def main(arguments: list[str]) -> None:
     split = arguments.index("--")
     compiler = [arguments[:split], arguments[split + 1 :]]
-    programs = dict(BLOCK.findall(PAGE.read_text(encoding="utf-8")))
-    if set(programs) != set(FILES):
-        sys.exit(f"{PAGE.name} should have a program in each of {list(FILES)}, not {list(programs)}")
+    programs = programs_of(ROOT)
     if sys.platform != "linux":
         print("SKIPPED: the tutorial; it needs more loopback addresses")
         return
 
     # Some systems run no programs from /tmp.
     with tempfile.TemporaryDirectory(dir=TARGET) as folder:
-        commands = {name: build(Path(folder, FILES[name]), text, compiler) for name, text in programs.items()}
+        commands = {name: build(Path(folder, FILES[name]), text, compiler) for name, (_, text) in programs.items()}
         for first, second in (("python", "c"), ("c", "python")):
             with ExitStack() as stack:
                 follow(commands[first], commands[second], stack)

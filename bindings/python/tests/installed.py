@@ -53,7 +53,9 @@ for part in (
 compiled = [str(file) for file in found.files or [] if file.read_binary().startswith(b"\x7fELF")]
 # For musl, maturin adds a copy of libgcc.
 assert [name for name in compiled if "libgcc" not in name] == [f"gossip/_core{suffix}"], compiled
-for page in (here.parent / "manual").rglob("*.md"):
+pages = list((here.parent / "manual").rglob("*.md"))
+assert len(pages) > 40, pages
+for page in pages:
     text = re.sub(r"```.*?```|`[^`\n]*`", "", page.read_text(encoding="utf-8"), flags=re.DOTALL)
     for link in re.findall(r"\]\(([\w./-]+)[#)]", text):
         assert (page.parent / link).exists(), f"{page.name} links to {link}, which is not installed"
