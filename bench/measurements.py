@@ -28,6 +28,7 @@ MEASUREMENTS = {
     "core": Measurement("microbenchmarks of the core", [CARGO, "bench", "--locked", "-p", "gossip-bench-core"]),
     "faults": Measurement("real processes on hosts with faults; needs root", module("faults")),
     "fleet": Measurement("starts, leaves and updates of real workers; needs root", module("fleet")),
+    "instructions": Measurement("the instructions of a call, counted by callgrind", module("instructions")),
     "lifeguard": Measurement("the experiments of the Lifeguard paper, simulated", module("lifeguard")),
     "overload": Measurement("simulated healthy loads and overloads of one topic", module("overload"), DEBUG_BUILD),
     "python": Measurement("the Python package alone", module("binding"), RELEASE_MODULE),

@@ -28,6 +28,7 @@ from cases.publishers import BOARD_BYTES, Group, Load, check_unsaturated
 from faults import table as fault_table
 from harness import builds, document, pages, plot, store
 from harness.case import Options
+from harness.encryption import Wire
 from harness.machine import Machine
 from harness.members import Cluster, wait
 from harness.peers import FORMER, GO
@@ -103,8 +104,8 @@ class TestRounds:
         nodes = [Mock(**{"ask.return_value": times}) for times in heard]
         assert delays(nodes, [(nodes[0], 10), (nodes[1], 20)]) == [3, inf]
 
-    def test_the_cases_of_the_manual_are_planned_for_19_minutes(self) -> None:
-        assert sum(CASES[name][1] for name in HEADLINES) <= 19 * 60
+    def test_the_cases_of_the_manual_are_planned_for_21_minutes(self) -> None:
+        assert sum(CASES[name][1] for name in HEADLINES) <= 21 * 60
 
 
 class TestServers:
@@ -255,6 +256,29 @@ class TestRooms:
                 check_unsaturated({"cores": 1.9})
 
 
+class TestEncryption:
+    def test_a_program_that_contradicts_its_row_is_refused(self) -> None:
+        with pytest.raises(Broken, match="it encrypts with AES-256-GCM, but its row is unencrypted"):
+            Wire().check("AES-256-GCM")
+        with pytest.raises(Broken, match="it does not encrypt"):
+            Wire(is_encrypted=True).check("")
+
+    def test_a_row_names_each_cipher_that_was_reported(self) -> None:
+        wire = Wire(is_encrypted=True)
+        for cipher in "bab":
+            wire.check(cipher)
+        assert wire.cipher() == "a or b"
+
+    def test_only_the_wire_decides_whether_a_program_gets_a_key(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setenv("BENCH_SECRETS", "/of/the/user")
+
+        def folder(wire: Wire) -> str:
+            return subprocess.check_output(wire.command(["printenv", "BENCH_SECRETS"]), text=True).strip()
+
+        assert folder(Wire()) == ""
+        assert Path(folder(Wire(is_encrypted=True)), "pool.key").stat().st_mode & 0o777 == 0o600
+
+
 class TestMembers:
     def test_a_death_is_known_when_the_last_survivor_has_reported_it(self, request: pytest.FixtureRequest) -> None:
         script = "import sys; print(sys.argv[1], flush=True); sys.stdin.read()"
@@ -313,6 +337,17 @@ class TestDifferences:
             ([1, 1, 1], [2, 3, 20], "3 × faster"),
         ):
             assert self.row(own, theirs).comparison() == expected, (own, theirs)
+
+    def test_a_ratio_within_the_noise_is_still_given(self) -> None:
+        for own, theirs, expected in (
+            ([3] * 5, [1] * 5, "3 × slower"),
+            ([4, 6, 6, 6, 7], [5] * 5, "1.2 × slower, within the noise"),
+            ([1] * 5, [1] * 5, "the same"),
+            ([0] * 5, [0] * 5, "the same"),
+            ([3] * 4, [1] * 4, "too few samples"),
+            ([3] * 5, [], ""),
+        ):
+            assert self.row(own, theirs).ratio() == expected, (own, theirs)
 
     def test_a_time_limit_is_no_figure(self) -> None:
         for late in ([20.0], [3.0, 20, 20], [3.0, 4, 20, 20]):
@@ -398,6 +433,12 @@ class TestBuilds:
             (library := Path(folder, builds.LIBRARY).resolve()).touch()
             assert former_library(folder) == library
 
+    def test_a_former_library_takes_the_last_turn(self, tmp_path: Path) -> None:
+        (tmp_path / builds.LIBRARY).touch()
+        with patch("harness.builds.FORMER_COMMIT", str(tmp_path)):
+            contenders = builds.each_library("gossip", lambda build: build.folder)
+        assert (list(contenders), contenders[FORMER]()) == (["gossip", FORMER], tmp_path.resolve())
+
     def test_a_folder_without_the_library_is_named(self) -> None:
         with pytest.raises(Broken, match="bench, which has neither libgossip.so"):
             builds.Build("optimised", BENCH).check()
@@ -411,7 +452,7 @@ class TestDocuments:
         for figure, key, rounds in (("win", "a", 5), ("loss", "b", 5), ("hasty", "a", 4)):
             samples = interleaved({name: figures[name].copy for name in figures}, rounds)
             table.add(figure, duration(), samples, key, GO, settings="timeout 4 s", limit=20)
-            table.headline(readme="" if figure == "loss" else "C")
+            table.headline()
         table.add("detail", duration(), samples, "b", GO)
         self.printed = table.markdown()
         self.result = store.Result(replace(table, changes=[]), QUIET, 60)
@@ -426,34 +467,56 @@ class TestDocuments:
         build = ["", "The table shows the plain build."]
         assert document.summary([self.result]).splitlines()[2:] == [*rows, *build, "", QUIET.measured()]
 
-    @staticmethod
-    def manual(results: list[store.Result]) -> str:
-        return document.manual(results, [("loss", "Go"), ("win", "Go"), ("win", "Redis"), ("detail", "Go")])
+    WANTED = (
+        document.Chosen("case", "loss", "Go", "a loss"),
+        document.Chosen("case", "win", "Go", "a win"),
+    )
 
-    def test_the_manual_has_the_chosen_headlines_and_one_sentence_on_their_runs(self) -> None:
-        lines = self.manual([self.result]).splitlines()[2:]
-        assert [row.split(" | ")[-1] for row in lines[:2]] == ["3 × slower |", "4 × faster |"]
-        conditions = ["The table shows the plain build.", f"Measured on 2030-01-01, on {QUIET.hardware}."]
-        assert lines[2:] == ["", *conditions]
-        later = replace(self.result, machine=replace(QUIET, date="2031-01-01", hardware="z"))
-        sentence = f"Measured between 2030-01-01 and 2031-01-01, on {QUIET.hardware}, or on z."
-        assert self.manual([self.result, later]).splitlines()[-1] == sentence
+    def manual(self, results: list[store.Result]) -> str:
+        return document.manual(results, self.WANTED)
 
-    def test_each_chosen_row_of_the_manual_is_found_once(self) -> None:
-        figures = [row.split(" | ")[0] for row in document.manual(store.load(CASES)).split("\n\n")[0].splitlines()[2:]]
-        expected = [f"| {document.MANUAL_WORDS[figure]}" for figure, _ in document.MANUAL_ROWS]
-        assert [figure.removesuffix(" †") for figure in figures] == expected
+    def readme(self, results: list[store.Result]) -> str:
+        return document.readme(results, self.WANTED)
 
-    def test_the_readme_has_plain_costs_with_their_language_and_build(self) -> None:
-        rows = ["| win | 1 s | C |", "| hasty | too few samples | C |"]
-        assert document.readme([self.result]).splitlines()[2:] == rows
-        self.result.table.rows[0].is_optimised = True
-        optimised = ["| win | 1 s | C, optimised build |", rows[1], "", document.OPTIMISED_IN_README]
-        assert document.readme([self.result]).splitlines()[2:] == optimised
+    def test_the_readme_names_the_peer_and_the_ratio_also_of_a_loss(self) -> None:
+        assert self.readme([self.result]).splitlines()[2:] == [
+            f"| a loss | 3 s | {GO} (timeout 4 s) | 1 s | 3 × slower |",
+            f"| a win | 1 s | {GO} (timeout 4 s) | 4 s | 4 × faster |",
+            "",
+            document.CIPHERS,
+        ]
 
-    def test_each_row_of_the_readme_has_plain_words(self) -> None:
-        figures = [row.figure for row in document.rows_of(store.load(CASES)) if row.in_readme]
-        assert sorted(figures) == sorted(document.PLAIN_WORDS)
+    def test_the_manual_names_the_command_and_the_machine_of_each_row(self) -> None:
+        later = store.Result(
+            replace(self.result.table, case="later"), replace(QUIET, date="2031-01-01", hardware="z"), 1
+        )
+        lines = document.manual(
+            [self.result, later], [*self.WANTED, self.WANTED[0]._replace(case="later")]
+        ).splitlines()
+        assert [row.split(" | ")[-1] for row in lines[2:5]] == ["`case` |", "`case` |", "`later` |"]
+        assert lines[-2:] == [
+            f'- `make bench CASE="case"` ran on 2030-01-01, on {QUIET.hardware}.',
+            '- `make bench CASE="later"` ran on 2031-01-01, on z.',
+        ]
+
+    def test_a_row_without_a_result_says_so(self) -> None:
+        for case, figure, peer in (("new", "win", "Go"), ("case", "new", "Go"), ("case", "win", "Redis")):
+            for page in (document.readme, document.manual):
+                text = page([self.result], [document.Chosen(case, figure, peer, "words")])
+                assert f"| words | not measured yet | {peer} | not measured yet | |" in text
+
+    def test_each_chosen_row_is_a_headline_of_its_case(self) -> None:
+        """Otherwise it would stay without a result for ever."""
+        samples = Mock(**{"of.return_value": [1.0], "has.return_value": False})
+        runners = {"requests": "interleaved", "mapredis": "interleaved", "chat": "in_series"}
+        results = store.load(case for case in CASES if case not in runners)
+        for case, runner in runners.items():
+            measure, table = CASES[case][0], Table(case, "")
+            with patch.object(sys.modules[measure.__module__], runner, return_value=samples):
+                measure(table, Options(None, short=False))
+            results.append(store.Result(table, QUIET, 1))
+        assert set(document.README_ROWS) <= set(document.MANUAL_ROWS)
+        assert document.NOT_MEASURED not in document.manual(results)
 
     def test_every_page_names_the_build_of_each_row(self) -> None:
         for count, daggers, sentence in (
@@ -481,8 +544,8 @@ class TestDocuments:
 
     def test_a_busy_machine_is_named_on_every_page(self) -> None:
         busy = replace(self.result, machine=replace(QUIET, load=1.5))
-        for page in (document.readme, self.manual, document.everything):
-            assert "not idle" in page([self.result, busy])
+        for page in (self.readme, self.manual, document.everything):
+            assert "not idle" in page([busy])
             assert "not idle" not in page([self.result])
 
     def test_a_former_commit_is_compared_in_print(self) -> None:

@@ -1,9 +1,10 @@
 /* Errors and clocks, for the programs of this library and of its peers. It is valid C and C++. */
+#pragma once
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
-static inline void die(const char *what)
+[[noreturn]] static inline void die(const char *what)
 {
     perror(what);
     exit(1);

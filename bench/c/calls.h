@@ -4,7 +4,7 @@
  * measure.h describes the rest of the command line.
  */
 #include "measure.h"
-#include "../../tests/rig/ok.h"
+#include "pool_cipher.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -15,7 +15,7 @@
 
 #define MODES "tcp|default|key"
 
-enum { BATCH = 64 };
+constexpr int BATCH = 64;
 
 /* This library */
 
@@ -43,6 +43,7 @@ static gossip_pool_t *start_node(const char *name, const gossip_delegate_t *dele
     OK(gossip_register_pool(node, lan, delegate, &pool, &err));
     gossip_pool_config_free(lan);
     OK(gossip_start(node, &err));
+    note_cipher_of(pool);
     OK(gossip_advertise_addr(node, addr));
     return pool;
 }
@@ -55,14 +56,14 @@ static void start_nodes(const gossip_delegate_t *delegate)
     const char *seed = text;
 
     receiver = start_node("receiver", delegate, &addr);
-    OK(gossip_addr_format(&addr, text, sizeof text, NULL));
-    sender = start_node("sender", NULL, &addr);
-    OK(gossip_pool_join(sender, &seed, 1, TIMEOUT_MS, NULL, &err));
+    OK(gossip_addr_format(&addr, text, sizeof text, nullptr));
+    sender = start_node("sender", nullptr, &addr);
+    OK(gossip_pool_join(sender, &seed, 1, TIMEOUT_MS, nullptr, &err));
     OK(gossip_queue_new(10000, 64 << 20, &results));
 }
 
 /* Waits for results, and returns their number. With one call in flight, the blocking function has already waited. */
-static long results_of_node(void)
+static long results_of_node()
 {
     gossip_event_t *events[BATCH];
     size_t count;
@@ -82,18 +83,17 @@ static long results_of_node(void)
 static int near_end, far_end;
 static size_t response_size;
 
-static void *respond_on_connection(void *unused)
+static void *respond_on_connection(void *)
 {
     static unsigned char buffer[DATA_MAX];
 
-    (void)unused;
     while (recv(far_end, buffer, size, MSG_WAITALL) == (ssize_t)size) {
         count_arrival(buffer, size);
         if (send(far_end, buffer, response_size, MSG_NOSIGNAL) != (ssize_t)response_size)
             break;
     }
     die("respond");
-    return NULL;
+    return nullptr;
 }
 
 static inline void start_connection(size_t response)
@@ -108,22 +108,22 @@ static inline void start_connection(size_t response)
         || getsockname(listener, (struct sockaddr *)&addr, &len) < 0)
         die("listen");
     near_end = socket(AF_INET, SOCK_STREAM, 0);
-    if (connect(near_end, (struct sockaddr *)&addr, len) < 0 || (far_end = accept(listener, NULL, NULL)) < 0)
+    if (connect(near_end, (struct sockaddr *)&addr, len) < 0 || (far_end = accept(listener, nullptr, nullptr)) < 0)
         die("connect");
     setsockopt(near_end, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
     setsockopt(far_end, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
-    if (pthread_create(&thread, NULL, respond_on_connection, NULL) != 0)
+    if (pthread_create(&thread, nullptr, respond_on_connection, nullptr) != 0)
         die("pthread_create");
 }
 
-static inline void send_on_connection(void)
+static inline void send_on_connection()
 {
     if (send(near_end, data, size, MSG_NOSIGNAL) != (ssize_t)size)
         die("send");
 }
 
 /* Reads what has arrived, and returns the number of responses that are now complete. */
-static inline long responses_on_connection(void)
+static inline long responses_on_connection()
 {
     static char buffer[1 << 16];
     static size_t partial;

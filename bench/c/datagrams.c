@@ -9,7 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SIZE = 200, PAUSE_US = 100 };
+constexpr int SIZE = 200;
+constexpr int PAUSE_US = 100;
 
 int main(int argc, char **argv)
 {

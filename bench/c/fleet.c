@@ -11,30 +11,31 @@
 
 #include <string.h>
 
-enum { TIMEOUT_MS = 60000, CALL_TIMEOUT_MS = 2000, VALUE_SIZE = 32 };
+constexpr int TIMEOUT_MS = 60000;
+constexpr int CALL_TIMEOUT_MS = 2000;
+constexpr int VALUE_SIZE = 32;
 
 static const char TOPIC[] = "echo";
 static gossip_pool_t *pool;
 
-static void echo(void *unused, const gossip_event_t *request)
+static void echo(void *, const gossip_event_t *request)
 {
-    (void)unused;
     size_t len;
     const uint8_t *data = gossip_event_data(request, &len);
     gossip_event_reply_bytes(request, data, len);
 }
 
-static void start(void)
+static void start()
 {
     gossip_queue_t *publications;
-    OK(gossip_connect("bench", NULL, NULL, TIMEOUT_MS, &pool, &err));
-    OK(gossip_pool_serve_with(pool, TOPIC, 1, echo, NULL, NULL, &err));
+    OK(gossip_connect("bench", nullptr, nullptr, TIMEOUT_MS, &pool, &err));
+    OK(gossip_pool_serve_with(pool, TOPIC, 1, echo, nullptr, nullptr, &err));
     OK(gossip_queue_new(100, 1 << 20, &publications));
     OK(gossip_pool_subscribe(pool, "news", 0, publications, 0, &err));
     printf("{\"ready\": %f}\n", seconds_on(CLOCK_MONOTONIC));
 }
 
-static void count(void)
+static void count()
 {
     size_t members;
     gossip_members_t *servers;
@@ -50,25 +51,25 @@ static void count(void)
 
 static void put(int number)
 {
-    char key[32], value[VALUE_SIZE] = {0};
+    char key[32], value[VALUE_SIZE] = {};
     snprintf(key, sizeof key, "key%d", number);
     OK(gossip_pool_put(pool, key, value, sizeof value, GOSSIP_PUT_SHARED, 0, &err));
     puts("{}");
 }
 
-static void call(void)
+static void call()
 {
-    gossip_event_t *reply = NULL;
-    gossip_status_t status = gossip_pool_call(pool, TOPIC, NULL, 0, "ping", 4, CALL_TIMEOUT_MS, &reply, NULL);
+    gossip_event_t *reply = nullptr;
+    gossip_status_t status = gossip_pool_call(pool, TOPIC, nullptr, 0, "ping", 4, CALL_TIMEOUT_MS, &reply, nullptr);
     gossip_event_free(reply);
     printf("{\"failed\": %d}\n", status != GOSSIP_OK);
 }
 
-int main(void)
+int main()
 {
     char line[64];
     int number;
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     puts("{\"addr\": \"\"}");
     while (fgets(line, sizeof line, stdin)) {
         if (strcmp(line, "connect\n") == 0)
@@ -83,6 +84,6 @@ int main(void)
             die(line);
     }
     if (pool)
-        OK(gossip_disconnect(pool, TIMEOUT_MS, NULL, &err));
+        OK(gossip_disconnect(pool, TIMEOUT_MS, nullptr, &err));
     return 0;
 }

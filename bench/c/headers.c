@@ -4,7 +4,7 @@
 #include "calls.h"
 
 /* The example of https://www.w3.org/TR/trace-context/. */
-static const char *const HEADERS[] = {"traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", NULL};
+static const char *const HEADERS[] = {"traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", nullptr};
 
 static void *echo(void *requests)
 {
@@ -16,18 +16,18 @@ static void *echo(void *requests)
         for (size_t i = 0; i < count; i++) {
             const uint8_t *bytes = gossip_event_data(events[i], &len);
             count_arrival(bytes, len);
-            if (gossip_event_header(events[i], "traceparent") == NULL)
+            if (gossip_event_header(events[i], "traceparent") == nullptr)
                 die("a request without its header");
             OK(gossip_event_reply_bytes(events[i], bytes, reply_size()));
             gossip_event_free(events[i]);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
-static void call_node(void)
+static void call_node()
 {
-    gossip_event_t *reply = NULL;
+    gossip_event_t *reply = nullptr;
     gossip_pool_t *traced;
 
     OK(gossip_pool_with_headers(sender, HEADERS, &traced, &err));
@@ -45,10 +45,10 @@ int main(int argc, char **argv)
     pthread_t thread;
 
     read_arguments(argc, argv, MODES);
-    start_nodes(NULL);
+    start_nodes(nullptr);
     OK(gossip_queue_new(10000, 64 << 20, &requests));
     OK(gossip_pool_serve(receiver, "echo", GOSSIP_SERVE_LIMIT, requests, 0, &err));
-    if (pthread_create(&thread, NULL, echo, requests) != 0)
+    if (pthread_create(&thread, nullptr, echo, requests) != 0)
         die("pthread_create");
     return measure(call_node, results_of_node);
 }

@@ -14,9 +14,11 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { BATCH = 64, CLIENTS_MAX = 1024, TIMEOUT_SECONDS = 30 };
+constexpr int BATCH = 64;
+constexpr int CLIENTS_MAX = 1024;
+constexpr int TIMEOUT_SECONDS = 30;
 
-static double seconds_now(void)
+static double seconds_now()
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);

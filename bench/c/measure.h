@@ -3,26 +3,33 @@
  *   PROGRAM MODE DATA IN_FLIGHT SECONDS
  *
  * DATA is in hexadecimal, or `@FILE`; its first eight bytes are replaced by the time of sending. A call is in flight until
- * the receiving program has it and the sender has the response. The program prints a line of JSON: the calls per second,
- * and for each the CPU time of both sides and the seconds until it has arrived.
+ * the receiving program has it and the sender has the response. The program prints a line of JSON: the cipher, the
+ * number of calls and their rate, and for each the CPU time of both sides and the seconds until it has arrived.
+ *
+ * Under callgrind, the first dump contains exactly those calls.
  */
 #include "basics.h"
+#include "encryption.h"
 
+#include <stdatomic.h>
 #include <string.h>
 
-#ifdef __cplusplus
-#include <atomic>
-using std::atomic_llong, std::atomic_long;
+#if __has_include(<valgrind/callgrind.h>)
+#include <valgrind/callgrind.h>
 #else
-#include <stdatomic.h>
+#define CALLGRIND_ZERO_STATS
+#define CALLGRIND_DUMP_STATS
 #endif
 
-enum { TIMEOUT_MS = 30000, DATA_MAX = 1 << 20, REPLY_MAX = 100 };
+constexpr int TIMEOUT_MS = 30000;
+constexpr int DATA_MAX = 1 << 20;
+constexpr int REPLY_MAX = 100;
 
 /* The speed of a long copy depends on the offsets of its source and target within their pages. So data of DATA_MAX bytes
  * begins SHIFT bytes later in each call, which visits every multiple of 16 in a page.
  */
-enum { PAGE = 4096, SHIFT = 67 * 16 };
+constexpr int PAGE = 4096;
+constexpr int SHIFT = 67 * 16;
 
 static const char *mode;
 static unsigned char storage[DATA_MAX + PAGE];
@@ -34,13 +41,13 @@ static atomic_long received;
 static atomic_llong one_way_ns;
 
 /* The reply to a request repeats its first bytes. */
-static inline size_t reply_size(void)
+static inline size_t reply_size()
 {
     return size < REPLY_MAX ? size : (size_t)REPLY_MAX;
 }
 
 /* Whether the mode is among these, which are separated by `|`. */
-static int mode_is(const char *modes)
+static bool mode_is(const char *modes)
 {
     const size_t len = strcspn(modes, "|");
 
@@ -51,7 +58,7 @@ static void read_arguments(int argc, char **argv, const char *modes)
 {
     if (argc == 5 && argv[2][0] == '@') {
         FILE *file = fopen(argv[2] + 1, "rb");
-        if (file == NULL)
+        if (file == nullptr)
             die(argv[2] + 1);
         size = fread(data, 1, DATA_MAX, file);
         fclose(file);
@@ -81,7 +88,7 @@ static void count_arrival(const unsigned char *bytes, size_t len)
 }
 
 /* Keeps `in_flight` calls in flight for this time, waits for the last, and returns their number. */
-static long run(void (*call)(void), long (*completed)(void), double duration)
+static long run(void (*call)(), long (*completed)(), double duration)
 {
     const double end = seconds_on(CLOCK_MONOTONIC) + duration;
     long sent = 0, done = 0;
@@ -102,19 +109,21 @@ static long run(void (*call)(void), long (*completed)(void), double duration)
 }
 
 /* Warms up, measures and prints. Returns the exit status. */
-static int measure(void (*call)(void), long (*completed)(void))
+static int measure(void (*call)(), long (*completed)())
 {
     const long warm_up = run(call, completed, seconds / 5);
     atomic_store(&one_way_ns, 0);
+    CALLGRIND_ZERO_STATS;
     const double begun = seconds_on(CLOCK_MONOTONIC), used = seconds_on(CLOCK_PROCESS_CPUTIME_ID);
     const long done = run(call, completed, seconds);
     const double wall = seconds_on(CLOCK_MONOTONIC) - begun, cpu = seconds_on(CLOCK_PROCESS_CPUTIME_ID) - used;
+    CALLGRIND_DUMP_STATS;
 
     if (atomic_load(&received) != warm_up + done) {
         fprintf(stderr, "%ld calls succeeded, but %ld arrived\n", warm_up + done, atomic_load(&received));
         return 1;
     }
-    printf("{\"rate\": %f, \"cpu_us\": %f, \"one_way\": %.9f}\n", (double)done / wall, cpu * 1e6 / (double)done,
-           (double)atomic_load(&one_way_ns) / 1e9 / (double)done);
+    printf("{\"cipher\": \"%s\", \"calls\": %ld, \"rate\": %f, \"cpu_us\": %f, \"one_way\": %.9f}\n", cipher, done,
+           (double)done / wall, cpu * 1e6 / (double)done, (double)atomic_load(&one_way_ns) / 1e9 / (double)done);
     return 0;
 }

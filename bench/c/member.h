@@ -1,24 +1,26 @@
 /* The interface between a load of publications (publish.h, rooms.h) and a system that carries it (with_*.h). */
 #pragma once
 #include "basics.h"
+#include "encryption.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { TIMEOUT_MS = 30000, MEMBERS_MAX = 64, WANTED_MAX = 32 };
+constexpr int TIMEOUT_MS = 30000;
+constexpr int MEMBERS_MAX = 64;
+constexpr int WANTED_MAX = 32;
 
 struct system {
-    /* Connects or listens. Returns the address that other members need, if there is one. */
-    const char *(*open)(void);
+    /* Connects or listens, and sets `cipher`. Returns the address that other members need, if there is one. */
+    const char *(*open)();
     /* Subscribes to `wanted`, and returns when the publishers may begin. */
-    void (*prepare)(void);
+    void (*prepare)();
     /* Publishes `size` bytes to `subject`. */
     void (*publish)(const char *data);
-    /* Writes what the program has buffered. May be NULL. */
-    void (*flush)(void);
+    /* Writes what the program has buffered. May be null. */
+    void (*flush)();
 };
 
 static long number, members;
@@ -32,7 +34,7 @@ static bool publishes;
 /* Each system calls this with every publication that it hands to the program, from one thread. */
 static void deliver(const void *data, size_t len);
 
-static void fail(const char *why)
+[[noreturn]] static void fail(const char *why)
 {
     fprintf(stderr, "member %ld: %s\n", number, why);
     _exit(1);
@@ -42,7 +44,7 @@ static inline void start_thread(void *(*run)(void *), void *argument)
 {
     pthread_t thread;
 
-    if (pthread_create(&thread, NULL, run, argument) != 0)
+    if (pthread_create(&thread, nullptr, run, argument) != 0)
         fail("no thread could be started");
 }
 
@@ -55,5 +57,5 @@ static void sleep_until(double when)
 {
     const struct timespec until = timespec_of(when);
 
-    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL);
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, nullptr);
 }

@@ -10,10 +10,10 @@ static void receive(void *user_data, const uint8_t *bytes, size_t len, const gos
 }
 
 /* A program with one message in flight uses the blocking call. */
-static void send_to_node(void)
+static void send_to_node()
 {
     if (in_flight == 1)
-        OK(gossip_pool_send_reliable_to(sender, "receiver", data, size, TIMEOUT_MS, NULL, &err));
+        OK(gossip_pool_send_reliable_to(sender, "receiver", data, size, TIMEOUT_MS, nullptr, &err));
     else
         OK(gossip_pool_send_reliable_async(sender, "receiver", data, size, TIMEOUT_MS, results, 0, &err));
 }

@@ -27,21 +27,21 @@ int main(int argc, char **argv)
         return 2;
     setlinebuf(stdout);
     check(gossip_config_new(&config));
-    check(gossip_config_set(config, "name", argv[2], NULL));
-    check(gossip_config_set(config, "bind_addr", "127.0.0.1", NULL));
-    check(gossip_config_set(config, "bind_port", "0", NULL));
-    check(gossip_new(config, &node, NULL));
-    check(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, NULL));
-    check(gossip_pool_config_set(lan, "allow_unencrypted", "true", NULL));
-    check(gossip_register_pool(node, lan, NULL, &pool, NULL));
-    check(gossip_start(node, NULL));
+    check(gossip_config_set(config, "name", argv[2], nullptr));
+    check(gossip_config_set(config, "bind_addr", "127.0.0.1", nullptr));
+    check(gossip_config_set(config, "bind_port", "0", nullptr));
+    check(gossip_new(config, &node, nullptr));
+    check(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, nullptr));
+    check(gossip_pool_config_set(lan, "allow_unencrypted", "true", nullptr));
+    check(gossip_register_pool(node, lan, nullptr, &pool, nullptr));
+    check(gossip_start(node, nullptr));
     check(gossip_local_addr(node, &addr));
     check(gossip_addr_format(&addr, line, sizeof line, &count));
     printf("{\"addr\": \"%s\"}\n", line);
     while (fgets(line, sizeof line, stdin)) {
         const char *seed = strtok(line, "\n");
         /* The harness sees a failure in the number of members, and asks again. */
-        if (seed && gossip_pool_join(pool, &seed, 1, 5000, NULL, NULL) != GOSSIP_OK)
+        if (seed && gossip_pool_join(pool, &seed, 1, 5000, nullptr, nullptr) != GOSSIP_OK)
             fprintf(stderr, "node: cannot join %s\n", seed);
         check(gossip_pool_num_members(pool, &count));
         printf("{\"members\": %zu}\n", count);

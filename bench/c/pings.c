@@ -13,15 +13,19 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PEERS_MAX = 1000, PING = 'p', ACK = 'a', INTERVAL_MS = 1000 };
+constexpr int PEERS_MAX = 1000;
+constexpr int PING = 'p';
+constexpr int ACK = 'a';
+constexpr int INTERVAL_MS = 1000;
 
 /* As large as memberlist's: a ping names its sender and its target. */
-enum { PING_SIZE = 64, ACK_SIZE = 24 };
+constexpr int PING_SIZE = 64;
+constexpr int ACK_SIZE = 24;
 
 static struct sockaddr_in peers[PEERS_MAX];
 static int peer_count;
 
-static long long now_ms(void)
+static long long now_ms()
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
@@ -45,7 +49,7 @@ static void answer(int fd)
 }
 
 /* The harness waits for each answer, so stdio never buffers a second line that poll would miss. */
-static void read_line(void)
+static void read_line()
 {
     char line[64];
     if (!fgets(line, sizeof line, stdin))
@@ -56,7 +60,7 @@ static void read_line(void)
     printf("{\"members\": %d}\n", peer_count + 1);
 }
 
-int main(void)
+int main()
 {
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
     struct sockaddr_in addr = loopback(0);
@@ -65,7 +69,7 @@ int main(void)
         perror("socket");
         return 1;
     }
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     printf("{\"addr\": \"127.0.0.1:%d\"}\n", ntohs(addr.sin_port));
     srand(addr.sin_port);
     for (long long due = now_ms() + rand() % INTERVAL_MS;;) {

@@ -7,11 +7,11 @@
 #include <arpa/inet.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { POOLS_MAX = 256, JOIN_MS = 20000 };
+constexpr int POOLS_MAX = 256;
+constexpr int JOIN_MS = 20000;
 
 static const char *work;
 static int plain = -1;
@@ -32,24 +32,24 @@ static bool does(const char *what)
     return strcmp(work, what) == 0;
 }
 
-static void *serve_connections(void *unused)
+static void *serve_connections(void *)
 {
     static const char response[] = "HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok";
     char request[1024];
     for (;;) {
         int client;
         if (listener)
-            OK(gossip_listener_accept(listener, -1, GOSSIP_FD_BLOCKING, &client, NULL));
-        else if ((client = accept(plain, NULL, NULL)) < 0)
+            OK(gossip_listener_accept(listener, -1, GOSSIP_FD_BLOCKING, &client, nullptr));
+        else if ((client = accept(plain, nullptr, nullptr)) < 0)
             die("accept");
         if (read(client, request, sizeof request) > 0 && send(client, response, sizeof response - 1, MSG_NOSIGNAL) > 0)
             served++;
         close(client);
     }
-    return unused;
+    return nullptr;
 }
 
-static void *serve_socket(void *unused)
+static void *serve_socket(void *)
 {
     static char datagram[65536];
     for (bool echoes = does("echo");; served++) {
@@ -58,10 +58,10 @@ static void *serve_socket(void *unused)
         if (len < 0 || (echoes && sendto(plain, datagram, (size_t)len, 0, (void *)&from, sizeof from) < 0))
             die("datagram");
     }
-    return unused;
+    return nullptr;
 }
 
-static void *serve_packets(void *unused)
+static void *serve_packets(void *)
 {
     static char datagram[65536];
     for (bool echoes = does("echo");; served++) {
@@ -71,7 +71,7 @@ static void *serve_packets(void *unused)
         if (echoes)
             OK(gossip_packets_send(packets, &from, datagram, len, &err));
     }
-    return unused;
+    return nullptr;
 }
 
 static void open_socket(const char *port)
@@ -100,7 +100,7 @@ static void open_node(const char *port, int wanted_pools)
         gossip_pool_config_t *lan;
         OK(gossip_pool_config_new((uint8_t)pool_count, GOSSIP_PRESET_LAN, &lan, &err));
         OK(gossip_pool_config_set(lan, "allow_unencrypted", "true", &err));
-        OK(gossip_register_pool(node, lan, NULL, &pools[pool_count], &err));
+        OK(gossip_register_pool(node, lan, nullptr, &pools[pool_count], &err));
     }
     if (does("connections"))
         OK(gossip_listen_tcp(node, &listener, &err));
@@ -109,13 +109,13 @@ static void open_node(const char *port, int wanted_pools)
     OK(gossip_start(node, &err));
 }
 
-/* Joins `seed` in all pools, unless it is NULL. Returns the sum of their members. */
+/* Joins `seed` in all pools, unless it is null. Returns the sum of their members. */
 static size_t members_after_join(const char *seed)
 {
     size_t sum = 0, members;
     for (int i = 0; i < pool_count; i++) {
         if (seed)
-            OK(gossip_pool_join(pools[i], &seed, 1, JOIN_MS, NULL, &err));
+            OK(gossip_pool_join(pools[i], &seed, 1, JOIN_MS, nullptr, &err));
         OK(gossip_pool_num_members(pools[i], &members));
         sum += members;
     }
@@ -136,7 +136,7 @@ int main(int argc, char **argv)
     else
         open_node(argv[3], atoi(argv[4]));
     if (!does("pools"))
-        pthread_create(&thread, NULL, does("connections") ? serve_connections : packets ? serve_packets : serve_socket, NULL);
+        pthread_create(&thread, nullptr, does("connections") ? serve_connections : packets ? serve_packets : serve_socket, nullptr);
     printf("{\"addr\": \"127.0.0.1:%s\"}\n", argv[3]);
     while (fgets(line, sizeof line, stdin))
         printf("{\"members\": %zu, \"served\": %ld}\n", members_after_join(strtok(line, "\n")), (long)served);

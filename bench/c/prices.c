@@ -1,7 +1,6 @@
 /* prices ADDRESS MAP_FILE observes|quiet: the worker of prices.h with this library. */
 #include "prices.h"
-
-#include "../../tests/rig/ok.h"
+#include "pool_cipher.h"
 
 static gossip_pool_t *pool;
 
@@ -15,21 +14,23 @@ static void *observe(void *queue)
         if (len == VALUE_SIZE)
             note_arrival(value);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void open_store(char **arguments)
 {
-    const char *settings[] = {"bind_addr", arguments[0], "map_file", arguments[1], NULL};
-    gossip_queue_t *queue = NULL;
+    const struct setting encryption = encryption_setting();
+    const char *settings[] = {"bind_addr", arguments[0], "map_file", arguments[1], encryption.name, encryption.value, nullptr};
+    gossip_queue_t *queue = nullptr;
     pthread_t thread;
 
     /* The user's variables could lead to a real pool. */
     clearenv();
     if (strcmp(arguments[2], "observes") == 0 &&
-        (gossip_queue_new(100000, 64 << 20, &queue) != GOSSIP_OK || pthread_create(&thread, NULL, observe, queue) != 0))
+        (gossip_queue_new(100000, 64 << 20, &queue) != GOSSIP_OK || pthread_create(&thread, nullptr, observe, queue) != 0))
         die("observing");
     OK(gossip_connect("bench", settings, queue, 30000, &pool, &err));
+    note_cipher_of(pool);
 }
 
 static void put(const char *key, const char *value)

@@ -6,12 +6,15 @@
  *   delay 0            the median time after which other workers' writes have arrived since the last such line
  */
 #include "basics.h"
+#include "encryption.h"
 
 #include <pthread.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { DELAYS_MAX = 100000, PAUSE_US = 10000, VALUE_SIZE = 100 };
+constexpr int DELAYS_MAX = 100000;
+constexpr int PAUSE_US = 10000;
+constexpr int VALUE_SIZE = 100;
 
 static void open_store(char **arguments);
 static void put(const char *key, const char *value);
@@ -38,7 +41,7 @@ static int compare_delays(const void *one, const void *other)
     return (*(const double *)one > *(const double *)other) - (*(const double *)one < *(const double *)other);
 }
 
-static void report_delays(void)
+static void report_delays()
 {
     pthread_mutex_lock(&delays_lock);
     qsort(delays, (size_t)delay_count, sizeof *delays, compare_delays);
@@ -73,9 +76,9 @@ int main(int argc, char **argv)
 
     if (argc != 4)
         return 2;
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     open_store(argv + 1);
-    printf("{\"addr\": \"%s\"}\n", argv[1]);
+    print_greeting(argv[1]);
     while (scanf("%15s %ld", command, &count) == 2) {
         if (strcmp(command, "fill") == 0) {
             for (entries = 0; entries < count; entries++)

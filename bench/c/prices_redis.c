@@ -1,52 +1,39 @@
 /* prices_redis PORT publishes|stores subscribes|quiet: the worker of prices.h with a Redis server. */
 #include "prices.h"
+#include "redis_client.h"
 
-#include <hiredis.h>
+static struct redis commands;
+static bool publishes;
 
-static redisContext *commands;
-static int publishes;
-
-static redisReply *next_reply(redisContext *context)
-{
-    void *received;
-
-    if (context == NULL || redisGetReply(context, &received) != REDIS_OK)
-        die("reading a reply");
-    redisReply *reply = received;
-    if (reply->type == REDIS_REPLY_ERROR || reply->type == REDIS_REPLY_NIL)
-        die("a command has failed");
-    return reply;
-}
-
-static void *observe(void *context)
+static void *observe(void *)
 {
     for (;;) {
-        redisReply *reply = next_reply(context);
+        redisReply *reply = next_reply(commands);
         note_arrival(reply->element[2]->str);
         freeReplyObject(reply);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void open_store(char **arguments)
 {
     pthread_t thread;
 
-    commands = redisConnect("127.0.0.1", atoi(arguments[0]));
+    commands = connect_to_redis(atoi(arguments[0]));
     publishes = strcmp(arguments[1], "publishes") == 0;
     if (strcmp(arguments[2], "subscribes") != 0)
         return;
-    redisAppendCommand(commands, "SUBSCRIBE prices");
+    redisAppendCommand(commands.context, "SUBSCRIBE prices");
     freeReplyObject(next_reply(commands));
-    if (pthread_create(&thread, NULL, observe, commands) != 0)
+    if (pthread_create(&thread, nullptr, observe, nullptr) != 0)
         die("observing");
 }
 
 static void put(const char *key, const char *value)
 {
-    redisAppendCommand(commands, "SET %s %b", key, value, (size_t)VALUE_SIZE);
+    redisAppendCommand(commands.context, "SET %s %b", key, value, (size_t)VALUE_SIZE);
     if (publishes) {
-        redisAppendCommand(commands, "PUBLISH prices %b%s", value, (size_t)VALUE_SIZE, key);
+        redisAppendCommand(commands.context, "PUBLISH prices %b%s", value, (size_t)VALUE_SIZE, key);
         freeReplyObject(next_reply(commands));
     }
     freeReplyObject(next_reply(commands));
@@ -54,6 +41,6 @@ static void put(const char *key, const char *value)
 
 static void get(const char *key)
 {
-    redisAppendCommand(commands, "GET %s", key);
+    redisAppendCommand(commands.context, "GET %s", key);
     freeReplyObject(next_reply(commands));
 }

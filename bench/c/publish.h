@@ -29,10 +29,11 @@
 #define SECOND_SUBJECT "room:44"
 #define OTHER_SUBJECT "room:43"
 
-enum { SUBJECT_LEN = sizeof SUBJECT - 1, LATENCIES_MAX = 1 << 16 };
+constexpr int SUBJECT_LEN = sizeof SUBJECT - 1;
+constexpr int LATENCIES_MAX = 1 << 16;
 
 /* The publications take turns among this many random bytes, so that a batch of them can't be compressed. */
-enum { NOISE = 256 << 10 };
+constexpr int NOISE = 256 << 10;
 
 /* The first bytes of a publication. */
 struct head {
@@ -95,7 +96,7 @@ static int64_t await_room(const struct system *system, int64_t next)
 }
 
 /* The bytes before the data are for its subject, so that ZeroMQ needs no copy. */
-static char *next_data(void)
+static char *next_data()
 {
     static char noise[NOISE];
     static size_t at = NOISE;
@@ -176,7 +177,7 @@ static void read_arguments(int argc, char **argv)
         wanted[wanted_count++] = wants ? SUBJECT : OTHER_SUBJECT;
     if (wants && alternates)
         wanted[wanted_count++] = SECOND_SUBJECT;
-    board = mmap(NULL, MEMBERS_MAX * sizeof *board, PROT_READ | PROT_WRITE, MAP_SHARED, open(argv[1], O_RDWR), 0);
+    board = mmap(nullptr, MEMBERS_MAX * sizeof *board, PROT_READ | PROT_WRITE, MAP_SHARED, open(argv[1], O_RDWR), 0);
     if (board == MAP_FAILED)
         die(argv[1]);
 }
@@ -191,7 +192,7 @@ static int run_member(int argc, char **argv, const struct system *system)
     read_arguments(argc - alternates, argv + alternates);
     sem_init(&complete, 0, 0);
     setlinebuf(stdout);
-    printf("{\"addr\": \"%s\"}\n", system->open());
+    print_greeting(system->open());
     while (fgets(line, sizeof line, stdin)) {
         if (sscanf(line, "%lf %lf", &start, &seconds) == 2) {
             take_turn(system, start, seconds);

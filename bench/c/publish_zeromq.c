@@ -6,7 +6,7 @@
 #include <zmq.h>
 
 /* The bytes that may be queued on each side, as with this library. */
-enum { ROOM = 4 << 20 };
+constexpr int ROOM = 4 << 20;
 
 static void *end;
 
@@ -21,7 +21,7 @@ static void set(int option, int value)
     check(zmq_setsockopt(end, option, &value, sizeof value));
 }
 
-static void *read_messages(void *unused)
+static void *read_messages(void *)
 {
     zmq_msg_t message;
 
@@ -30,10 +30,10 @@ static void *read_messages(void *unused)
         check(zmq_msg_recv(&message, end, 0));
         deliver((char *)zmq_msg_data(&message) + SUBJECT_LEN, zmq_msg_size(&message) - SUBJECT_LEN);
     }
-    return unused;
+    return nullptr;
 }
 
-static const char *open_socket(void)
+static const char *open_socket()
 {
     static char endpoint[64];
     size_t len = sizeof endpoint;
@@ -45,7 +45,7 @@ static const char *open_socket(void)
         for (int i = 0; i < wanted_count; i++)
             check(zmq_setsockopt(end, ZMQ_SUBSCRIBE, wanted[i], SUBJECT_LEN));
         check(zmq_connect(end, address));
-        start_thread(read_messages, NULL);
+        start_thread(read_messages, nullptr);
         return "";
     }
     set(ZMQ_XPUB_NODROP, 1);
@@ -57,7 +57,7 @@ static const char *open_socket(void)
     return endpoint;
 }
 
-static void await_subscriptions(void)
+static void await_subscriptions()
 {
     char subscription[1 + SUBJECT_LEN];
 
@@ -72,5 +72,5 @@ static void publish(const char *data)
 
 int main(int argc, char **argv)
 {
-    return run_member(argc, argv, &(struct system){open_socket, await_subscriptions, publish, NULL});
+    return run_member(argc, argv, &(struct system){open_socket, await_subscriptions, publish, nullptr});
 }

@@ -17,13 +17,13 @@ static void *echo(void *requests)
             gossip_event_free(events[i]);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A program with one request in flight uses the blocking call. */
-static void call_node(void)
+static void call_node()
 {
-    gossip_event_t *reply = NULL;
+    gossip_event_t *reply = nullptr;
 
     if (in_flight == 1)
         OK(gossip_pool_request(sender, "receiver", "echo", data, size, TIMEOUT_MS, &reply, &err));
@@ -42,10 +42,10 @@ int main(int argc, char **argv)
         start_connection(reply_size());
         return measure(send_on_connection, responses_on_connection);
     }
-    start_nodes(NULL);
+    start_nodes(nullptr);
     OK(gossip_queue_new(10000, 64 << 20, &requests));
     OK(gossip_pool_serve(receiver, "echo", GOSSIP_SERVE_LIMIT, requests, 0, &err));
-    if (pthread_create(&thread, NULL, echo, requests) != 0)
+    if (pthread_create(&thread, nullptr, echo, requests) != 0)
         die("pthread_create");
     return measure(call_node, results_of_node);
 }

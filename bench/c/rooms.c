@@ -17,7 +17,7 @@ static void subscribe_to_user(long user)
     OK(gossip_pool_subscribe(pool, text, false, queue, (uint64_t)user + 1, &err));
 }
 
-static void *keep_subscribing(void *unused)
+static void *keep_subscribing(void *)
 {
     const double start = seconds_on(CLOCK_MONOTONIC);
 
@@ -25,10 +25,10 @@ static void *keep_subscribing(void *unused)
         sleep_until(start + (double)(user * members + number) / (double)new_per_second);
         subscribe_to_user(user);
     }
-    return unused;
+    return nullptr;
 }
 
-static void prepare_rooms(void)
+static void prepare_rooms()
 {
     for (int i = 0; wants_prefixes && i < wanted_count; i++)
         strrchr(subjects[i], ':')[1] = 0;
@@ -36,7 +36,7 @@ static void prepare_rooms(void)
     for (long user = 0; number == 0 && user < further_subjects; user++)
         subscribe_to_user(user);
     if (new_per_second > 0)
-        start_thread(keep_subscribing, NULL);
+        start_thread(keep_subscribing, nullptr);
 }
 
 int main(int argc, char **argv)
@@ -46,5 +46,5 @@ int main(int argc, char **argv)
     wants_prefixes = strcmp(word, "prefixes") == 0;
     const bool has_word = wants_prefixes || sscanf(word, "subjects=%ld", &further_subjects) == 1 ||
                           sscanf(word, "new=%ld", &new_per_second) == 1;
-    return run_member(argc - has_word, argv + has_word, &(struct system){open_node, prepare_rooms, publish, NULL});
+    return run_member(argc - has_word, argv + has_word, &(struct system){open_node, prepare_rooms, publish, nullptr});
 }

@@ -20,7 +20,11 @@
 #include <math.h>
 #include <stdatomic.h>
 
-enum { SIZE = 100, LARGEST = 16 << 10, ROOMS_MAX = 10 * MEMBERS_MAX, SUBJECT_MAX = 32, DELIVERIES_MAX = 1 << 18 };
+constexpr int SIZE = 100;
+constexpr int LARGEST = 16 << 10;
+constexpr int ROOMS_MAX = 10 * MEMBERS_MAX;
+constexpr int SUBJECT_MAX = 32;
+constexpr int DELIVERIES_MAX = 1 << 18;
 
 /* The first bytes of a publication. Each publisher counts its publications for each room. */
 struct head {
@@ -84,7 +88,7 @@ static void publish_for(const struct system *system, double start, double second
     printf("{\"sent\": %ld}\n", sent);
 }
 
-static void list_deliveries(void)
+static void list_deliveries()
 {
     printf("{\"deliveries\": [");
     for (long i = 0; i < delivered; i++)
@@ -107,7 +111,7 @@ static void read_arguments(int argc, char **argv)
     publishes = true;
     if (members > MEMBERS_MAX || rooms < 1 || rooms > ROOMS_MAX)
         fail("MEMBERS or ROOMS is out of range");
-    for (const char *room = strtok(argv[5], ","); room; room = strtok(NULL, ","), wanted_count++) {
+    for (const char *room = strtok(argv[5], ","); room; room = strtok(nullptr, ","), wanted_count++) {
         if (wanted_count == WANTED_MAX)
             fail("WANTED has too many rooms");
         wanted[wanted_count] = subject_of(atol(room), subjects[wanted_count]);
@@ -122,7 +126,7 @@ static int run_member(int argc, char **argv, const struct system *system)
 
     read_arguments(argc, argv);
     setlinebuf(stdout);
-    printf("{\"addr\": \"%s\"}\n", system->open());
+    print_greeting(system->open());
     while (fgets(line, sizeof line, stdin)) {
         if (sscanf(line, "%lf %lf", &start, &seconds) == 2) {
             publish_for(system, start, seconds);

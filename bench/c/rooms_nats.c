@@ -4,5 +4,5 @@
 
 int main(int argc, char **argv)
 {
-    return run_member(argc, argv, &(struct system){open_connection, prepare, publish, NULL});
+    return run_member(argc, argv, &(struct system){open_connection, prepare, publish, nullptr});
 }

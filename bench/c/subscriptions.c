@@ -19,17 +19,23 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { TIMEOUT_MS = 60000, PING_GAP_US = 10000, SMALL = 100, LARGE = 100000, TOTAL = 1000000, NOTICES = 4 };
+constexpr int TIMEOUT_MS = 60000;
+constexpr int PING_GAP_US = 10000;
+constexpr int SMALL = 100;
+constexpr int LARGE = 100000;
+constexpr int TOTAL = 1000000;
+constexpr int NOTICES = 4;
 
 /* A subscription overflows when it has 4 MiB, and its oldest publication has waited for a second. */
-enum { FLOOD_COUNT = 6, FLOOD_SIZE = 1000000, STALE_US = 1100000 };
+constexpr int FLOOD_COUNT = 6;
+constexpr int FLOOD_SIZE = 1000000;
+constexpr int STALE_US = 1100000;
 
 /* The second process publishes `repeats` times to each of the first `subjects`, and then to the subject `done`. */
 struct order {
@@ -46,7 +52,7 @@ static _Atomic double longest_ack;
 static long count, queue_count, subjects;
 static gossip_queue_t **queues, *done;
 
-static void fail(const char *why)
+[[noreturn]] static void fail(const char *why)
 {
     fprintf(stderr, "%s\n", why);
     _exit(1);
@@ -77,17 +83,17 @@ static void join(bool is_publisher)
 {
     const char *settings[] = {"name", is_publisher ? "publisher" : "subscriber", "bind_addr", "127.0.0.1", "bind_port", "0",
                               "min_members", "2", "allow_unencrypted", "true", "log_level", "error",
-                              is_publisher ? "seeds" : NULL, address, NULL};
+                              is_publisher ? "seeds" : nullptr, address, nullptr};
     gossip_t *node;
     gossip_addr_t addr;
     int32_t readiness;
 
     if (is_publisher)
         receive(address, sizeof address);
-    OK(gossip_open(settings, NULL, &node, &pool, &err));
+    OK(gossip_open(settings, nullptr, &node, &pool, &err));
     if (!is_publisher) {
         OK(gossip_local_addr(node, &addr));
-        OK(gossip_addr_format(&addr, address, sizeof address, NULL));
+        OK(gossip_addr_format(&addr, address, sizeof address, nullptr));
         transmit(address, sizeof address);
     }
     OK(gossip_pool_wait_ready(pool, TIMEOUT_MS, &readiness, &err));
@@ -95,23 +101,23 @@ static void join(bool is_publisher)
         fail("the processes did not find each other");
 }
 
-static void *keep_pinging(void *unused)
+static void *keep_pinging(void *)
 {
     for (;; usleep(PING_GAP_US)) {
         const double begun = seconds_on(CLOCK_MONOTONIC);
         gossip_status_t result;
         do
-            result = gossip_pool_ping_to(pool, address, TIMEOUT_MS, NULL, NULL);
+            result = gossip_pool_ping_to(pool, address, TIMEOUT_MS, nullptr, nullptr);
         while (result == GOSSIP_ERR_NO_RESPONSE);
         OK(result);
         const double waited = seconds_on(CLOCK_MONOTONIC) - begun;
         if (waited > longest_ack)
             longest_ack = waited;
     }
-    return unused;
+    return nullptr;
 }
 
-static _Noreturn void run_publisher(void)
+static _Noreturn void run_publisher()
 {
     static char data[FLOOD_SIZE];
     pthread_t pinger;
@@ -121,7 +127,7 @@ static _Noreturn void run_publisher(void)
     for (size_t i = 0; i < sizeof data; i++)
         data[i] = (char)rand();
     join(true);
-    if (pthread_create(&pinger, NULL, keep_pinging, NULL) != 0)
+    if (pthread_create(&pinger, nullptr, keep_pinging, nullptr) != 0)
         fail("no thread could be started");
     while (read(other_process, &order, sizeof order) == sizeof order) {
         for (long i = 0; i < order.subjects * order.repeats; i++) {
@@ -157,7 +163,7 @@ static long pending_in(const gossip_queue_t *queue)
 {
     uint64_t pending;
 
-    OK(gossip_queue_stats(queue, NULL, NULL, &pending, NULL));
+    OK(gossip_queue_stats(queue, nullptr, nullptr, &pending, nullptr));
     return (long)pending;
 }
 
@@ -172,7 +178,7 @@ static void await_pending(long each)
                 fail("publications are missing");
 }
 
-static void begin(void)
+static void begin()
 {
     for (long i = 0; i < queue_count; i++)
         OK(gossip_queue_new(10000, 64 << 20, &queues[i]));
@@ -180,7 +186,7 @@ static void begin(void)
         OK(gossip_pool_subscribe(pool, subject_of(i % subjects), false, queues[i % queue_count], (uint64_t)i, &err));
 }
 
-static void fill(void)
+static void fill()
 {
     for (long i = 1; i <= NOTICES; i++)
         fetch((struct order){subjects, 1, SMALL, false});
@@ -188,21 +194,21 @@ static void fill(void)
 }
 
 /* Each half fits in the publisher's log, so the subscription that is read loses nothing while this process is paused. */
-static void overflow(void)
+static void overflow()
 {
     for (int half = 0; half < 2; half++)
         fetch((struct order){1, FLOOD_COUNT / 2, FLOOD_SIZE, false});
 }
 
 /* Empties the queues. It times out unless each subscription has overflowed. */
-static void read_losses(void)
+static void read_losses()
 {
     for (long i = 0; i < queue_count; i++)
         for (long losses = 0; losses < count / queue_count || pending_in(queues[i]) > 0;)
             losses += next_type(queues[i]) == GOSSIP_EVENT_PUBLICATIONS_LOST;
 }
 
-static void free_queues(void)
+static void free_queues()
 {
     for (long i = 0; i < queue_count; i++)
         gossip_queue_free(queues[i]);
@@ -210,7 +216,7 @@ static void free_queues(void)
     fetch((struct order){1, 1, SMALL, false});
 }
 
-static void unsubscribe(void)
+static void unsubscribe()
 {
     /* Connections don't close in the order in which they were opened. A prime stride visits each of them once. */
     for (int64_t i = 0; i < count; i++) {
@@ -220,7 +226,7 @@ static void unsubscribe(void)
     free_queues();
 }
 
-static void time_step(const char *name, void (*step)(void))
+static void time_step(const char *name, void (*step)())
 {
     const double before = seconds_on(CLOCK_PROCESS_CPUTIME_ID);
 
@@ -230,7 +236,7 @@ static void time_step(const char *name, void (*step)(void))
     fflush(stdout);
 }
 
-static void measure_time(bool overflows, void (*end)(void))
+static void measure_time(bool overflows, void (*end)())
 {
     time_step("begin", begin);
     time_step("fill", fill);
@@ -250,7 +256,7 @@ static long status_of(const char *field)
     long kibibytes = 0;
     FILE *file = fopen("/proc/self/status", "r");
 
-    if (file == NULL)
+    if (file == nullptr)
         die("/proc/self/status");
     while (fgets(line, sizeof line, file))
         if (strncmp(line, field, strlen(field)) == 0)
@@ -306,7 +312,7 @@ int main(int argc, char **argv)
     if (child == 0)
         run_publisher();
 
-    if ((queues = calloc((size_t)queue_count, sizeof *queues)) == NULL)
+    if ((queues = calloc((size_t)queue_count, sizeof *queues)) == nullptr)
         die("calloc");
     join(false);
     OK(gossip_queue_new(10000, 64 << 20, &done));

@@ -1,45 +1,33 @@
 /* A member that uses a NATS server. */
 #include "member.h"
-
-#include <nats/nats.h>
+#include "nats_client.h"
 
 static natsConnection *connection;
 
-static void check(natsStatus status)
+static void receive(natsConnection *, natsSubscription *, natsMsg *message, void *)
 {
-    if (status != NATS_OK)
-        fail(natsStatus_GetText(status));
-}
-
-static void receive(natsConnection *from, natsSubscription *subscription, natsMsg *message, void *unused)
-{
-    (void)from, (void)subscription, (void)unused;
     deliver(natsMsg_GetData(message), (size_t)natsMsg_GetDataLength(message));
     natsMsg_Destroy(message);
 }
 
-static const char *open_connection(void)
+static const char *open_connection()
 {
-    natsOptions *options;
+    natsOptions *options = options_for(address, TIMEOUT_MS);
 
-    check(natsOptions_Create(&options));
-    check(natsOptions_SetURL(options, address));
-    check(natsOptions_SetTimeout(options, TIMEOUT_MS));
     /* By default the client collects publications for a millisecond, which is best for the rate but not for the latency. */
     check(natsOptions_SetSendAsap(options, gap > 0));
     /* By default each subscription has its own thread. The shared pool has one thread, which keeps the order. */
     check(natsOptions_UseGlobalMessageDelivery(options, wanted_count > 1));
-    check(natsConnection_Connect(&connection, options));
-    natsOptions_Destroy(options);
+    connection = connect_with(options);
     return "";
 }
 
-static void prepare(void)
+static void prepare()
 {
     natsSubscription *subscription;
 
     for (int i = 0; i < wanted_count; i++) {
-        check(natsConnection_Subscribe(&subscription, connection, wanted[i], receive, NULL));
+        check(natsConnection_Subscribe(&subscription, connection, wanted[i], receive, nullptr));
         check(natsSubscription_SetPendingLimits(subscription, -1, -1));
         check(natsConnection_Flush(connection));
     }

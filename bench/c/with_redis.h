@@ -1,78 +1,53 @@
 /* A member that uses a Redis server. */
 #include "member.h"
-
-#include <hiredis.h>
+#include "redis_client.h"
 
 /* The bytes of data that a publisher collects for one write. */
-enum { PIPELINE = 64 << 10 };
+constexpr int PIPELINE = 64 << 10;
 
 /* A connection that has subscribed can't publish. */
-static redisContext *publishing, *subscribing;
+static struct redis publishing, subscribing;
 static size_t buffered;
 
-static void check(const redisContext *context, int status)
-{
-    if (status != REDIS_OK)
-        fail(context->errstr);
-}
-
-static redisContext *connect_to_server(void)
-{
-    redisContext *context = redisConnect("127.0.0.1", atoi(strrchr(address, ':') + 1));
-
-    if (context == NULL || context->err)
-        fail(context ? context->errstr : "out of memory");
-    /* By default hiredis frees its buffer whenever more than 16 KiB of it are unused. */
-    context->reader->maxbuf = 0;
-    return context;
-}
-
-static redisReply *next_reply(void)
-{
-    void *reply;
-
-    check(subscribing, redisGetReply(subscribing, &reply));
-    return reply;
-}
-
-static void *read_messages(void *unused)
+static void *read_messages(void *)
 {
     for (;;) {
-        redisReply *reply = next_reply();
+        redisReply *reply = next_reply(subscribing);
         if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 3)
             fail("the server has sent something other than a message");
         deliver(reply->element[2]->str, reply->element[2]->len);
         freeReplyObject(reply);
     }
-    return unused;
+    return nullptr;
 }
 
-static const char *open_connections(void)
+static const char *open_connections()
 {
+    const int port = atoi(strrchr(address, ':') + 1);
+
     if (publishes) {
-        publishing = connect_to_server();
+        publishing = connect_to_redis(port);
         /* The publisher then never waits for the server, and the server has less to write. */
-        check(publishing, redisAppendCommand(publishing, "CLIENT REPLY OFF"));
+        check(publishing, redisAppendCommand(publishing.context, "CLIENT REPLY OFF"));
     }
     if (wanted_count > 0)
-        subscribing = connect_to_server();
+        subscribing = connect_to_redis(port);
     return "";
 }
 
-static void prepare(void)
+static void prepare()
 {
     for (int i = 0; i < wanted_count; i++) {
-        check(subscribing, redisAppendCommand(subscribing, "SUBSCRIBE %s", wanted[i]));
-        freeReplyObject(next_reply());
+        check(subscribing, redisAppendCommand(subscribing.context, "SUBSCRIBE %s", wanted[i]));
+        freeReplyObject(next_reply(subscribing));
     }
     if (wanted_count > 0)
-        start_thread(read_messages, NULL);
+        start_thread(read_messages, nullptr);
 }
 
-static void flush(void)
+static void flush()
 {
-    for (int is_done = 0; !is_done;)
-        check(publishing, redisBufferWrite(publishing, &is_done));
+    send_commands(publishing);
     buffered = 0;
 }
 
@@ -81,7 +56,7 @@ static void publish(const char *data)
     const char *words[] = {"PUBLISH", subject, data};
     const size_t lens[] = {strlen("PUBLISH"), strlen(subject), size};
 
-    check(publishing, redisAppendCommandArgv(publishing, 3, words, lens));
+    check(publishing, redisAppendCommandArgv(publishing.context, 3, words, lens));
     buffered += size;
     if (buffered >= PIPELINE)
         flush();

@@ -7,7 +7,7 @@
 #include <zmq.h>
 
 /* From this size on, a request is sent without a copy. */
-enum { LARGE = 1 << 16 };
+constexpr int LARGE = 1 << 16;
 
 static void *dealer;
 
@@ -23,19 +23,19 @@ static void *respond(void *router)
             break;
     }
     die("respond");
-    return NULL;
+    return nullptr;
 }
 
-static void call(void)
+static void call()
 {
     /* The next call changes the data, so only a single request can borrow it. */
-    const int borrows = size >= LARGE && in_flight == 1;
+    const bool borrows = size >= LARGE && in_flight == 1;
 
     if ((borrows ? zmq_send_const(dealer, data, size, 0) : zmq_send(dealer, data, size, 0)) < 0)
         die("zmq_send");
 }
 
-static long await_reply(void)
+static long await_reply()
 {
     unsigned char reply[REPLY_MAX];
 
@@ -57,6 +57,8 @@ static void use_curve(void *router)
         || zmq_setsockopt(dealer, ZMQ_CURVE_PUBLICKEY, public_key, sizeof public_key) < 0
         || zmq_setsockopt(dealer, ZMQ_CURVE_SECRETKEY, secret_key, sizeof secret_key) < 0)
         die("the caller's key for CURVE");
+    /* CURVE negotiates nothing: RFC 26 of ZeroMQ prescribes this cipher. */
+    strcpy(cipher, "XSalsa20-Poly1305");
 }
 
 int main(int argc, char **argv)
@@ -74,7 +76,7 @@ int main(int argc, char **argv)
         die("zmq_bind");
     if (zmq_connect(dealer, endpoint) < 0)
         die("zmq_connect");
-    if (pthread_create(&thread, NULL, respond, router) != 0)
+    if (pthread_create(&thread, nullptr, respond, router) != 0)
         die("pthread_create");
     return measure(call, await_reply);
 }

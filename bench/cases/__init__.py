@@ -27,7 +27,7 @@ from .push_pull import push_pull
 from .python_map import python_map
 from .python_requests import build_python_requests, python_requests
 from .requests import build_requests, requests
-from .rooms import build_rooms, rooms
+from .rooms import build_rooms, main_chat, rooms
 from .shared_map import shared_map
 from .stores import build_stores
 from .subscriptions import subscriptions
@@ -45,20 +45,21 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "mapwrite": (map_write, 120),
     "mapread": (map_read, 15),
     "mapjoin": (map_join, 70),
-    "mapredis": (map_redis, 150),
+    "mapredis": (map_redis, 300),
     "pymap": (python_map, 120),
     "command": (command, 110),
     "workers": (workers, 20),
     "dial": (dial, 2),
     "port": (port, 30),
-    "requests": (requests, 30),
+    "requests": (requests, 70),
     "headers": (headers, 20),
     "pyrequests": (python_requests, 50),
     "subscriptions": (subscriptions, 120),
     # Late, because these leave thousands of sockets in TIME_WAIT.
     "messages": (messages, 30),
-    "publish": (publish, 280),
-    "rooms": (rooms, 200),
+    "publish": (publish, 290),
+    "chat": (main_chat, 95),
+    "rooms": (rooms, 150),
     "channels": (channels, 150),
     # The longest comes last, so that a run that is stopped early has all others.
     "outage": (outage, 190),
@@ -79,7 +80,7 @@ HEADLINES = (
     "requests",
     "messages",
     "publish",
-    "rooms",
+    "chat",
 )
 """The cases that have a row in the summary of bench/results.md."""
 
@@ -90,6 +91,7 @@ OWN_BUILDS: dict[str, Callable[[], None]] = {
     "mapredis": build_map_redis,
     "workers": build_plain,
     "publish": build_publish,
+    "chat": build_rooms,
     "rooms": build_rooms,
     "headers": build_plain,
     "pyrequests": build_python_requests,

@@ -10,6 +10,7 @@ from statistics import median
 from typing import NamedTuple
 
 from harness import brokers
+from harness.encryption import Wire
 from harness.programs import Missing
 from harness.runs import Command, Figures, Server, serving
 
@@ -73,12 +74,21 @@ class Delivery(NamedTuple):
 
 
 def measure(
-    chat: Chat, timing: Timing, program: Command, broker: str = "", *, may_saturate: bool = False
+    chat: Chat,
+    timing: Timing,
+    program: Command,
+    broker: str = "",
+    *,
+    wire: Wire | None = None,
+    may_saturate: bool = False,
 ) -> list[Figures]:
-    """Starts the processes of one contender, takes its samples, and ends them."""
+    """Starts the processes of one contender, takes its samples, and ends them. By default they don't encrypt."""
+    wire = wire or Wire()
     with ExitStack() as stack:
-        servers = [stack.enter_context(brokers.running(broker))] if broker else []
-        members = start_members(stack, chat, program, servers)
+        servers = [stack.enter_context(brokers.running(broker, with_tls=wire.is_encrypted))] if broker else []
+        members = start_members(stack, chat, wire.command(program), servers)
+        for member in members:
+            wire.check(member.about.get("cipher", ""))
         start = time.monotonic() + LEAD
         borders = [start + timing.warm_up + each * timing.window for each in range(timing.samples + 1)]
         for member in members:

@@ -43,12 +43,12 @@ def crash(table: Table, options: Options) -> None:
 
     figure = f"1 of {members} processes is killed: time until all know"
     table.add(figure, duration(), samples, "killed", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
-    table.headline(readme="Rust")
+    table.headline()
     table.add(figure, duration(), samples, "killed", erlang(), limit=PATIENCE)
     table.headline()
     figure = f"1 of {members} goes silent"
     table.add(f"{figure}: time until all know", duration(), samples, "silent", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
-    table.headline(readme="Rust")
+    table.headline()
     figure += ": from the first suspicion until all know"
     table.add(figure, duration(), samples, "silent, suspected", GO, settings=GO_TIMEOUTS)
     explain(table)

@@ -4,7 +4,8 @@ from functools import partial
 
 from harness.builds import Build, c_with_library, each_build
 from harness.case import Options
-from harness.runs import Figures, interleaved
+from harness.encryption import Wire
+from harness.runs import Command, Figures, interleaved
 from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import cost, rate
 
@@ -17,7 +18,8 @@ def headers(table: Table, options: Options) -> None:
     """requests with a header, from C"""
 
     def sample(program: str, in_flight: int, build: Build) -> Figures:
-        return calls([c_with_library(program, build), MODES["gossip"]], RANDOM.hex(), in_flight, options.of(0.3, 0.1))
+        command: Command = [c_with_library(program, build), MODES["gossip"]]
+        return calls(command, RANDOM.hex(), in_flight, options.of(0.3, 0.1), Wire())
 
     for in_flight in (1, 64):
         contenders = each_build("gossip", partial(sample, "headers", in_flight))

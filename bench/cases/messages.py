@@ -9,6 +9,7 @@ from random import Random
 
 from harness.builds import PLAIN, Build, c_with_library, each_build
 from harness.case import Options
+from harness.encryption import KEYED, Wire
 from harness.peers import GO
 from harness.runs import Command, Figures, Samples, interleaved, lines
 from harness.tables import HEADLINE_SAMPLES, Table
@@ -18,7 +19,6 @@ from .clusters import program
 
 TCP = "a kept TCP connection"
 RANDOM = Random(0).randbytes(100)
-KEYED = "this library, encrypted"
 MODES = {"gossip": "default", KEYED: "key", TCP: "tcp"}
 """The first argument of bench/c/calls.h for each contender."""
 
@@ -40,9 +40,10 @@ def as_argument(data: bytes) -> Iterator[str]:
         yield f"@{file.name}"
 
 
-def calls(command: Command, data: str, in_flight: int, seconds: float) -> Figures:
+def calls(command: Command, data: str, in_flight: int, seconds: float, wire: Wire) -> Figures:
     """One sample of a program with the arguments of bench/c/calls.h."""
-    figures = lines([*command, data, str(in_flight), str(seconds)])[0]
+    figures = lines(wire.command([*command, data, str(in_flight), str(seconds)]))[0]
+    wire.check(str(figures.pop("cipher", "")))
     return figures | {"round trip": 1 / figures["rate"]}
 
 
@@ -54,7 +55,7 @@ def messages(table: Table, options: Options) -> None:
             command = [*program(GO), "messages", "uncompressed" if message == RANDOM else "default"]
         else:
             command = [c_with_library("messages", build), MODES[name]]
-        return calls(command, message.hex(), in_flight, options.of(0.5, 0.1))
+        return calls(command, message.hex(), in_flight, options.of(0.5, 0.1), Wire(name == KEYED))
 
     def measure(message: bytes, in_flight: int, *peers: str) -> Samples:
         contenders: dict[str, Callable[[], Figures]] = {}

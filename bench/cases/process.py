@@ -59,12 +59,12 @@ def process(table: Table, options: Options) -> None:
         table.plots[f"process-{key}"] = f"idle node: {figure}"
         table.add(f"idle encrypted node: {figure}", unit, samples, key, GO + ENCRYPTED, own="gossip" + ENCRYPTED)
     table.add("idle C node: resident memory", FIGURES["resident"][1], samples, "resident", GO, own=C)
-    table.headline(readme="C")
+    table.headline()
     for key in ("cpu", "wake-ups", "resident"):
         figure, unit = FIGURES[key]
         table.add(f"idle Python node: {figure}", unit, samples, key, GO, own=PYTHON)
         if key == "resident":
-            table.headline(readme="Python")
+            table.headline()
     table.note(
         f"Each cluster of {count} processes runs alone, with default settings. The figures are averages per process. A sample "
         "of CPU time or wake-ups is a period, and one of memory or start-up time a group of processes. Wake-ups are voluntary context switches. Start-up time is the median time from "

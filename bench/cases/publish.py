@@ -1,13 +1,14 @@
 """Publish and subscribe, beside NATS, Redis and ZeroMQ."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from harness.brokers import with_version
 from harness.builds import LIBRARY, MODULE, Build, build_plain, c_with_library, each_build, python_with_library
 from harness.case import Options
+from harness.encryption import OWN_CIPHER, Wire
 from harness.peers import FORMER, FORMER_COMMIT, installed
 from harness.programs import BENCH, PYTHON_PEERS, build_available, c_peer, c_with_former_library, python_peer
 from harness.runs import Command, Figures, Samples, interleaved
@@ -75,13 +76,14 @@ def compare(
     is_python: bool = False,
     with_reliable: bool = False,
     may_saturate: bool = True,
+    wires: Mapping[str, Wire] | None = None,
 ) -> Samples:
-    """Runs this library in turns with the peers."""
+    """Runs this library in turns with the peers. `wires` has one for each broker, and that of this library under ""."""
     groups: dict[object, Group] = {}
 
     def sample(program: Command, broker: str = "") -> Figures:
         if (key := tuple(program)) not in groups:
-            groups[key] = stack.enter_context(closing(Group(load, seconds, broker)))
+            groups[key] = stack.enter_context(closing(Group(load, seconds, broker, wires[broker] if wires else None)))
         figures = groups[key].measure(program)
         if not may_saturate:
             check_unsaturated(figures)
@@ -111,6 +113,7 @@ def publish(table: Table, options: Options) -> None:
     """publish and subscribe between processes"""
     peers = c_peers()
     rates(table, options, peers)
+    encrypted_rate(table, options, [peer for peer in peers if peer.name in BROKERS])
     latencies(table, options, peers)
     from_asyncio(table, options)
     for members, pace in ({3: 200} if options.short else POOL_RATES).items():
@@ -132,6 +135,18 @@ def rates(table: Table, options: Options, peers: list[Peer]) -> None:
                 table.headline()
         for peer in peers:
             table.add(f"{figure}: CPU time", cost("µs", 1e6), samples, "cpu", peer.title)
+
+
+def encrypted_rate(table: Table, options: Options, peers: list[Peer]) -> None:
+    """The first of those loads with a key, beside brokers with TLS."""
+    figure, load = RATES[0]
+    wires = {name: Wire(is_encrypted=True) for name in ("", *BROKERS)}
+    peers = [replace(peer, title=f"{peer.title} with TLS") for peer in peers]
+    samples = compare(load, peers, options.of(0.3, 0), options.rounds(PAIRED_ROUNDS), wires=wires)
+    for peer in peers:
+        cipher = wires[peer.name].cipher()
+        table.add(f"{figure}, encrypted", rate("k/s", 1e-3), samples, "rate", peer.title, settings=cipher)
+        table.headline()
 
 
 def latencies(table: Table, options: Options, peers: list[Peer]) -> None:
@@ -185,7 +200,8 @@ def add_notes(table: Table) -> None:
     """The conditions of the rows."""
     table.note(
         "Each publisher, subscriber and broker is a process, and all share the machine's CPUs. They use TCP on loopback, "
-        "without encryption. The programs are in C, and publications have 100 bytes, unless the row says otherwise. The "
+        "without encryption. The programs are in C, and publications have 100 bytes, unless the row says otherwise. "
+        f"With a key, this library uses {OWN_CIPHER}. The "
         "data is random, except for a header of 24 bytes. A contender's samples in one row come from the same processes."
     )
     table.note(

@@ -11,6 +11,7 @@ from statistics import median, quantiles
 from typing import Any
 
 from harness import brokers
+from harness.encryption import Wire
 from harness.programs import Missing
 from harness.runs import CPUS, TIMEOUT, Command, Figures, Server, answer, serving
 
@@ -52,8 +53,8 @@ class Load:
 class Group:
     """The processes of one contender. They start on first use, and are idle between their turns."""
 
-    def __init__(self, load: Load, seconds: float, broker: str = "") -> None:
-        self._load, self._seconds, self._broker = load, seconds, broker
+    def __init__(self, load: Load, seconds: float, broker: str = "", wire: Wire | None = None) -> None:
+        self._load, self._seconds, self._broker, self._wire = load, seconds, broker, wire or Wire()
         self._stack = ExitStack()
         self._members: list[Server] = []
         self._brokers: list[Server] = []
@@ -82,13 +83,16 @@ class Group:
         board = self._stack.enter_context(tempfile.NamedTemporaryFile())
         board.truncate(BOARD_BYTES)
         if self._broker:
-            self._brokers.append(self._stack.enter_context(brokers.running(self._broker)))
+            self._brokers.append(
+                self._stack.enter_context(brokers.running(self._broker, with_tls=self._wire.is_encrypted))
+            )
         plan = (load.members, load.publishers, load.wanting, load.size, load.gap, load.window(bool(self._broker)))
         mode = ["alternating"] if load.alternates else []
         for number in range(load.members):
             address = [first.address for first in [*self._brokers, *self._members][:1]]
             command = [*program, *mode, board.name, str(number), *map(str, plan), *address]
-            self._members.append(self._stack.enter_context(serving(command)))
+            self._members.append(self._stack.enter_context(serving(self._wire.command(command))))
+            self._wire.check(self._members[-1].about.get("cipher", ""))
         ask_all(self._members, "")
 
     def _turn(self) -> Figures:

@@ -1,62 +1,75 @@
-"""Requests in C, beside ZeroMQ and gRPC."""
+"""Requests in C, beside ZeroMQ, gRPC and NATS."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from random import Random
 
-from harness.builds import PLAIN, Build, build_plain, c_with_library, each_build
+from harness import brokers
+from harness.builds import PLAIN, Build, build_plain, c_with_library, each_library
 from harness.case import Options
-from harness.peers import FORMER_COMMIT, former_of, installed
-from harness.programs import build_available, c_peer, c_with_former_library
+from harness.encryption import KEYED, Wire
+from harness.peers import installed
+from harness.programs import build_available, c_peer
 from harness.runs import Command, Figures, Samples, interleaved
-from harness.tables import HEADLINE_SAMPLES, Table
-from harness.units import cost, duration, rate
+from harness.tables import PAIRED_ROUNDS, Table
+from harness.units import Unit, cost, duration, rate
 
-from .messages import KEYED, MODES, TCP, as_argument, calls
+from .messages import MODES, TCP, as_argument, calls
 
 
 def build_requests() -> None:
     """Builds the plain library unless it is given, and only this case's peers."""
     build_plain()
     build_available({name: partial(c_peer, name) for name in ("zeromq", "grpc")})
+    build_available({"NATS": partial(c_peer, "nats", "requests_nats")})
 
 
 def requests(table: Table, options: Options) -> None:
     """requests to one member, from C"""
     zeromq, grpc = installed("ZeroMQ", "zeromq"), installed("gRPC", "grpc")
-    curve = f"{zeromq} with CURVE"
+    curve, nats = f"{zeromq} with CURVE", f"{brokers.with_version('NATS', 'nats')} with TLS"
     peers = {zeromq: ("zeromq", "default"), curve: ("zeromq", "curve"), grpc: ("grpc", "default")}
-    formers = {former_of(own): MODES[own] for own in ("gossip", KEYED) if FORMER_COMMIT}
+    wires = {name: Wire(name in (KEYED, curve, nats)) for name in (*MODES, *peers, nats)}
 
-    def command(name: str, build: Build) -> Command:
-        if name in peers:
-            program, mode = peers[name]
-            return [c_peer(program), mode]
-        if name in formers:
-            return [c_with_former_library("requests", FORMER_COMMIT), formers[name]]
-        return [c_with_library("requests", build), MODES[name]]
+    @contextmanager
+    def command(name: str, build: Build) -> Iterator[Command]:
+        if name == nats:
+            program = c_peer("nats", "requests_nats")
+            with brokers.running("nats", with_tls=True) as server:
+                yield [program, server.address]
+        elif name in peers:
+            peer, mode = peers[name]
+            yield [c_peer(peer), mode]
+        else:
+            yield [c_with_library("requests", build), MODES[name]]
 
     def measure(size: int, in_flight: int, *more: str) -> Samples:
         with as_argument(Random(0).randbytes(size)) as data:
 
             def sample(name: str, build: Build = PLAIN) -> Figures:
-                return calls(command(name, build), data, in_flight, options.of(0.3, 0.1))
+                with command(name, build) as program:
+                    return calls(program, data, in_flight, options.of(0.3, 0.1), wires[name])
 
             contenders: dict[str, Callable[[], Figures]] = {}
             # Those that are compared take their turns next to each other, because the speed of the machine drifts.
             for peer, own in ((zeromq, "gossip"), (curve, KEYED)):
-                contenders |= {peer: partial(sample, peer)} | each_build(own, partial(sample, own))
-            contenders |= {name: partial(sample, name) for name in (grpc, *formers, *more)}
-            return interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
+                contenders |= {peer: partial(sample, peer)} | each_library(own, partial(sample, own))
+            contenders |= {name: partial(sample, name) for name in (nats, grpc, *more)}
+            return interleaved(contenders, options.rounds(PAIRED_ROUNDS))
+
+    def add_encrypted(figure: str, unit: Unit, samples: Samples, key: str) -> None:
+        for peer in (curve, nats):
+            table.add(figure, unit, samples, key, peer, own=KEYED, settings=wires[peer].cipher())
+            table.headline()
+        table.add(figure, unit, samples, key, zeromq, own=KEYED)
 
     samples = measure(100, 1, TCP)
     for peer in (zeromq, grpc):
         table.add("request: round trip", duration(), samples, "round trip", peer)
-        table.headline(readme="C" if peer == zeromq else "")
+        table.headline()
     table.add("request: round trip", duration(), samples, "round trip", TCP)
-    table.add("encrypted request: round trip", duration(), samples, "round trip", curve, own=KEYED)
-    table.headline()
-    table.add("encrypted request: round trip", duration(), samples, "round trip", zeromq, own=KEYED)
+    add_encrypted("encrypted request: round trip", duration(), samples, "round trip")
 
     for figure, size, in_flight in (
         ("requests, 64 in flight", 100, 64),
@@ -66,9 +79,7 @@ def requests(table: Table, options: Options) -> None:
         table.add(figure, rate(), samples, "rate", zeromq)
         table.headline()
         table.add(figure, rate(), samples, "rate", grpc)
-        table.add(f"{figure}, encrypted", rate(), samples, "rate", curve, own=KEYED)
-        table.headline()
-        table.add(f"{figure}, encrypted", rate(), samples, "rate", zeromq, own=KEYED)
+        add_encrypted(f"{figure}, encrypted", rate(), samples, "rate")
         for peer in (zeromq, grpc):
             table.add(f"{figure}: CPU time", cost("µs"), samples, "cpu_us", peer)
     table.note(
@@ -78,8 +89,13 @@ def requests(table: Table, options: Options) -> None:
         "because the speed of a copy depends on its alignment."
     )
     table.note(
-        "This library encrypts with AES-256-GCM, for which most CPUs have instructions. CURVE uses XSalsa20 and Poly1305; "
-        "its handshake isn't measured. The other peers are unencrypted."
+        f"This library encrypts with {wires[KEYED].cipher()}, for which most CPUs have instructions. A peer is encrypted only "
+        "if its name has a cipher. No handshake is measured."
+    )
+    table.note(
+        "With NATS, the request and the reply each pass through its server, which is a process of its own, and which "
+        "decrypts and encrypts them again. With one request in flight, its clients send at once. With 64, they collect "
+        "messages for up to a millisecond, as they do by default."
     )
     table.note(
         "ZeroMQ uses a `DEALER` and a `ROUTER`, each with its own context. It sends 1 MiB from the caller's buffer, "

@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
+from .encryption import certificate
 from .programs import ROOT, Missing, check_wanted, run
 from .runs import TIMEOUT, Server, gist
 
@@ -33,8 +34,19 @@ def with_version(title: str, broker: str) -> str:
     return f"{title} {version[0]}" if version else title
 
 
+def listening(broker: str, port: int, with_tls: bool) -> list[str]:
+    """The options for its only port. The ciphers are the broker's defaults."""
+    if not with_tls:
+        return ["--port", str(port)]
+    public, private = map(str, certificate())
+    if broker == "nats":
+        return ["--port", str(port), "--tls", "--tlscert", public, "--tlskey", private]
+    files = ["--tls-cert-file", public, "--tls-key-file", private]
+    return ["--port", "0", "--tls-port", str(port), *files, "--tls-auth-clients", "no"]
+
+
 @contextmanager
-def running(broker: str, *options: str) -> Iterator[Server]:
+def running(broker: str, *options: str, with_tls: bool = False) -> Iterator[Server]:
     """A broker that accepts connections, for as long as the block lasts."""
     check_wanted(broker)
     if not (server := server_of(broker)):
@@ -44,7 +56,7 @@ def running(broker: str, *options: str) -> Iterator[Server]:
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         reserved.bind((HOST, 0))
         port = reserved.getsockname()[1]
-        command = [server, *OPTIONS[broker], *options, "--port", str(port)]
+        command = [server, *OPTIONS[broker], *options, *listening(broker, port, with_tls)]
         with subprocess.Popen(command, cwd=folder, stdout=log, stderr=log, text=True) as process:
             try:
                 if not comes_up(process, port):

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
 
-from .programs import BENCH, OUT, ROOT, Broken, Missing, gossip_bench, gossip_command, link_c
+from .peers import FORMER_COMMIT, former_of
+from .programs import BENCH, OUT, ROOT, Broken, Missing, former_library, gossip_bench, gossip_command, link_c
 from .runs import Command
 
 LIBRARY, MODULE, COMMAND = "libgossip.so", "_core.abi3.so", "gossip"
@@ -66,6 +67,14 @@ def each_build[T](own: str, measure: Callable[[Build], T], file: str = LIBRARY) 
     """A contender that needs this file. If the optimised build has it, the plain build takes the next turn."""
     builds = {own: OPTIMISED, plain_of(own): PLAIN} if OPTIMISED and OPTIMISED.has(file) else {own: PLAIN}
     return {name: partial(measure, build) for name, build in builds.items()}
+
+
+def each_library[T](own: str, measure: Callable[[Build], T]) -> dict[str, Callable[[], T]]:
+    """Like `each_build` for a program in C. The library of BENCH_FORMER takes the last turn."""
+    contenders = each_build(own, measure)
+    if FORMER_COMMIT:
+        contenders[former_of(own)] = partial(measure, Build("former", former_library(FORMER_COMMIT).parent))
+    return contenders
 
 
 @cache

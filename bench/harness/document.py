@@ -1,54 +1,103 @@
 """Writes all tables to bench/results.md, and the main figures to docs/reference/performance.md and the README."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from statistics import median
+from typing import NamedTuple
 
 from . import pages, plot
+from .encryption import OWN_CIPHER
 from .machine import NOT_IDLE, Machine
 from .programs import BENCH
 from .store import Result
-from .tables import HEADLINE_SAMPLES, THIS_LIBRARY, TOO_FEW, Row, Table, grouped, line
+from .tables import HEADLINE_SAMPLES, THIS_LIBRARY, Row, Table, grouped, line
+from .units import cost
 
 DOCUMENT = BENCH / "results.md"
 INTRO = BENCH / "harness" / "results_intro.txt"
 PICTURES = BENCH / "results"
 BOTH_BUILDS = "Rows with † show the optimised build, and the others the plain build."
-# The README's readers don't know the terms of the manual.
-PLAIN_WORDS = {
-    "1 of 8 processes is killed: time until all know": "time until all know that 1 of 8 members was killed",
-    "1 of 8 goes silent: time until all know": "time until all know that 1 of 8 members has gone silent",
-    "idle C node: resident memory": "resident memory of an idle process",
-    "idle Python node: resident memory": "resident memory of an idle process, with its interpreter",
-    "4 workers share a map: CPU time per read": "CPU time to read from the map",
-    "4 workers share a map: CPU time per write": "CPU time to write to a saved map, in all 4 members together",
-    "request: round trip": "time from a call to its reply, over loopback",
-    "24 members chat in rooms of 2: CPU time per delivery": "CPU time to deliver a publication, in a chat of 24 members",
-}
-# The manual's rows: the figure and the start of the peer's name. They are chosen by what users do, not by their results.
-MANUAL_ROWS = (
-    ("1 of 8 processes is killed: time until all know", "Go"),
-    ("1 of 8 goes silent: time until all know", "Go"),
-    ("idle node: CPU time per second", "Go"),
-    ("idle C node: resident memory", "Go"),
-    ("idle Python node: resident memory", "Go"),
-    ("4 workers share a map: CPU time per read", "Redis"),
-    ("4 workers share a map: CPU time per write", "Redis"),
-    ("request: round trip", "ZeroMQ"),
-    ("requests, 64 in flight", "ZeroMQ"),
-    ("publications to 1 subscriber", "NATS"),
-    ("24 members chat in rooms of 2: CPU time per delivery", "Redis"),
-    ("accepted connection: CPU time", "a plain socket"),
+OPTIMISED = "The optimised build is that of `make install OPTIMISE=1`, which compiles longer and runs faster."
+CIPHERS = (
+    f"In the encrypted rows, both sides encrypt, and this library uses {OWN_CIPHER}. The other rows are unencrypted."
 )
-MANUAL_WORDS = PLAIN_WORDS | {
-    "idle node: CPU time per second": "CPU time of an idle process, in each second",
-    "idle C node: resident memory": "resident memory of an idle process in C",
-    "idle Python node: resident memory": "resident memory of an idle process in Python, with its interpreter",
-    "requests, 64 in flight": "calls to one member, 64 at a time",
-    "publications to 1 subscriber": "publications to one subscriber, at full speed",
-    "accepted connection: CPU time": "CPU time to accept a connection of your own protocol",
-}
-OPTIMISED_IN_README = "The optimised build is that of `make install OPTIMISE=1`, which compiles longer and runs faster."
+NOT_MEASURED = "not measured yet"
+
+
+class Chosen(NamedTuple):
+    """A headline row that a page shows. Rows are chosen by what users do, not by their results."""
+
+    case: str
+    figure: str
+    peer: str
+    """The start of its name."""
+    words: str
+    """The figure for readers who don't know the benchmarks."""
+
+
+def chosen(case: str, figure: str, peers: str, words: str) -> list[Chosen]:
+    """A row for each of these peers, which are separated by commas."""
+    return [Chosen(case, figure, peer, words) for peer in peers.split(", ")]
+
+
+CRASHES = [
+    *chosen(
+        "crash",
+        "1 of 8 processes is killed: time until all know",
+        "Go",
+        "time until all know that 1 of 8 members was killed",
+    ),
+    *chosen(
+        "crash",
+        "1 of 8 goes silent: time until all know",
+        "Go",
+        "time until all know that 1 of 8 members has gone silent",
+    ),
+]
+MEMORY = [
+    *chosen("process", "idle C node: resident memory", "Go", "resident memory of an idle process in C"),
+    *chosen(
+        "process",
+        "idle Python node: resident memory",
+        "Go",
+        "resident memory of an idle process in Python, with its interpreter",
+    ),
+]
+MAP, READ, WRITE = (
+    "4 workers share a map",
+    "CPU time to read from the map",
+    "CPU time to write to a saved map, in all 4 members together",
+)
+CHAT, DELIVERY = "24 members chat in rooms of 2", "CPU time to deliver a publication, in a chat of 24 members"
+ROUND_TRIP, IN_FLIGHT, LARGE = "time from a call to its reply", "calls to one member, 64 at a time", "calls of 1 MiB"
+ENCRYPTED = [
+    *chosen("mapredis", f"{MAP}, encrypted: CPU time per read", "Redis", f"{READ}, encrypted"),
+    *chosen("mapredis", f"{MAP}, encrypted: CPU time per write", "Redis", f"{WRITE}, encrypted"),
+    *chosen("requests", "encrypted request: round trip", "ZeroMQ, NATS", f"{ROUND_TRIP}, encrypted"),
+    *chosen("requests", "requests, 64 in flight, encrypted", "ZeroMQ", f"{IN_FLIGHT}, encrypted"),
+    *chosen("requests", "requests of 1 MiB, encrypted", "ZeroMQ", f"{LARGE}, encrypted"),
+    *chosen("chat", f"{CHAT}, encrypted: CPU time per delivery", "Redis, NATS", f"{DELIVERY}, encrypted"),
+]
+README_ROWS = [*CRASHES, *MEMORY, *ENCRYPTED]
+MANUAL_ROWS = [
+    *CRASHES,
+    *chosen("process", "idle node: CPU time per second", "Go", "CPU time of an idle process, in each second"),
+    *MEMORY,
+    *ENCRYPTED,
+    *chosen("mapredis", f"{MAP}: CPU time per read", "Redis", READ),
+    *chosen("mapredis", f"{MAP}: CPU time per write", "Redis", WRITE),
+    *chosen("requests", "request: round trip", "ZeroMQ", ROUND_TRIP),
+    *chosen("requests", "requests, 64 in flight", "ZeroMQ", IN_FLIGHT),
+    *chosen("requests", "requests of 1 MiB", "ZeroMQ", LARGE),
+    *chosen("chat", f"{CHAT}: CPU time per delivery", "Redis, NATS", DELIVERY),
+    *chosen("publish", "publications to 1 subscriber", "NATS", "publications to one subscriber, at full speed"),
+    *chosen(
+        "port",
+        "accepted connection: CPU time",
+        "a plain socket",
+        "CPU time to accept a connection of your own protocol",
+    ),
+]
 
 
 def write(results: list[Result]) -> None:
@@ -80,51 +129,61 @@ def picture(table: Table, figure: str) -> str:
     return plot.amounts(figure, unit, values)
 
 
-def manual(results: list[Result], chosen: Sequence[tuple[str, str]] = MANUAL_ROWS) -> str:
-    """The chosen headline rows in plain words, whatever their results. It leaves the commits to bench/results.md."""
-    found = [
-        (replace(row, figure=MANUAL_WORDS.get(figure, figure)), result.machine)
-        for figure, peer in chosen
-        for result in results
-        for row in result.table.rows
-        if row.in_manual and row.figure == figure and row.peer.startswith(peer)
+def select(results: list[Result], wanted: Sequence[Chosen]) -> tuple[list[Row], list[Result]]:
+    """The chosen rows in plain words, and the results that they come from. A row without a result has no samples."""
+    rows, sources = [], {}
+    for case, figure, peer, words in wanted:
+        found = [
+            (row, result)
+            for result in results
+            for row in result.table.rows
+            if (result.table.case, row.figure) == (case, figure) and row.in_manual and row.peer.startswith(peer)
+        ]
+        if found:
+            row, sources[case] = found[0]
+            rows.append(replace(row, figure=words))
+        else:
+            rows.append(Row(words, cost(), [], peer, why=NOT_MEASURED))
+    return rows, list(sources.values())
+
+
+def manual(results: list[Result], wanted: Sequence[Chosen] = MANUAL_ROWS) -> str:
+    """The manual's rows, and the command, date and machine of each. It leaves the commits to bench/results.md."""
+    rows, sources = select(results, wanted)
+    cases = ["case", "---", *(f"`{row.case}`" for row in wanted)]
+    table = [
+        f"{text} {case} |" for text, case in zip(listing(marked(rows), Row.ratio).splitlines(), cases, strict=True)
     ]
-    rows, machines = [row for row, _ in found], [machine for _, machine in found]
-    return f"{listing(marked(rows))}\n\n{build_of(rows)}\n{when_and_where(machines)}"
+    runs: dict[str, list[str]] = {}
+    for result in sources:
+        runs.setdefault(when_and_where(result.machine), []).append(result.table.case)
+    commands = [f'- `make bench CASE="{" ".join(cases)}"` {run}' for run, cases in runs.items()]
+    return "\n".join([*table, "", f"{CIPHERS} {build_of(rows)}", "", *commands])
 
 
-def when_and_where(machines: list[Machine]) -> str:
-    """One sentence for several runs."""
-    dates = sorted({machine.date for machine in machines})
-    if not dates:
-        return ""
-    when = f"on {dates[0]}" if len(dates) == 1 else f"between {dates[0]} and {dates[-1]}"
-    text = f"Measured {when}, on {', or on '.join(sorted({machine.hardware for machine in machines}))}."
-    return f"{text} {NOT_IDLE}" if any(machine.is_busy() for machine in machines) else text
+def when_and_where(machine: Machine) -> str:
+    """The end of a sentence about a command."""
+    text = f"ran on {machine.date}, on {machine.hardware}."
+    return f"{text} {NOT_IDLE}" if machine.is_busy() else text
 
 
 def summary(results: list[Result]) -> str:
     """All headline rows, for the top of bench/results.md."""
     shown = [result for result in results if any(row.in_manual for row in result.table.rows)]
     rows = [row for row in rows_of(shown) if row.in_manual]
-    return f"{listing(marked(rows))}\n\n{build_of(rows)}\n\n{measured(shown)}"
+    table = listing(marked(rows), lambda row: row.comparison(HEADLINE_SAMPLES))
+    return f"{table}\n\n{build_of(rows)}\n\n{measured(shown)}"
 
 
-def readme(results: list[Result]) -> str:
-    """The README's costs, without comparisons. It leaves dates and machines to the manual, except a busy machine."""
-    shown = [result for result in results if any(row.in_readme for row in result.table.rows)]
-    rows = [row for row in rows_of(shown) if row.in_readme]
-    lines = ["| | median | measured in |", "| --- | ---: | --- |"]
-    for row in rows:
-        cost = row.middle(row.ours) if len(row.ours) >= HEADLINE_SAMPLES else TOO_FEW
-        build = ", optimised build" if row.is_optimised else ""
-        lines.append(line([PLAIN_WORDS.get(row.figure, row.figure), cost, row.in_readme + build]))
-    parts = ["\n".join(lines)]
+def readme(results: list[Result], wanted: Sequence[Chosen] = README_ROWS) -> str:
+    """The README's rows. It leaves dates and machines to the manual, except a busy machine."""
+    rows, sources = select(results, wanted)
+    notes = [CIPHERS]
     if any(row.is_optimised for row in rows):
-        parts.append(OPTIMISED_IN_README)
-    if any(result.machine.is_busy() for result in shown):
-        parts.append(NOT_IDLE)
-    return "\n\n".join(parts)
+        notes += [build_of(rows), OPTIMISED]
+    if any(result.machine.is_busy() for result in sources):
+        notes.append(NOT_IDLE)
+    return "\n".join([listing(marked(rows), Row.ratio), "", *notes])
 
 
 def marked(rows: list[Row]) -> list[Row]:
@@ -143,16 +202,17 @@ def build_of(rows: list[Row]) -> str:
     return BOTH_BUILDS
 
 
-def listing(rows: list[Row]) -> str:
+def listing(rows: list[Row], compare: Callable[[Row], str]) -> str:
     """Rows with only their medians."""
     lines = [
         "| | this library | compared with | their result | this library, in comparison |",
         "| --- | ---: | --- | ---: | --- |",
     ]
     for row, is_first in grouped(rows):
-        own = [row.figure, row.middle(row.ours) or "no result"] if is_first else ["", ""]
-        theirs = row.middle(row.theirs) or ("no result" if row.peer else "")
-        lines.append(line([*own, row.peer, theirs, row.comparison(HEADLINE_SAMPLES)]))
+        absent = NOT_MEASURED if row.why == NOT_MEASURED else "no result"
+        own = [row.figure, row.middle(row.ours) or absent] if is_first else ["", ""]
+        theirs = row.middle(row.theirs) or (absent if row.peer else "")
+        lines.append(line([*own, row.peer, theirs, compare(row)]))
     return "\n".join(lines)
 
 

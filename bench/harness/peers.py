@@ -9,7 +9,7 @@ from .programs import BENCH, C_PEERS, ROOT, run
 
 
 def locked(file: str, pattern: str) -> str:
-    """A version from a go.mod or a Cargo.lock."""
+    """A version from a go.mod, a Cargo.lock or the Makefile."""
     return str(re.findall(pattern, (BENCH / file).read_text())[0])
 
 
@@ -29,6 +29,8 @@ AL8N = f"al8n memberlist {crate('al8n', 'memberlist')}"
 """memberlist's port to Rust, with a wire format of its own."""
 CHITCHAT = f"chitchat {crate('chitchat', 'chitchat')}"
 FORMER_COMMIT = os.environ.get("BENCH_FORMER", "").strip()
+if FORMER_COMMIT == "release":
+    FORMER_COMMIT = locked("../Makefile", r"(?m)^RELEASE \?= (\S+)")
 FORMER = f"this library at {FORMER_COMMIT}"
 OWN = ("gossip", FORMER) if FORMER_COMMIT else ("gossip",)
 """The versions of this library that take turns in the cases of broadcasts and of the map."""

@@ -24,6 +24,8 @@ C_PEERS = {
     "redis": ("hiredis", "libhiredis-dev"),
 }
 """For each peer in bench/c, the name of its library in pkg-config and in Debian."""
+WITH_TLS = ("nats", "redis")
+"""The peers whose programs also need OpenSSL."""
 PYTHON_PEERS = {
     "nats": ("nats-py", "2.17.0"),
     "redis": ("redis[hiredis]", "8.2.1"),
@@ -135,11 +137,13 @@ def c_with_former_library(name: str, commit: str) -> Path:
 def c_peer(name: str, program: str = "") -> Path:
     """A program of bench/c against another library, which must be installed. By default it has the peer's name."""
     check_wanted(name, "pkg-config")
-    library, package = C_PEERS[name]
-    flags = run(["pkg-config", "--cflags", "--libs", library], ROOT)
-    if flags.returncode != 0:
-        raise Missing(f"{library} is not installed ({package} in Debian)")
-    return compile_c(program or name, [*flags.stdout.split()])
+    flags: list[str | Path] = []
+    for library, package in [C_PEERS[name], *[("openssl", "libssl-dev")] * (name in WITH_TLS)]:
+        found = run(["pkg-config", "--cflags", "--libs", library], ROOT)
+        if found.returncode != 0:
+            raise Missing(f"{library} is not installed ({package} in Debian)")
+        flags += found.stdout.split()
+    return compile_c(program or name, flags)
 
 
 @cache
@@ -174,13 +178,13 @@ def link_c(name: str, library: Path, folder: Path) -> Path:
 def compile_c(name: str, more: list[str | Path], folder: Path = OUT) -> Path:
     """Compiles `bench/c/NAME.c` or `bench/c/NAME.cpp`."""
     folder.mkdir(parents=True, exist_ok=True)
-    source, standard = BENCH / "c" / f"{name}.c", "-std=c23"
+    source, standard = BENCH / "c" / f"{name}.c", ["-std=c23"]
     if not source.exists():
-        # The headers of Debian's gRPC cause warnings in later standards.
-        source, standard = source.with_suffix(".cpp"), "-std=c++17"
+        # The headers of Debian's gRPC include <ciso646>, which has a #warning since C++20.
+        source, standard = source.with_suffix(".cpp"), ["-std=c++23", "-Wno-cpp"]
         check_wanted(name, compiling.compiler(".cpp")[0])
     try:
-        return compiling.compile_c(source, folder / name, standard, "-D_GNU_SOURCE", "-O2", "-pthread", *more, "-lm")
+        return compiling.compile_c(source, folder / name, *standard, "-D_GNU_SOURCE", "-O2", "-pthread", *more, "-lm")
     except Failed as why:
         raise Broken(str(why)) from None
 

@@ -12,7 +12,7 @@ from .units import Unit
 
 THIS_LIBRARY = "this library"
 PLAIN_BUILD = "the plain build"
-SAME, TOO_FEW = "the same", "too few samples"
+SAME, OVERLAP, TOO_FEW = "the same", "the samples overlap", "too few samples"
 # The samples that each side needs. If both sides are equal, their samples lie apart by chance in 1 of 10 runs with
 # three samples, and in 1 of 126 with five.
 SAMPLES, HEADLINE_SAMPLES = 3, 5
@@ -38,8 +38,6 @@ class Row:
     failed: bool = False
     """Whether this library or a program of this repository is the cause."""
     in_manual: bool = False
-    in_readme: str = ""
-    """The language of this library's side, if the README shows the row."""
     limit: float | None = None
     """The time limit of a sample. One that reaches it has not finished."""
     is_optimised: bool = False
@@ -80,10 +78,18 @@ class Row:
             return SAME
         if min(self.ours) <= max(self.theirs) and min(self.theirs) <= max(self.ours) and not self.has_one_winner():
             # "The same" would hide what may be a large loss.
-            return SAME if high <= low * CLOSE else "the samples overlap"
+            return SAME if high <= low * CLOSE else OVERLAP
         if taken < HEADLINE_SAMPLES and high <= low * CLOSE:
             return TOO_FEW
         return self.unit.compare(own / theirs) if low > 0 else ""
+
+    def ratio(self) -> str:
+        """The ratio of the medians, also if the samples vary too much to show a difference."""
+        verdict = self.comparison(HEADLINE_SAMPLES)
+        if verdict not in (SAME, OVERLAP) or min(median(self.ours), median(self.theirs)) <= 0:
+            return verdict
+        ratio = self.unit.compare(median(self.ours) / median(self.theirs))
+        return SAME if ratio == SAME else f"{ratio}, within the noise"
 
     def has_one_winner(self) -> bool:
         """Whether one side is ahead in every round. Their ranges still overlap if the machine's speed drifts."""
@@ -128,7 +134,7 @@ class Table:
     ) -> None:
         """Adds a row with the figure `key` of the contenders `own` and `peer`.
 
-        `settings` names the peer's timeouts if they decide its figure.
+        `settings` names the peer's cipher, or its timeouts if they decide its figure.
         """
 
         def compared(peer: str, name: str) -> Row:
@@ -148,10 +154,9 @@ class Table:
             if samples.has(other) and all((row.figure, row.peer) != (figure, name) for row in self.changes):
                 self.changes.append(compared(other, name))
 
-    def headline(self, readme: str = "") -> None:
-        """Shows the last row in the summary whatever its result, and in the README if `readme` names its language."""
+    def headline(self) -> None:
+        """Shows the last row in the summary, whatever its result."""
         self.rows[-1].in_manual = True
-        self.rows[-1].in_readme = readme
 
     def note(self, text: str) -> None:
         """Adds a note below the table."""
