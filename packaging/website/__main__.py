@@ -13,18 +13,17 @@ from pathlib import Path
 from . import command, doxygen, links, manual, pdoc, rustdoc, search
 
 
-def run_mkdocs(work: Path, pages: Path, out: Path) -> None:
+def run_zensical(pages: Path, out: Path) -> None:
+    """Zensical reads and writes only below the folder of its settings."""
+    work = pages.parent
     shutil.copy(Path(__file__).with_name("site.css"), pages)
-    settings = {
-        "INHERIT": str(Path(__file__).with_name("mkdocs.yml")),
-        "docs_dir": str(pages),
-        "site_dir": str(out),
-        "nav": manual.navigation(),
-    }
+    shutil.copy(Path(__file__).with_name("settings.yml"), work)
+    settings = {"INHERIT": "settings.yml", "docs_dir": pages.name, "site_dir": "site", "nav": manual.navigation()}
     # JSON is a subset of YAML.
     (file := work / "mkdocs.yml").write_text(json.dumps(settings), "utf-8")
-    if subprocess.call([sys.executable, "-m", "mkdocs", "build", "--strict", "--config-file", file]):
-        sys.exit("MkDocs has failed")
+    if subprocess.call([sys.executable, "-m", "zensical", "build", "--strict", "--config-file", file], cwd=work):
+        sys.exit("Zensical has failed")
+    shutil.move(work / "site", out)
 
 
 def main(out: Path) -> None:
@@ -37,7 +36,7 @@ def main(out: Path) -> None:
         others = [*pdoc.build(pages), *rustdoc.build(pages)]
         command.build(pages)
         manual.copy(pages, {item.name: item.location for item in in_c})
-        run_mkdocs(work, pages, out)
+        run_zensical(pages, out)
     search.add(out, [*in_c, *others])
     if broken := links.broken(out):
         sys.exit("\n".join(broken))

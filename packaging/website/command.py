@@ -14,7 +14,7 @@ def build(site: Path) -> None:
     page = subprocess.check_output(["mandoc", "-T", "html", "-O", "fragment"], input=source, encoding="utf-8")
     body = page.partition('<div class="manual-text">')[2].rpartition("</div>")[0]
 
-    # MkDocs lists and indexes only the headings that are written in Markdown.
+    # Zensical lists and indexes only the headings that are written in Markdown.
     def heading(found: re.Match[str]) -> str:
         title = " ".join(re.sub(r"<[^>]*>", "", found[2]).split())
         return f"\n\n{'#' * (int(found[1]) + 1)} {title.capitalize() if title.isupper() else title}\n\n"

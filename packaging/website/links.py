@@ -1,4 +1,4 @@
-"""Finds the broken links of the finished site. MkDocs checks only the pages that it has written itself."""
+"""Finds the broken links of the finished site. Zensical checks only the pages that it has written itself."""
 
 import html
 import os

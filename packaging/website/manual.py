@@ -1,4 +1,4 @@
-"""Prepares the repository's pages and examples for MkDocs. They keep their paths."""
+"""Prepares the repository's pages and examples for Zensical. They keep their paths."""
 
 import os
 import re
@@ -9,16 +9,29 @@ from pathlib import Path
 from . import command, doxygen, pdoc, rustdoc
 from .paths import ROOT
 
-PAGES = ["README.md", "CHANGELOG.md", "SECURITY.md", "packaging/THIRD_PARTY.md", "docs/*.md", "examples/README.md"]
-FILES = ["LICENSE-*", "docs/*.png"]
+PAGES = ["README.md", "CHANGELOG.md", "SECURITY.md", "packaging/THIRD_PARTY.md", "docs/**/*.md", "examples/README.md"]
+FILES = ["LICENSE-*", "docs/**/*.png"]
 FENCED = re.compile(r"(^ *```.*?^ *```$)", re.DOTALL | re.MULTILINE)
 LINK = re.compile(r"\[([^]\n]*)\]\(([\w./-]+)(#[\w-]*)?\)")
 LINK_OR_CODE = re.compile(r"\[[^]]*\]\([^)]*\)|^#.*|`([^`\n]+)`", re.MULTILINE)
 
 
+def matching(patterns: list[str]) -> set[Path]:
+    found = {pattern: set(ROOT.glob(pattern)) for pattern in patterns}
+    if unused := [pattern for pattern, files in found.items() if not files]:
+        raise SystemExit(f"no file matches {unused}")
+    return {file for files in found.values() for file in files}
+
+
 def navigation() -> list[dict[str, object]]:
-    """Each heading of the manual's index becomes a section, with the pages that begin its rows."""
-    sections: list[dict[str, object]] = [{"Overview": "README.md"}, {"Contents": "docs/README.md"}]
+    """Each heading of the manual's index becomes a tab, with the pages that begin its rows."""
+    home = [
+        {"Overview": "README.md"},
+        {"All pages": "docs/README.md"},
+        {"Changelog": "CHANGELOG.md"},
+        {"Security policy": "SECURITY.md"},
+    ]
+    sections: list[dict[str, object]] = [{"Home": home}]
     for part in (ROOT / "docs/README.md").read_text("utf-8").split("\n## ")[1:]:
         rows = re.findall(r"(?m)^\| \[([^]]+)\]\(([\w./-]+)\)", part)
         if rows:
@@ -29,8 +42,7 @@ def navigation() -> list[dict[str, object]]:
         {"Rust": f"{rustdoc.FOLDER}/gossip_core/index.html"},
         {"The command": command.PAGE},
     ]
-    project = [{"Changelog": "CHANGELOG.md"}, {"Security policy": "SECURITY.md"}]
-    return [*sections, {"Functions and classes": references}, {"Project": project}]
+    return [*sections, {"API": references}]
 
 
 def with_deeper_lists(text: str) -> str:
@@ -47,6 +59,16 @@ def with_deeper_lists(text: str) -> str:
     return "".join(lines)
 
 
+def with_titled_terminals(block: str) -> str:
+    """Turns each comment of a console block into the title of a new block. Pygments would take its `#` for root's prompt."""
+    if not block.startswith("```console\n"):
+        return block
+    first, *rest = re.split(r"(?m)^# (.*)\n", block.removeprefix("```console\n").removesuffix("```"))
+    titles = ["", *(' title="{}"'.format(title.replace('"', "'")) for title in rest[::2])]
+    parts = zip(titles, [first, *rest[1::2]], strict=True)
+    return "\n\n".join(f"```console{title}\n{lines.strip()}\n```" for title, lines in parts if title or lines.strip())
+
+
 def copy_example(source: Path, site: Path) -> None:
     """Makes a page that shows the file, or all files of the folder."""
     name = source.relative_to(ROOT)
@@ -61,8 +83,7 @@ def copy_example(source: Path, site: Path) -> None:
 
 def copy(site: Path, locations: Mapping[str, str]) -> None:
     """`locations` has the URL of each name of C and C++ in the reference."""
-    pages = {page for pattern in PAGES for page in ROOT.glob(pattern)}
-    files = {file for pattern in FILES for file in ROOT.glob(pattern)}
+    pages, files = matching(PAGES), matching(FILES)
 
     def convert(page: Path, prose: str) -> str:
         def redirect(link: re.Match[str]) -> str:
@@ -85,6 +106,7 @@ def copy(site: Path, locations: Mapping[str, str]) -> None:
     for page in pages:
         parts = FENCED.split(with_deeper_lists(page.read_text("utf-8")))
         parts[::2] = [convert(page, prose) for prose in parts[::2]]
+        parts[1::2] = map(with_titled_terminals, parts[1::2])
         (copied := site / page.relative_to(ROOT)).parent.mkdir(parents=True, exist_ok=True)
         copied.write_text("".join(parts), "utf-8")
     for file in files:

@@ -1,10 +1,19 @@
-"""Lets the site's search also find the items of the references."""
+"""Lets the site's search also find the items of the references, and work in pages that are opened as files."""
 
 import html
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+
+WORKER_FROM_TEXT = """if (location.protocol === "file:") {
+    window.Worker = class extends Worker {
+        constructor() {
+            super(URL.createObjectURL(new Blob([%s], {type: "text/javascript"})));
+        }
+    };
+}
+"""
 
 
 @dataclass(frozen=True)
@@ -17,19 +26,25 @@ class Item:
 
 
 def add(site: Path, items: Iterable[Item]) -> None:
-    file = site / "search/search_index.json"
+    file = site / "search.json"
     index = json.loads(file.read_text("utf-8"))
-    # The theme shows a result below its page, so each page needs an entry too.
-    entries: dict[str, dict[str, str]] = {}
-    for item in items:
-        title = f"{item.language} reference"
-        page = item.location.partition("#")[0]
-        entries.setdefault(page, {"location": page, "title": title, "text": ""})
+    for item in dict.fromkeys(items):
         words = item.name.replace("::", " ").replace(".", " ")
-        entries[item.location] = {
+        entry = {
             "location": item.location,
-            "title": html.escape(f"{item.name} ({item.language})"),
+            "level": 2,
+            "title": html.escape(item.name),
             "text": html.escape(words if words != item.name else ""),
+            "path": ["API", item.language],
+            "tags": [],
         }
-    index["docs"] += entries.values()
-    file.write_text(json.dumps(index), "utf-8")
+        index["items"].append(entry)
+    file.write_text(text := json.dumps(index), "utf-8")
+    make_usable_in_files(site, text)
+
+
+def make_usable_in_files(site: Path, index: str) -> None:
+    """A page that is opened as a file can neither fetch another file nor start a worker from one. It can load scripts."""
+    (site / "search.js").write_text(f"var __index = {index}", "utf-8")
+    [worker] = site.glob("assets/javascripts/workers/search.*.js")
+    (site / "search-in-files.js").write_text(WORKER_FROM_TEXT % json.dumps(worker.read_text("utf-8")), "utf-8")
