@@ -32,6 +32,13 @@ def generated_rows(tree: Path, pages: str, table: str = r"\w+") -> dict[str, str
     return dict(re.findall(r"(?m)^\| `(\w+)[^`]*` \| (.*?) \|", "".join(tables)))
 
 
+def defaults(tree: Path, table: str) -> dict[str, str]:
+    """Those of a node that you create yourself. The table `first` has those of `connect`, and `connect` the differences."""
+    first = generated_rows(tree, "*.md", "first")
+    own = {name: value for name, value in generated_rows(tree, "*.md", "connect").items() if name in first}
+    return first | own | generated_rows(tree, "*.md", table)
+
+
 def test_each_listed_break_has_its_upgrade_step() -> None:
     assert [item for item in STEPS if not has_upgrade_step(item)] == []
 
@@ -39,8 +46,11 @@ def test_each_listed_break_has_its_upgrade_step() -> None:
 @pytest.mark.parametrize(("table", "settings"), [("node", gossip.Config()), ("pool", gossip.PoolConfig.lan(1))])
 def test_settings_and_their_defaults(released_files: Path, table: str, settings: object) -> None:
     """`make docs` writes today's table from the library, and another test fails while it is stale."""
-    released, today = (generated_rows(tree, "*.md", table) for tree in (released_files, ROOT))
-    assert_exist("setting", set(released), {name for name in today if hasattr(settings, name)}, at_least=10)
+    released, today = (defaults(tree, table) for tree in (released_files, ROOT))
+    # That table doesn't say whether a setting belongs to the node, to the pool or to `connect`.
+    unassigned = generated_rows(released_files, "*.md", "first")
+    existing = {name for name in today if hasattr(settings, name) or name in unassigned}
+    assert_exist("setting", set(released), existing, at_least=10)
     changed = {name for name in released.keys() & today.keys() if released[name] != today[name]}
     assert_intended({f"default {name}": f"it was {released[name]}, and is {today[name]}" for name in changed})
 

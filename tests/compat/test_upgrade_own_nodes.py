@@ -30,7 +30,7 @@ def loaded(process: Worker) -> object:
     return process.ask(f"pool.wait_ready({DEADLINE / 2}) is not None and dict(pool.map)")
 
 
-@follows("wait for readiness before you use the map")
+@follows("Wait for readiness before you use the map")
 def test_a_new_node_waits_for_the_map_of_an_old_one(old: Version) -> None:
     [host] = boot(1)
     seed = first_node(old, host, keys=KEYS)
@@ -43,7 +43,7 @@ def test_a_new_node_waits_for_the_map_of_an_old_one(old: Version) -> None:
     assert loaded(node) == ENTRIES
 
 
-@follows("If nodes without a key aren't workers, stop them all before you start the new ones")
+@follows("Stop them all before you start the new ones")
 def test_keyless_nodes_overlap_only_with_allow_unencrypted(old: Version) -> None:
     [host] = boot(1)
     first_node(old, host)
@@ -68,7 +68,7 @@ def test_a_copy_of_the_folder_has_the_old_and_the_new_entries(old: Version) -> N
     assert loaded(plain_node(new, other, 7946, map_file="shop.map")) == {**ENTRIES, "milk": b"1.20"}
 
 
-@follows("expect `WritesLostError` at the end of a node's `with` block")
+@follows("Expect `WritesLostError` at the end of a node's `with` block")
 def test_the_last_node_needs_a_file_for_its_writes(old: Version) -> None:
     [host] = boot(1)
     seed = first_node(old, host, keys=KEYS)

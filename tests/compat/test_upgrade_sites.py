@@ -19,7 +19,7 @@ def site(version: Version, host: Host) -> Worker:
     return process
 
 
-@follows("Stop all processes of a Django site before you start the new ones")
+@follows("Stop all processes of the site before you start the new ones")
 def test_a_site_with_empty_settings(old: Version) -> None:
     [host] = boot(1)
     former, early = site(old, host), site(new, host)

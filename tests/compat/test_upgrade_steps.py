@@ -5,7 +5,7 @@ from importlib import import_module
 from pathlib import Path
 
 from rig.paths import ROOT
-from steps import FOLLOWED, bold_steps
+from steps import FOLLOWED, all_steps
 
 HERE = Path(__file__).parent
 LISTED = tomllib.loads((HERE / "steps.toml").read_text("utf-8")).get("step", [])
@@ -15,7 +15,7 @@ def test_each_step_is_followed_or_listed() -> None:
     for file in HERE.glob("test_upgrade_*.py"):
         import_module(file.stem)
     quotes = {*FOLLOWED, *(entry["words"] for entry in LISTED)}
-    steps = bold_steps()
+    steps = all_steps()
 
     assert [step for step in steps if not any(words in step for words in quotes)] == []
     assert [words for words in quotes if sum(words in step for step in steps) != 1] == []
