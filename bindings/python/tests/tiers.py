@@ -4,7 +4,6 @@
 run to FILE, and `--rest=FILE` runs all others. So no test can fall between the two.
 """
 
-import sys
 from pathlib import Path
 
 import pytest
@@ -25,7 +24,6 @@ def pytest_configure(config: pytest.Config) -> None:
     global _is_quick
     _is_quick = config.getoption("quick") is not None
     config.addinivalue_line("markers", "slow: takes long, or needs root or a tool; `make test` leaves it to .ci/run")
-    config.addinivalue_line("markers", "since(major, minor): tests a feature that older versions of Python lack")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -33,12 +31,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rest", type=Path, metavar="FILE", help="run the tests that FILE doesn't list")
 
 
-def _is_for_a_later_python(item: pytest.Item) -> bool:
-    return any(sys.version_info[:2] < mark.args for mark in item.iter_markers("since"))
-
-
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    left_out = set(filter(_is_for_a_later_python, items))
+    left_out: set[pytest.Item] = set()
     if _is_quick:
         left_out.update(item for item in items if item.get_closest_marker("slow"))
     elif listed := config.getoption("rest"):

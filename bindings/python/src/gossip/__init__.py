@@ -18,9 +18,6 @@ On free-threaded Python, three things differ:
 
 # ARCHITECTURE.md describes the package's layers.
 
-from importlib import import_module
-from typing import TYPE_CHECKING, Any
-
 from ._base import command_start as _command_start
 from ._base import interpreter as _interpreter
 
@@ -109,30 +106,30 @@ from .errors import (
     WritesLostError,
 )
 
-if TYPE_CHECKING:
-    from . import aio as aio
-    from . import testing as testing
-    from ._pools.map_watch import MapWatch
-    from ._pools.request_server import RequestServer
-    from ._pools.shared_map import MapEntry, OwnMap, SharedMap
-    from ._port.dial import dial
-    from ._port.inherit import sockets_from_systemd
-    from ._port.listener import Listener, TLSListener
-    from ._port.packets import Packets
-    from ._port.shared_listener import SharedListener
-    from ._process.interrupt import Interrupt
-    from ._process.signal_exit import exit_on_signals
-    from ._values.diagnosis import (
-        Check,
-        CheckKind,
-        CheckResult,
-        Diagnosis,
-        Explanation,
-        Finding,
-        PathState,
-        UnansweredProbe,
-    )
-    from ._workers.connect import ConnectedPool, connect, connect_config
+# Many programs need no sockets, map or diagnoses, which would slow the import down.
+lazy from . import aio as aio
+lazy from . import testing as testing
+lazy from ._pools.map_watch import MapWatch
+lazy from ._pools.request_server import RequestServer
+lazy from ._pools.shared_map import MapEntry, OwnMap, SharedMap
+lazy from ._port.dial import dial
+lazy from ._port.inherit import sockets_from_systemd
+lazy from ._port.listener import Listener, TLSListener
+lazy from ._port.packets import Packets
+lazy from ._port.shared_listener import SharedListener
+lazy from ._process.interrupt import Interrupt
+lazy from ._process.signal_exit import exit_on_signals
+lazy from ._values.diagnosis import (
+    Check,
+    CheckKind,
+    CheckResult,
+    Diagnosis,
+    Explanation,
+    Finding,
+    PathState,
+    UnansweredProbe,
+)
+lazy from ._workers.connect import ConnectedPool, connect, connect_config
 
 __all__ = [
     "BasePool",
@@ -246,50 +243,5 @@ __version__ = "0.2.0"
 if _core.__version__ != __version__:
     raise ImportError(f"gossip {__version__} found a compiled part of version {_core.__version__}; reinstall it")
 
-
-# Imported on first use. Many programs need no sockets, map or diagnoses, which would slow the import down.
-_LAZY = {
-    "Check": "_values.diagnosis",
-    "CheckKind": "_values.diagnosis",
-    "CheckResult": "_values.diagnosis",
-    "ConnectedPool": "_workers.connect",
-    "Diagnosis": "_values.diagnosis",
-    "Explanation": "_values.diagnosis",
-    "Finding": "_values.diagnosis",
-    "Interrupt": "_process.interrupt",
-    "Listener": "_port.listener",
-    "MapEntry": "_pools.shared_map",
-    "MapWatch": "_pools.map_watch",
-    "OwnMap": "_pools.shared_map",
-    "Packets": "_port.packets",
-    "PathState": "_values.diagnosis",
-    "RequestServer": "_pools.request_server",
-    "SharedListener": "_port.shared_listener",
-    "SharedMap": "_pools.shared_map",
-    "TLSListener": "_port.listener",
-    "UnansweredProbe": "_values.diagnosis",
-    "connect": "_workers.connect",
-    "connect_config": "_workers.connect",
-    "dial": "_port.dial",
-    "exit_on_signals": "_process.signal_exit",
-    "sockets_from_systemd": "_port.inherit",
-}
-_LAZY_MODULES = ("aio", "testing")
-
-
-def __getattr__(name: str) -> Any:
-    if name in _LAZY_MODULES:
-        return import_module(f".{name}", __name__)
-    if name not in _LAZY:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    found = globals()[name] = getattr(import_module(f".{_LAZY[name]}", __name__), name)
-    _finish_imports(__name__)
-    return found
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__, *_LAZY_MODULES})
-
-
 # The compiled part can raise the classes of `errors` only after that module has registered them.
-_finish_imports(__name__)
+_finish_imports()

@@ -5,12 +5,13 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from types import MappingProxyType, TracebackType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, final
+from typing import Any, Self, final
 from weakref import WeakMethod
+lazy import socket
 
 from . import _core
 from ._base.greenlets import refuse_green_threads
-from ._base.lazy import LazyModule, finish_imports
+from ._base.lazy import finish_imports
 from ._base.wait import monotonic
 from ._base.weakset import SafeWeakSet
 from ._pools.delegate import Delegate
@@ -27,20 +28,13 @@ from ._values.config import Config, PoolConfig
 from ._values.events import Event, event
 from ._values.types import Buffer
 from .errors import GossipError, UnknownPoolError, WritesLostError
-
-if TYPE_CHECKING:
-    import socket
-
-    import gossip
-
-    from ._port.listener import Listener
-    from ._port.packets import Packets
-else:
-    socket, gossip = LazyModule("socket"), LazyModule(__package__)
+lazy from ._pools.hooks import overridden
+lazy from ._port.inherit import adopt
+lazy from ._port.listener import Listener
+lazy from ._port.packets import Packets
+lazy from ._process import node_logs
 
 __all__ = ["Gossip"]
-
-S = TypeVar("S", "Listener", "Packets")
 
 
 @final
@@ -66,7 +60,7 @@ class Gossip(BaseNode, EventSource):
     # The time until which a finished shutdown waits for hooks.
     _hooks_end = 0.0
 
-    def __init__(self, config: Config | None = None, /, *, sockets: "Iterable[socket.socket] | None" = None) -> None:
+    def __init__(self, config: Config | None = None, /, *, sockets: Iterable[socket.socket] | None = None) -> None:
         """Binds the port, or raises `OSError`.
 
         `sockets` replace `bind_addr` and `bind_port`. Pass a bound TCP and UDP socket for each address, all with the
@@ -77,16 +71,13 @@ class Gossip(BaseNode, EventSource):
             raise TypeError(f"config must be a Config, such as Config(name='ada'), not {_described(config)}")
         refuse_green_threads()
         # Imported first, so that `atexit` closes the nodes before it shuts down `logging`.
-        from ._process.node_logs import follow
-
-        finish_imports(__name__.rpartition(".")[0])
+        follow = node_logs.follow
+        finish_imports()
         self._config = Config() if config is None else config
         self._is_inherited = sockets is not None
         if sockets is None:
             self._core = _core.Gossip(self._config._values(), None)
         else:
-            from ._port.inherit import adopt
-
             self._core = adopt(self._config, list(sockets))
         self._pools: dict[int, Pool] = {}
         # Held to add or forget a pool. Reentrant, because a signal handler may do that too.
@@ -127,8 +118,6 @@ class Gossip(BaseNode, EventSource):
         """
         hooks: list[str] = []
         if delegate is not None:
-            from ._pools.hooks import overridden
-
             hooks = overridden(delegate)
         return self._register(
             config, delegate, hooks, lambda pool, events, questions: Dispatcher(pool._caller, events, questions)
@@ -168,7 +157,7 @@ class Gossip(BaseNode, EventSource):
         except KeyError:
             raise UnknownPoolError(f"no pool {id!r} is registered") from None
 
-    def listen(self, id: int, /, *, backlog: int | None = None) -> "gossip.Listener":
+    def listen(self, id: int, /, *, backlog: int | None = None) -> Listener:
         """Returns a listener for connections that start with this id: 0 to 65535, except 0xFE00 to 0xFEFF.
 
         Up to `backlog` connections are queued (1 to 65536, by default `Config.listener_backlog`); further ones are
@@ -177,7 +166,7 @@ class Gossip(BaseNode, EventSource):
         """
         return self._listener(self._core.listen(check_id(id), backlog), id=id)
 
-    def listen_prefix(self, prefix: Buffer, /, *, backlog: int | None = None) -> "gossip.Listener":
+    def listen_prefix(self, prefix: Buffer, /, *, backlog: int | None = None) -> Listener:
         """Returns a listener for connections that start with these 1 to 64 bytes. The bytes aren't consumed.
 
         For example, `b"\\x16\\x03"` is TLS and `b"SSH-"` is SSH. The longest matching prefix wins. Raises
@@ -185,17 +174,15 @@ class Gossip(BaseNode, EventSource):
         """
         return self._listener(self._core.listen_prefix(prefix, backlog), prefix=bytes(prefix))
 
-    def listen_tcp(self, *, backlog: int | None = None) -> "gossip.Listener":
+    def listen_tcp(self, *, backlog: int | None = None) -> Listener:
         """Returns the native listener, which receives all connections that aren't for a pool or another listener.
 
         That includes connections that stay silent for `Config.sniff_timeout`.
         """
         return self._listener(self._core.listen_tcp(backlog))
 
-    def packets(self) -> "gossip.Packets":
+    def packets(self) -> Packets:
         """Returns a socket for the datagrams that aren't gossip."""
-        from ._port.packets import Packets
-
         return self._track(Packets(self._core.packets(), self.addresses))
 
     def _events(self, hooks: list[str], maxsize: int, snapshot: bool) -> Subscription[Event]:
@@ -257,9 +244,7 @@ class Gossip(BaseNode, EventSource):
                 self._leave_gracefully()
             # A failed leave must not hide the block's own exception. Ctrl-C isn't caught, and cuts the leave short.
             except Exception as failure:
-                from ._process.node_logs import warn_of_failed_leave
-
-                warn_of_failed_leave(self.node_name, failure)
+                node_logs.warn_of_failed_leave(self.node_name, failure)
             return self._lost_writes()
         finally:
             self.close()
@@ -274,9 +259,7 @@ class Gossip(BaseNode, EventSource):
             return
         if lifecycle.has_succeeded(error):
             raise WritesLostError(loss)
-        from ._process.node_logs import warn_of_lost_writes
-
-        warn_of_lost_writes(self.node_name, loss)
+        node_logs.warn_of_lost_writes(self.node_name, loss)
 
     def __del__(self) -> None:
         if not self._closed:
@@ -291,15 +274,13 @@ class Gossip(BaseNode, EventSource):
     def __reduce__(self) -> Any:
         raise TypeError("a Gossip node owns a port and cannot be pickled; create one in each process")
 
-    def _listener(self, source: _core.Listener, **named: Any) -> "gossip.Listener":
-        from ._port.listener import Listener
-
+    def _listener(self, source: _core.Listener, **named: Any) -> Listener:
         listener = self._track(Listener(source, self.address, **named))
         listener._stop_accepting = WeakMethod(self.stop_accepting)
         listener._is_inherited = self._is_inherited
         return listener
 
-    def _track(self, opened: S) -> S:
+    def _track[S: (Listener, Packets)](self, opened: S) -> S:
         # Programs that haven't asked for IPv6 expect addresses with two values.
         opened._gives_pairs = self._config._has_default_bind_addr() and not self._is_inherited
         self._sockets.add(opened)

@@ -145,7 +145,7 @@ class JoinError(GossipError, ConnectionError):
         super().__init__(text)
         self.failed = dict(failed)
 
-    def __reduce__(self) -> tuple[type["JoinError"], tuple[str, list[tuple[str, str]]]]:
+    def __reduce__(self) -> tuple[type[JoinError], tuple[str, list[tuple[str, str]]]]:
         return type(self), (str(self), list(self.failed.items()))
 
 

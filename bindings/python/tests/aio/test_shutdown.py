@@ -118,7 +118,6 @@ def test_a_listener_that_was_wrapped_before_a_fork_is_unwatched_in_the_child(nod
 
 
 # https://github.com/python/cpython/pull/117029
-@pytest.mark.skipif((3, 12) <= sys.version_info < (3, 12, 3), reason="this Python starts no thread then")
 def test_a_loop_that_goes_on_after_the_main_thread_can_use_and_close_its_node() -> None:
     ended = run_script("""
     import asyncio, threading
@@ -217,7 +216,6 @@ def test_hooks_that_hang_share_the_time_limit_of_a_shutdown(run: Callable[[Main]
     run(main)
 
 
-@pytest.mark.since(3, 12)
 def test_the_first_hook_may_use_its_node_though_its_task_begins_at_once() -> None:
     class Looking(aio.Delegate):
         def __init__(self, node: aio.Gossip) -> None:

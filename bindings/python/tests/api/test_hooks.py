@@ -159,7 +159,6 @@ def test_a_name_that_only_contains_a_hook_is_not_refused(node: gossip.Gossip, na
         node.register_pool(pool_config(), service())
 
 
-@pytest.mark.since(3, 14)
 def test_annotations_of_hooks_are_not_evaluated() -> None:
     ended = run_script("""
     import asyncio, gossip

@@ -79,8 +79,8 @@ def test_a_record_is_what_dataclasses_make() -> None:
     theirs: Any = dataclasses.dataclass(frozen=True, slots=True, kw_only=True)(Point)
 
     assert inspect.signature(ours) == inspect.signature(theirs)
-    # Python 3.14 keeps annotations there once they have been read, and 3.11.2 keeps __weakref__ despite slots.
-    assert set(dir(ours)) ^ set(dir(theirs)) <= {"__annotations_cache__", "__weakref__"}
+    # Python keeps annotations there once they have been read.
+    assert set(dir(ours)) ^ set(dir(theirs)) <= {"__annotations_cache__"}
     assert ours.__slots__ == theirs.__slots__
     assert [(field.name, field.default, field.repr) for field in dataclasses.fields(ours)] == [
         (field.name, field.default, field.repr) for field in dataclasses.fields(theirs)

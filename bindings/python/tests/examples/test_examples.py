@@ -85,12 +85,12 @@ def test_two_demonstration_nodes_use_everything(start: Any) -> None:
     assert a.event(event="leave", pool=1, member="c")["state"] == "dead"
 
 
-def test_hello_greets_and_is_heard(start: Any, make_node: MakeNode) -> None:
+def test_own_node_greets_and_is_heard(start: Any, make_node: MakeNode) -> None:
     at_alice = Recorder()
     alice = make_node("alice")
     alice.register_pool(gossip.PoolConfig.local(1), at_alice)
 
-    bob = start(str(EXAMPLES / "hello.py"), "bob", "{}:{}".format(*alice.address))
+    bob = start(str(EXAMPLES / "own_node.py"), "bob", "{}:{}".format(*alice.address))
 
     assert {bob.line() for _ in range(2)} == {"alice is here", "bob is here"}
     bob.tell("long" * 10_000)

@@ -1,4 +1,4 @@
-"""The package and the command under `-X lazy_imports=all` (PEP 810). Earlier versions of Python ignore that option."""
+"""The package and the command under `-X lazy_imports=all` (PEP 810)."""
 
 import textwrap
 
@@ -8,13 +8,14 @@ from process.test_signals_and_forks import run
 from .test_imports import USE
 
 PENDING = """
-import sys
+import sys, types
 def pending(package):
-    '''The names in the package's loaded modules that are still to be imported.'''
+    '''The names in the package's loaded modules that are still to be imported, except for its two subpackages.'''
     modules = [module for name, module in sys.modules.copy().items() if name.partition(".")[0] == package]
     assert modules
     values = [(module.__name__, *item) for module in modules for item in vars(module).copy().items()]
-    return [f"{module}.{name}" for module, name, value in values if type(value).__name__ == "lazy_import"]
+    names = {f"{module}.{name}" for module, name, value in values if type(value) is types.LazyImportType}
+    return names - {"gossip.aio", "gossip.testing"}
 """
 
 

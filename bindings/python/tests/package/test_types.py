@@ -85,11 +85,10 @@ def test_type_hints_can_be_read(module: ModuleType) -> None:
 def test_type_hints_of_fields_can_be_read() -> None:
     classes = [found for name in gossip.__all__ if inspect.isclass(found := getattr(gossip, name))]
 
-    assert all(
-        typing.get_type_hints(found) or not found.__annotations__
-        for found in classes
-        if "__annotations__" in vars(found)
-    )
+    annotated = [found for found in classes if inspect.get_annotations(found)]
+
+    assert gossip.Member in annotated
+    assert all(map(typing.get_type_hints, annotated))
 
 
 def test_submodules_are_there_after_the_import() -> None:

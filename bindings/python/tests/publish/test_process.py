@@ -99,7 +99,7 @@ def test_the_exit_of_a_forked_child_is_quiet_and_does_not_deafen_the_reader_of_i
             await asyncio.sleep(0)
             return node, pool, reader
 
-        # It forks between two runs. In Python 3.14 and later, a child that exits inside of a task hangs in asyncio.
+        # It forks between two runs. A child that exits inside of a task hangs in asyncio.
         with asyncio.Runner() as runner:
             node, pool, reader = runner.run(start())
             if (child := os.fork()) == 0:

@@ -4,13 +4,12 @@
 that takes as long as the rest of the import, and a program uses few of them.
 """
 
-import sys
 from collections.abc import Callable
-from typing import Any, TypeVar, cast, dataclass_transform
+from typing import Any, cast, dataclass_transform
+lazy import dataclasses
 
 __all__ = ["record", "with_fields"]
 
-T = TypeVar("T")
 
 _COMPILED = (
     "__init__",
@@ -22,7 +21,7 @@ _COMPILED = (
     "__match_args__",
     "__dataclass_fields__",
     "__dataclass_params__",
-    *(["__replace__"] if sys.version_info >= (3, 13) else []),
+    "__replace__",
 )
 """The attributes that `dataclasses` adds to a class, except those for pickling."""
 
@@ -38,7 +37,7 @@ class _Pending:
         self._compile = compile
 
     def __get__(self, instance: object | None, owner: type) -> Any:
-        # From Python 3.13 on `inspect.signature` binds what it finds in a class to the class itself.
+        # `inspect.signature` binds what it finds in a class to the class itself.
         record = instance if isinstance(instance, type) else owner
         self._compile(record)
         found = vars(record)[self._name]
@@ -59,7 +58,7 @@ class _PendingOperator(_Pending):
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)
-def record(
+def record[T](
     *, kw_only: bool = True, hidden: str | None = None, uncompared: tuple[str, ...] = ()
 ) -> Callable[[type[T]], type[T]]:
     """Like `dataclass(frozen=True, slots=True)`.
@@ -71,8 +70,6 @@ def record(
         body = {name: value for name, value in vars(cls).items() if name not in ("__dict__", "__weakref__")}
 
         def compile(owner: type) -> None:
-            import dataclasses
-
             written = dict(body)
             if hidden is not None:
                 default = body.get(hidden, dataclasses.MISSING)
@@ -105,13 +102,11 @@ def record(
     return decorate
 
 
-def with_fields(cls: type[T]) -> type[T]:
+def with_fields[T](cls: type[T]) -> type[T]:
     """Lets `dataclasses.asdict`, and JSON encoders that use it, read a named tuple."""
     names = ("__dataclass_fields__", "__dataclass_params__")
 
     def compile(owner: type) -> None:
-        import dataclasses
-
         twin = dataclasses.make_dataclass(cls.__name__, cls.__annotations__.items(), frozen=True)
         for name in names:
             setattr(owner, name, vars(twin)[name])

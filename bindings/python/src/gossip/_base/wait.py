@@ -2,6 +2,7 @@
 
 import threading
 from time import CLOCK_MONOTONIC, clock_gettime
+lazy import select
 
 from .. import _core
 
@@ -36,8 +37,6 @@ def readable(descriptor: int, deadline: float | None) -> None:
 
     An `Interrupt` ends the wait, and in the main thread signal handlers run meanwhile.
     """
-    import select
-
     poll = select.poll()
     poll.register(descriptor, select.POLLIN)
     while True:

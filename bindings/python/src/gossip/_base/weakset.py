@@ -1,15 +1,12 @@
 """A weak set that is safe to iterate over."""
 
 from collections.abc import Iterator
-from typing import Generic, TypeVar
 from weakref import ref
 
 __all__ = ["SafeWeakSet"]
 
-T = TypeVar("T")
 
-
-class SafeWeakSet(Generic[T]):
+class SafeWeakSet[T]:
     """A set that keeps nothing alive.
 
     Unlike a `WeakSet`, it can be iterated over while other threads, finalizers and signal handlers change it.

@@ -1,7 +1,6 @@
 """Checks and converts the arguments that several methods of a pool have."""
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from .._values.address import Endpoint, Seconds, count, joined, seconds, short
 from .._values.types import Member, MemberState
@@ -17,7 +16,6 @@ __all__ = [
     "as_predicate",
 ]
 
-T = TypeVar("T")
 
 TOPIC_MAX = 255
 
@@ -80,7 +78,7 @@ def poll_interval(condition: object, members: Iterable[Member]) -> float | None:
     return 0.2 if callable(condition) and any(member.state is MemberState.SUSPECT for member in members) else None
 
 
-def as_predicate(condition: "int | Callable[[T], object]") -> "Callable[[T], object]":
+def as_predicate[T](condition: int | Callable[[T], object]) -> Callable[[T], object]:
     """Converts the condition of `wait_for` to a function of the pool."""
     if isinstance(condition, int) and not isinstance(condition, bool):
         members = condition

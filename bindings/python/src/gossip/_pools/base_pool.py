@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import datetime
 
 from .. import _core
-from .._base.lazy import LazyModule
 from .._values.address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of, seconds, split
 from .._values.config import PoolConfig
 from .._values.types import Buffer, Member, PoolStats
@@ -13,18 +13,8 @@ from ..errors import UnknownMemberError
 from .arguments import check_topic, seeds_of
 from .hook_caller import HookCaller
 from .keyring import Keyring
-
-if TYPE_CHECKING:
-    import datetime
-
-    from .._values import diagnosis
-    from . import shared_map
-else:
-    datetime, diagnosis, shared_map = (
-        LazyModule("datetime"),
-        LazyModule(".._values.diagnosis", __package__),
-        LazyModule(".shared_map", __package__),
-    )
+lazy from .._values.diagnosis import Explanation
+lazy from .shared_map import SharedMap
 
 __all__ = ["BasePool"]
 
@@ -42,7 +32,7 @@ class BasePool:
         self._tcp_timeout = seconds(config.tcp_timeout)
         self._core = core
         self._caller = caller
-        self._map: shared_map.SharedMap | None = None
+        self._map: SharedMap | None = None
         self._cached_members: tuple[_core.View | None, dict[str, Member]] = None, {}
 
     @property
@@ -56,10 +46,10 @@ class BasePool:
         return self._config
 
     @property
-    def map(self) -> "shared_map.SharedMap":
+    def map(self) -> SharedMap:
         """The shared map. Its methods raise `ConfigError` unless `PoolConfig.map_size` is set."""
         if self._map is None:
-            self._map = shared_map.SharedMap(self._core)
+            self._map = SharedMap(self._core)
         return self._map
 
     @property
@@ -154,11 +144,11 @@ class BasePool:
         """
         self._core.add_seeds(seeds_of(seeds))
 
-    def wall_clock(self, received: float) -> "datetime.datetime":
+    def wall_clock(self, received: float) -> datetime.datetime:
         """Converts `Message.received` to UTC, using the current setting of the system clock."""
         return datetime.datetime.fromtimestamp(self._core.wall_clock(received), datetime.UTC)
 
-    def explain(self, member: Member | str, /) -> "diagnosis.Explanation":
+    def explain(self, member: Member | str, /) -> Explanation:
         """Explains why this node considers a member alive, suspect or dead. Nothing is sent.
 
         This also works for the node itself, and for dead members that it still remembers. Raises `UnknownMemberError`
@@ -175,7 +165,7 @@ class BasePool:
             conclusion: no member has suspected this node
         """
         name = member.name if isinstance(member, Member) else member
-        return diagnosis.Explanation._from_core(self._core.explain(name_of(name)))
+        return Explanation._from_core(self._core.explain(name_of(name)))
 
     def set_local_state(self, state: Buffer) -> None:
         """Sets the application state that other members receive in each push/pull."""

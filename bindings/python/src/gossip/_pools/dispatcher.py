@@ -6,7 +6,7 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from .. import _core
 from .._base.wait import SLICE, monotonic
@@ -17,7 +17,6 @@ from .hook_caller import HookCaller
 
 __all__ = ["HOOKS_END", "AnyDispatcher", "Dispatcher", "await_removal", "current_hook_runner", "waiting_for"]
 
-T = TypeVar("T")
 
 current_hook_runner: ContextVar[object] = ContextVar("gossip_hook_runner", default=None)
 """The thread or task whose hook is running in this context."""
@@ -27,7 +26,7 @@ _waiting: list[object] = []
 
 
 @contextmanager
-def waiting_for(runners: Iterable[T]) -> Iterator[list[T]]:
+def waiting_for[T](runners: Iterable[T]) -> Iterator[list[T]]:
     """Selects the threads or tasks for which a shutdown can wait. A hook skips itself, and hooks that also wait."""
     hook = current_hook_runner.get()
     _waiting.append(hook)

@@ -1,12 +1,15 @@
 """Calls hooks, and decides what their results and exceptions mean. Threads, asyncio and the simulator all use it."""
 
 from typing import Any
+lazy from logging import ERROR, WARNING
 
 from .._base.tally import Tally
 from .._values.events import KINDS, RawEvent, event, fields
 from .._values.types import Member
 from ..errors import Rejected
 from .delegate import Delegate
+lazy from .._base.log_records import log
+lazy from .._process.node_logs import delegates
 
 __all__ = ["HookCaller"]
 
@@ -96,11 +99,6 @@ class HookCaller:
 
     def log(self, name: str, text: str, error: BaseException | None = None, **about: object) -> None:
         """Logs an exception of the program's code in this pool, or else a warning. `name` is a constant."""
-        from logging import ERROR, WARNING
-
-        from .._base.log_records import log
-        from .._process.node_logs import delegates
-
         level, text = WARNING if error is None else ERROR, f"pool {self.pool_id}: {text}"
         log(delegates, level, name, text, node=self._node, pool_id=self.pool_id, error=error, **about)
 

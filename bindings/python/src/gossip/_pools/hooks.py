@@ -1,12 +1,13 @@
 """Inspects and validates a delegate when its pool is registered."""
 
 import inspect
-import sys
 import warnings
+from annotationlib import Format
 from contextlib import suppress
 from functools import cached_property, partialmethod
 from types import CodeType, FunctionType
 from typing import Any
+lazy from difflib import get_close_matches
 
 from .delegate import HOOKS, Delegate
 
@@ -55,8 +56,9 @@ def _check_call(what: str, name: str, hook: Any) -> None:
     if not callable(hook):
         raise TypeError(f"{what} must be a function, not {type(hook).__name__}")
     try:
-        signature = _signature(hook)
-    except (TypeError, ValueError):
+        # The names in its annotations may exist only for type checkers.
+        signature = inspect.signature(hook, annotation_format=Format.STRING)
+    except TypeError, ValueError:
         # Some built-in functions have no signature.
         return
     _, *arguments = inspect.signature(getattr(Delegate, name)).parameters
@@ -64,15 +66,6 @@ def _check_call(what: str, name: str, hook: Any) -> None:
         signature.bind(*arguments)
     except TypeError:
         raise TypeError(f"{what} must take ({', '.join(['self', *arguments])})") from None
-
-
-def _signature(hook: Any) -> inspect.Signature:
-    """Returns a signature without evaluating its annotations, whose names may exist only for type checkers."""
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format
-
-        return inspect.signature(hook, annotation_format=Format.STRING)
-    return inspect.signature(hook)
 
 
 def _check_spelling(delegate: object, own: dict[str, Any]) -> None:
@@ -128,8 +121,6 @@ def _similar_hook(name: str, own: dict[str, Any]) -> str | None:
     """Returns the hook that a method's name resembles, unless the delegate overrides that hook."""
     if name.startswith("_"):
         return None
-    from difflib import get_close_matches
-
     missing = [hook for hook in HOOKS if hook not in own]
     if not name.startswith("notify_"):
         return next(iter(get_close_matches(name, missing, 1, 0.9)), None)

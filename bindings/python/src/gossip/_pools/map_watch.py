@@ -5,7 +5,7 @@ import weakref
 from collections.abc import Callable
 from contextlib import suppress
 from copy import copy
-from typing import Any, Generic, Self, TypeVar, final
+from typing import Any, Self, final
 
 from .. import _core
 from .._base.wakeups import Wakeups
@@ -16,8 +16,6 @@ from ..errors import ForkedError, NotReadyError, NotStartedError
 
 __all__ = ["MapChanges", "MapWatch", "Watched"]
 
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
 
 QUEUE_SIZE = 4096
 """Beyond so many unread changes, every watch reads its state again."""
@@ -34,7 +32,7 @@ class Watched(Wakeups):
         # Replaced as a whole, so that threads and signal handlers need no lock.
         self._latest: tuple[_core.MapRange, list[Any]] = _core.MapRange(), []
 
-    def entries(self, view: _core.MapView, prefix: str, records: tuple[type[T], type, _core.Pool]) -> list[T]:
+    def entries[T](self, view: _core.MapView, prefix: str, records: tuple[type[T], type, _core.Pool]) -> list[T]:
         """Converts only the entries that have changed since the last call. The caller must not change the list.
 
         The changes come from comparing two snapshots. Events only wake a watch, because they lag behind the map.
@@ -48,7 +46,7 @@ class Watched(Wakeups):
         return entries
 
 
-def _spliced(old: list[T], splices: list[tuple[int, int, list[T]]]) -> list[T]:
+def _spliced[T](old: list[T], splices: list[tuple[int, int, list[T]]]) -> list[T]:
     """Replaces parts of a copy in a single step, because each step would move the rest of the list."""
     first = last = splices[0][0]
     middle: list[T] = []
@@ -122,7 +120,7 @@ class MapChanges:
         with_signals_blocked(thread.start)
 
 
-def _read(queue: _core.Events, owner: "weakref.ref[MapChanges]") -> None:
+def _read(queue: _core.Events, owner: weakref.ref[MapChanges]) -> None:
     while events := queue.wait_on_hook_thread(QUEUE_SIZE):
         if changes := owner():
             changes._wake(events)
@@ -132,7 +130,7 @@ def _read(queue: _core.Events, owner: "weakref.ref[MapChanges]") -> None:
 
 
 @final
-class MapWatch(Generic[T_co]):
+class MapWatch[T]:
     """The states of a key or a prefix, created by `SharedMap.watch`. One reader uses it with `for` or `async for`.
 
     It ends when its pool is shut down, or when it is closed or garbage-collected. Cancelling a wait loses nothing.
@@ -141,7 +139,7 @@ class MapWatch(Generic[T_co]):
     """
 
     def __init__(
-        self, changes: Callable[[], MapChanges], text: str, is_prefix: bool, read: Callable[[_core.Pool, Watched], T_co]
+        self, changes: Callable[[], MapChanges], text: str, is_prefix: bool, read: Callable[[_core.Pool, Watched], T]
     ) -> None:
         self._changes = changes
         self._place = text, is_prefix
@@ -149,7 +147,7 @@ class MapWatch(Generic[T_co]):
         self._following: tuple[MapChanges, Watched] | None = None
         self._is_closed = False
         self._seen = -1
-        self._state: T_co = _NO_STATE
+        self._state: T = _NO_STATE
 
     def close(self) -> None:
         """Ends the iteration. Any thread may call it."""
@@ -161,7 +159,7 @@ class MapWatch(Generic[T_co]):
     def __iter__(self) -> Self:
         return self
 
-    def __next__(self) -> T_co:
+    def __next__(self) -> T:
         while following := self._follow():
             changes, wakeups = following
             if self._update(changes, wakeups):
@@ -174,7 +172,7 @@ class MapWatch(Generic[T_co]):
     def __aiter__(self) -> Self:
         return self
 
-    async def __anext__(self) -> T_co:
+    async def __anext__(self) -> T:
         import asyncio
 
         # The reader of a busy key may never have to wait, and other tasks need their turn.
@@ -215,7 +213,7 @@ class MapWatch(Generic[T_co]):
         self._seen = count
         return self._state is not before and self._state != before
 
-    def _result(self) -> T_co:
+    def _result(self) -> T:
         _, is_prefix = self._place
         # The reader may change its list.
         return copy(self._state) if is_prefix else self._state

@@ -4,9 +4,8 @@ Each function checks the arguments of one call, and knows how to read its result
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
+from typing import Any
 
-from .._base.lazy import LazyModule
 from .._core import Operation
 from .._values.address import Endpoint, Peer, Seconds, Target, as_bytes, name_of, optional_seconds, seconds
 from .._values.migration import MigrationKind, MigrationProgress, MigrationReport, Step, progress_of
@@ -16,18 +15,12 @@ from ..errors import MigrationError
 from .arguments import check_topic, seed_of, seeds_of
 from .base_pool import BasePool
 from .owners import key_bytes
+lazy from .._values import diagnosis
 
-if TYPE_CHECKING:
-    from .._values import diagnosis
-else:
-    diagnosis = LazyModule(".._values.diagnosis", __package__)
-
-T = TypeVar("T")
-
-Prepared: TypeAlias = tuple[Operation, float | None, Callable[[Any], T]]
+type Prepared[T] = tuple[Operation, float | None, Callable[[Any], T]]
 """The operation, its timeout in seconds, and the function that turns the core's result into the call's."""
 
-Headers: TypeAlias = Mapping[str, str] | None
+type Headers = Mapping[str, str] | None
 
 BEFORE_READINESS = ("all_metrics", "doctor", "host_metrics", "join", "ping", "wait_ready")
 """The calls that begin at once in a pool of `connect`. The others first wait until it is ready."""
@@ -104,11 +97,11 @@ def ping(to: Peer, timeout: Seconds | None) -> Prepared[float]:
     return Operation.ping(to), optional_seconds(timeout), float
 
 
-def explain(name: str) -> "Prepared[diagnosis.Explanation]":
+def explain(name: str) -> Prepared[diagnosis.Explanation]:
     return Operation.explain(name_of(name)), None, diagnosis.Explanation._from_core
 
 
-def doctor(target: Target, timeout: Seconds) -> "Prepared[diagnosis.Diagnosis]":
+def doctor(target: Target, timeout: Seconds) -> Prepared[diagnosis.Diagnosis]:
     return Operation.doctor(seed_of(target)), seconds(timeout), diagnosis.Diagnosis._from_core
 
 

@@ -1,10 +1,10 @@
 """The synchronous API of a pool."""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+from typing import Any, Literal, overload
+lazy import socket
 
 from .. import _core
-from .._base.lazy import LazyModule
 from .._base.wait import deadline_of, monotonic, seconds_until
 from .._values.address import Endpoint, Peer, Seconds, Target, as_bytes, count, optional_seconds, seconds
 from .._values.config import PoolConfig
@@ -27,33 +27,25 @@ from .event_source import EventSource
 from .hook_caller import HookCaller
 from .publisher import Publisher
 from .subscription import Subscription
-
-if TYPE_CHECKING:
-    import socket
-
-    from .._values import diagnosis
-    from . import request_server
-else:
-    socket, diagnosis = LazyModule("socket"), LazyModule(".._values.diagnosis", __package__)
-    request_server = LazyModule(".request_server", __package__)
+lazy from .._port.dial import as_socket, dial, dial_operation
+lazy from .._values.diagnosis import Diagnosis
+lazy from .request_server import AnyRequestServer, RequestServer, blocking_handler
 
 __all__ = ["Pool"]
-
-T = TypeVar("T")
 
 
 class Pool(BasePool, EventSource, Publisher):
     """A cluster to which a node belongs, created by `Gossip.register_pool`. All methods are thread-safe."""
 
     def __init__(
-        self, node: Any, config: PoolConfig, core: _core.Pool, caller: HookCaller, unregister: "Callable[[Pool], None]"
+        self, node: Any, config: PoolConfig, core: _core.Pool, caller: HookCaller, unregister: Callable[[Pool], None]
     ) -> None:
         super().__init__(config, core, caller)
         # A program that keeps only the pool must not lose its node.
         self._node = node
         self._unregister = unregister
         self._dispatcher: AnyDispatcher | None = None
-        self._servers: set[request_server.AnyRequestServer] = set()
+        self._servers: set[AnyRequestServer] = set()
 
     def join(self, seeds: Iterable[Endpoint | Member], *, timeout: Seconds | None = None) -> JoinResult:
         """Joins the pool by exchanging state with the seeds. Raises `JoinError` if none of them responds.
@@ -267,7 +259,7 @@ class Pool(BasePool, EventSource, Publisher):
 
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
-    ) -> "request_server.RequestServer":
+    ) -> RequestServer:
         """Answers the requests for `topic` with the result of `handler`, from now until the server is closed.
 
         The topic has its own `threads`, so a slow handler delays no other topic. With one thread, each member's
@@ -280,16 +272,14 @@ class Pool(BasePool, EventSource, Publisher):
         `RegistrationError` if the topic is already served.
         """
         topic, limit, threads = check_topic(topic), positive(limit, "limit"), positive(threads, "threads")
-        blocking = request_server.blocking_handler(self, topic, handler)
+        blocking = blocking_handler(self, topic, handler)
         queue = self._core.serve(topic, limit)
-        server = request_server.RequestServer(self, queue, blocking)
+        server = RequestServer(self, queue, blocking)
         server._start(queue, min(threads, limit))
         return server
 
-    def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> "socket.socket":
+    def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> socket.socket:
         """Connects to the listener `id` of a member, like `gossip.dial`, but also accepts the member's name."""
-        from .._port.dial import as_socket, dial, dial_operation
-
         found = self._named(target)
         if self._config.dns_config_path and not isinstance(found, Member):
             return as_socket(self._core.run(dial_operation(found, id), optional_seconds(timeout)))
@@ -320,7 +310,7 @@ class Pool(BasePool, EventSource, Publisher):
         """
         return self._run(operations.all_metrics(timeout))
 
-    def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> "diagnosis.Diagnosis":
+    def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Diagnosis:
         """Finds out why a peer can't be reached.
 
         It tests UDP and TCP, full-size datagrams, label, keys, name and version, and as far as possible the reverse
@@ -415,7 +405,7 @@ class Pool(BasePool, EventSource, Publisher):
         """
         return self._subscribe(message, hooks_of((Message,)), maxsize, False)
 
-    def wait_for(self, condition: "int | Callable[[Pool], object]", *, timeout: Seconds | None = None) -> None:
+    def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
         """Waits until the pool has at least this many members, or until `condition(pool)` is true.
 
         The condition is checked immediately, and after each change of the members, the servers or the shared map.
@@ -439,12 +429,12 @@ class Pool(BasePool, EventSource, Publisher):
     def __repr__(self) -> str:
         return f"<gossip.Pool {self.id} of {self._node.node_name!r}>"
 
-    def _run(self, prepared: operations.Prepared[T], progress: Callable[[Any], object] | None = None) -> T:
+    def _run[T](self, prepared: operations.Prepared[T], progress: Callable[[Any], object] | None = None) -> T:
         """Requests to one member do this themselves, because a further frame would slow them down."""
         operation, timeout, read = prepared
         return read(self._core.run(operation, timeout, progress))
 
-    def _abort_servers(self) -> "list[request_server.AnyRequestServer]":
+    def _abort_servers(self) -> list[AnyRequestServer]:
         """Stops serving all topics, and returns the servers whose handlers may still be running."""
         servers = list(self._servers.copy())
         for server in servers:
@@ -461,9 +451,9 @@ class Pool(BasePool, EventSource, Publisher):
     def _events(self, hooks: list[str], maxsize: int, snapshot: bool) -> Subscription[Event]:
         return self._subscribe(event, hooks, maxsize, snapshot)
 
-    def _subscribe(
-        self, make: "Callable[[RawEvent], T | None]", hooks: list[str], maxsize: int, snapshot: bool
-    ) -> "Subscription[T]":
+    def _subscribe[T](
+        self, make: Callable[[RawEvent], T | None], hooks: list[str], maxsize: int, snapshot: bool
+    ) -> Subscription[T]:
         queue = _core.Events(count(maxsize, "maxsize"))
         self._core.subscribe(queue, hooks, snapshot)
         return Subscription(queue, make)

@@ -139,7 +139,7 @@ def blocking_handler(pool: BasePool, topic: str, function: Callable[[Message], A
     return TopicHandler(pool, topic, function)
 
 
-def _serve(queue: _core.Server, owner: "weakref.ref[RequestServer]") -> None:
+def _serve(queue: _core.Server, owner: weakref.ref[RequestServer]) -> None:
     """Answers requests until the queue is closed and empty.
 
     It takes one at a time, so that none waits behind a slow one while another thread is free. While it waits, it refers

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, ItemsView, Iterable, Iterator,
 from contextlib import suppress
 from functools import partial
 from itertools import chain
-from typing import Any, TypeVar, cast, final, overload
+from typing import Any, cast, final, overload
 
 from .. import _core
 from .._base.record import record
@@ -16,7 +16,6 @@ from .map_watch import MapChanges, MapWatch, Watched
 
 __all__ = ["MapEntry", "OwnMap", "SharedMap"]
 
-T = TypeVar("T")
 
 _REQUIRED: Any = object()
 
@@ -142,7 +141,7 @@ class BaseMap(MutableMapping[str, bytes]):
     @overload
     def pop(self, key: str, /, default: bytes) -> bytes: ...
     @overload
-    def pop(self, key: str, /, default: T) -> bytes | T: ...
+    def pop[T](self, key: str, /, default: T) -> bytes | T: ...
     def pop(self, key: str, /, default: object = _REQUIRED) -> object:
         """Deletes an entry, and returns its value. This isn't atomic: two members can pop the same entry.
 
@@ -257,7 +256,7 @@ class SharedMap(BaseMap):
     @overload
     def watch(self, key: str) -> MapWatch[bytes | None]: ...
     @overload
-    def watch(self, key: str, default: T) -> MapWatch[bytes | T]: ...
+    def watch[T](self, key: str, default: T) -> MapWatch[bytes | T]: ...
     @overload
     def watch(self, *, prefix: str) -> MapWatch[list[MapEntry]]: ...
     def watch(self, key: str | None = None, default: object = None, *, prefix: str | None = None) -> MapWatch[object]:

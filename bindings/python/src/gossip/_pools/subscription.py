@@ -16,10 +16,11 @@ from .dispatcher import current_hook_runner
 
 __all__ = ["Subscription", "must_withhold"]
 
+# A type parameter would be inferred as invariant, because `drain` returns a list.
 T_co = TypeVar("T_co", covariant=True)
 
 
-class Subscription(Generic[T_co]):
+class Subscription(Generic[T_co]):  # noqa: UP046
     """A bounded, thread-safe queue of the events of a pool or node. Each event goes to one reader.
 
     Iterate over it, call `get`, or watch its `fileno()` and call `drain`. It ends with its pool or node, or when it is

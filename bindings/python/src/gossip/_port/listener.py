@@ -4,20 +4,15 @@ import errno
 import socket
 import threading
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any, NoReturn, final
+from typing import Any, NoReturn, final
+lazy import ssl
 
 from .. import _core
-from .._base.lazy import LazyModule
 from .._base.wait import deadline_of, seconds_until
 from .._values.types import HostPort, host_port
 from .proxy import ProxiedSocket, Proxies
 from .shared_listener import Channel, SharedListener
 from .watched_socket import NO_DESCRIPTOR, QueueSocket, calling_package
-
-if TYPE_CHECKING:
-    import ssl
-else:
-    ssl = LazyModule("ssl")
 
 __all__ = ["Listener", "TLSListener", "check_plain"]
 
@@ -128,7 +123,7 @@ class Listener(QueueSocket[tuple[int, Any]]):
             connection = ProxiedSocket(connection, address)
         return connection, address
 
-    def wrap_tls(self, context: "ssl.SSLContext") -> "TLSListener":
+    def wrap_tls(self, context: ssl.SSLContext) -> TLSListener:
         """Returns a listener whose connections use TLS, and closes this object.
 
         Use it instead of `SSLContext.wrap_socket` for servers with blocking sockets, such as `http.server`. Give other
@@ -195,7 +190,7 @@ class TLSListener(Listener):
     fails, that call raises `ssl.SSLError`.
     """
 
-    def __init__(self, listener: Listener, context: "ssl.SSLContext") -> None:
+    def __init__(self, listener: Listener, context: ssl.SSLContext) -> None:
         socket.socket.__init__(self, fileno=listener.detach())
         self.settimeout(listener.gettimeout())
         # This object takes over the queue and the address. `detach` has closed the old one.
@@ -203,11 +198,11 @@ class TLSListener(Listener):
         self._context = context
 
     @property
-    def context(self) -> "ssl.SSLContext":
+    def context(self) -> ssl.SSLContext:
         """Certificates and rules for the connections."""
         return self._context
 
-    def accept(self) -> "tuple[ssl.SSLSocket, Any]":
+    def accept(self) -> tuple[ssl.SSLSocket, Any]:
         """Waits for a connection, within this socket's timeout."""
         while True:
             connection, address = super().accept()

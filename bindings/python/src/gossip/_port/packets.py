@@ -148,6 +148,6 @@ def _is_ip_address(host: str) -> bool:
     """Such a host needs no `getaddrinfo`, which costs as much as sending. The name of an interface does need it."""
     try:
         socket.inet_pton(socket.AF_INET6 if ":" in host else socket.AF_INET, host)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return "%" not in host

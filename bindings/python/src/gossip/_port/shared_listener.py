@@ -50,7 +50,7 @@ class SharedListener(WatchedSocket):
         self._id = id
 
     @classmethod
-    def from_fd(cls, fd: int, /) -> "SharedListener":
+    def from_fd(cls, fd: int, /) -> SharedListener:
         """Creates a listener from an inherited file descriptor, and takes ownership of it.
 
         The node's address is unknown, so `getsockname` returns `("", 0)`.
@@ -162,7 +162,7 @@ class SharedListener(WatchedSocket):
         """Whether no connection is queued."""
         try:
             return not self.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
-        except (BlockingIOError, ConnectionResetError):
+        except BlockingIOError, ConnectionResetError:
             return True
 
     def _ended(self) -> NoReturn:
@@ -172,7 +172,7 @@ class SharedListener(WatchedSocket):
                 asyncio.get_running_loop().remove_reader(self.fileno())
         raise OSError(errno.EBADF, "listener is closed")
 
-    def __reduce_ex__(self, protocol: Any, /) -> tuple[Callable[..., "SharedListener"], tuple[Any, ...]]:
+    def __reduce_ex__(self, protocol: Any, /) -> tuple[Callable[..., SharedListener], tuple[Any, ...]]:
         # As multiprocessing does with sockets: to a new process, or through its pipes and queues.
         from multiprocessing.reduction import DupFd
 

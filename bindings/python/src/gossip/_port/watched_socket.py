@@ -12,7 +12,7 @@ import socket
 import sys
 import threading
 from collections.abc import Callable
-from typing import Any, Generic, NoReturn, Protocol, TypeVar
+from typing import Any, NoReturn, Protocol
 
 from .. import _core
 from .._base.log_records import log
@@ -24,8 +24,6 @@ from ..errors import ForkedError
 
 __all__ = ["NO_DESCRIPTOR", "QueueSocket", "WatchedSocket", "calling_package", "refuse_uvloop"]
 
-T_co = TypeVar("T_co", covariant=True)
-T = TypeVar("T")
 
 NO_DESCRIPTOR = (
     "listener.fileno() only signals that a connection is queued; pass the listener itself, "
@@ -34,12 +32,12 @@ NO_DESCRIPTOR = (
 """The advice for a program that gives a listener's file descriptor to a server."""
 
 
-class Source(Protocol[T_co]):
+class Source[T](Protocol):
     """A queue of the core."""
 
     def readiness_fd(self) -> int: ...
-    def take(self) -> T_co | None: ...
-    def wait(self, timeout: float | None, handles_signals: bool) -> T_co | None: ...
+    def take(self) -> T | None: ...
+    def wait(self, timeout: float | None, handles_signals: bool) -> T | None: ...
     def stats(self) -> tuple[int, int, int, int]: ...
     def close(self) -> None: ...
 
@@ -136,7 +134,7 @@ class WatchedSocket(socket.socket):
             super().close()
 
 
-class QueueSocket(WatchedSocket, Generic[T]):
+class QueueSocket[T](WatchedSocket):
     """A socket that is readable while a queue of the core has items."""
 
     def __init__(self, source: Source[T], address: HostPort, kind: socket.SocketKind) -> None:

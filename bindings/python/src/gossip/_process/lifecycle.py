@@ -15,6 +15,7 @@ from .. import _core
 from .._base.wait import monotonic
 from .._base.weakset import SafeWeakSet
 from . import loop_ending
+lazy from .node_logs import flush
 
 __all__ = [
     "begin_exit",
@@ -113,12 +114,10 @@ def _prepare() -> None:
         return
     _prepared = True
     register_exit()
-    # These end their workers by `os._exit`, without `atexit`: multiprocessing before Python 3.13, and billiard,
-    # which is Celery's copy of it. Both run their own finalizers before.
-    for package in ("multiprocessing", "billiard"):
-        util: Any = sys.modules.get(f"{package}.util")
-        if util is not None and (package == "billiard" or sys.version_info < (3, 13)):
-            util.Finalize(None, _at_worker_end, exitpriority=-1000)
+    # billiard, Celery's copy of multiprocessing, ends its workers by `os._exit`. It runs its finalizers, but not `atexit`.
+    billiard: Any = sys.modules.get("billiard.util")
+    if billiard is not None:
+        billiard.Finalize(None, _at_worker_end, exitpriority=-1000)
     # Workers of Celery's prefork pool skip these, too, and send a signal instead.
     celery: Any = sys.modules.get("celery.signals")
     if celery is not None:
@@ -144,8 +143,6 @@ def _at_celery_end(**_: Any) -> None:
 
 def _leave_gracefully() -> None:
     """Closes all open nodes. Each gets a second to leave, and all their hooks together get another second."""
-    from .node_logs import flush
-
     begin_exit()
     if any(not node.closed for node in _open):
         loop_ending.exit_closes_nodes = True

@@ -74,7 +74,7 @@ _FLUSH_WAIT = 1.0
 """Seconds that `flush` waits for the thread, whose current handler may never return."""
 
 _lock = threading.Lock()
-_bridge: "_Bridge | None" = None
+_bridge: _Bridge | None = None
 
 
 class _Bridge:

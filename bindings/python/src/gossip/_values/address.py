@@ -1,15 +1,10 @@
 """Addresses, ids and durations as users write them."""
 
-from typing import TYPE_CHECKING, TypeAlias
+lazy from datetime import timedelta
+lazy from ipaddress import ip_address
 
 from ..errors import MessageTooLargeError, RegistrationError
 from .types import Buffer, HostPort, Member
-
-if TYPE_CHECKING:
-    from datetime import timedelta
-else:
-    # The same class. In Python 3.11, `datetime` first runs a whole implementation that it then discards.
-    from _datetime import timedelta
 
 __all__ = [
     "DEFAULT_PORT",
@@ -37,16 +32,16 @@ DEFAULT_PORT = 7946
 SHORT_MAX = 65507
 """The largest datagram. No name, label or address is longer."""
 
-Seconds: TypeAlias = float | timedelta
+type Seconds = float | timedelta
 """A duration: seconds, or a `timedelta`."""
 
-Endpoint: TypeAlias = str | HostPort
+type Endpoint = str | HostPort
 """`"host:port"`, `"[2001:db8::1]:port"`, `"host"` (port 7946), or `(host, port)`."""
 
-Target: TypeAlias = Member | Endpoint
+type Target = Member | Endpoint
 """A `Member` or an endpoint. The methods of a pool also accept a member's name; elsewhere a name is a host name."""
 
-Peer: TypeAlias = tuple[bytes, HostPort]
+type Peer = tuple[bytes, HostPort]
 """A target for the core: the name, empty if unknown, and an IP address with its port."""
 
 
@@ -123,8 +118,6 @@ def direct(target: Target) -> Peer | str:
     if isinstance(target, str):
         return short(target, "address")
     host, port = split(target)
-    from ipaddress import ip_address
-
     try:
         return b"", (str(ip_address(host)), port)
     except ValueError:
@@ -133,8 +126,6 @@ def direct(target: Target) -> Peer | str:
 
 def is_address(text: str) -> bool:
     """Whether the text is an IP address and a port, with or without `name/`. Without a port, it may be a name."""
-    from ipaddress import ip_address
-
     endpoint = short(text, "address").rpartition("/")[2]
     try:
         host, _ = split(endpoint)

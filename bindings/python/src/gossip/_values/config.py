@@ -6,18 +6,14 @@ does all validation.
 
 from collections.abc import Callable, Iterable, Sequence
 from os import PathLike, fspath
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeAlias, Unpack, final
+from typing import Any, NamedTuple, Self, Unpack, final
+lazy from dataclasses import replace
 
 from .. import _core
-from .._base.lazy import LazyModule
 from .._base.record import record
 from ..errors import ConfigError, KeyringError
 from .address import SHORT_MAX, Endpoint, Seconds, joined, seconds
-
-if TYPE_CHECKING:
-    from . import config_keywords
-else:
-    config_keywords = LazyModule(".config_keywords", __package__)
+lazy from .config_keywords import ConfigChanges, PoolChanges, PresetChanges
 
 __all__ = ["Config", "PoolConfig"]
 
@@ -97,7 +93,7 @@ _PATHS = ("key_file", "map_file")
 _SIZE_MAX = 20 << 20
 """A longer value is refused before it is copied."""
 
-Problem: TypeAlias = tuple[str | None, str | None, str]
+type Problem = tuple[str | None, str | None, str]
 """The field, the value and the rule that it breaks."""
 
 
@@ -220,10 +216,8 @@ class Config:
             problems.append(("leave_timeout", f"{self.leave_timeout} s", "must be 0 or more seconds"))
         _refuse(problems, lambda: _core.check_config(values))
 
-    def replace(self, **changes: "Unpack[config_keywords.ConfigChanges]") -> Self:
+    def replace(self, **changes: Unpack[ConfigChanges]) -> Self:
         """A copy with some fields changed."""
-        from dataclasses import replace
-
         return replace(self, **changes)
 
     def _values(self) -> list[tuple[str, str]]:
@@ -425,17 +419,17 @@ class PoolConfig:
         _refuse(problems, lambda: _core.check_pool(self.id & 255, values, self.meta, self.keys))
 
     @classmethod
-    def lan(cls, id: int, /, **changes: "Unpack[config_keywords.PresetChanges]") -> Self:
+    def lan(cls, id: int, /, **changes: Unpack[PresetChanges]) -> Self:
         """memberlist's conservative preset for a local network."""
         return cls(id=id, **changes)
 
     @classmethod
-    def wan(cls, id: int, /, **changes: "Unpack[config_keywords.PresetChanges]") -> Self:
+    def wan(cls, id: int, /, **changes: Unpack[PresetChanges]) -> Self:
         """memberlist's preset for wide-area networks, with longer intervals and timeouts."""
         return cls(id=id, **{**_preset("wan"), **changes})
 
     @classmethod
-    def local(cls, id: int, /, **changes: "Unpack[config_keywords.PresetChanges]") -> Self:
+    def local(cls, id: int, /, **changes: Unpack[PresetChanges]) -> Self:
         """memberlist's preset for one machine: fast, and few retransmissions."""
         return cls(id=id, **{**_preset("local"), **changes})
 
@@ -459,10 +453,8 @@ class PoolConfig:
             min_members=0,
         )
 
-    def replace(self, **changes: "Unpack[config_keywords.PoolChanges]") -> Self:
+    def replace(self, **changes: Unpack[PoolChanges]) -> Self:
         """A copy with some fields changed."""
-        from dataclasses import replace
-
         return replace(self, **changes)
 
     def _values(self) -> list[tuple[str, str]]:

@@ -65,7 +65,7 @@ class UnansweredProbe:
     """The member that passed on the answer."""
 
     @classmethod
-    def _from_core(cls, fields: Mapping[str, Any], /) -> "UnansweredProbe":
+    def _from_core(cls, fields: Mapping[str, Any], /) -> UnansweredProbe:
         return cls(
             **{
                 **fields,
@@ -125,7 +125,7 @@ class Explanation:
         return self.text
 
     @classmethod
-    def _from_core(cls, fields: Mapping[str, Any], /) -> "Explanation":
+    def _from_core(cls, fields: Mapping[str, Any], /) -> Explanation:
         silence = fields["silence"]
         return cls(
             **{
@@ -319,7 +319,7 @@ class Diagnosis:
         return self.text
 
     @classmethod
-    def _from_core(cls, fields: Mapping[str, Any], /) -> "Diagnosis":
+    def _from_core(cls, fields: Mapping[str, Any], /) -> Diagnosis:
         member = fields["member"]
         return cls(
             **{

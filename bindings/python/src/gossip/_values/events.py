@@ -1,7 +1,7 @@
 """The events of a pool."""
 
 from collections.abc import Callable
-from typing import Any, TypeAlias, final
+from typing import Any, final
 
 from .._base.record import record
 from .migration import MigrationKind, Step
@@ -252,7 +252,8 @@ class PoolEnded:
     """The id of the pool."""
 
 
-Kept: TypeAlias = (
+# These are unions and not `type` aliases, so that `isinstance` accepts them.
+Kept = (
     MemberJoined
     | MemberLeft
     | MemberUpdated
@@ -271,13 +272,13 @@ Kept: TypeAlias = (
 )
 """Events that are never dropped. A subscription to only these has no `Overflow`."""
 
-Dropped: TypeAlias = MemberConflict | Message | RemoteState | PingCompleted
+Dropped = MemberConflict | Message | RemoteState | PingCompleted
 """Events that a full subscription drops."""
 
-Event: TypeAlias = Kept | Dropped | Overflow
+Event = Kept | Dropped | Overflow
 """Any event of a subscription."""
 
-RawEvent: TypeAlias = tuple[str, int, tuple[Any, ...], Any]
+type RawEvent = tuple[str, int, tuple[Any, ...], Any]
 """An event or question from the core: hook name, pool id, fields, and the `Answer` of a question."""
 
 MEMBERSHIP: tuple[type, ...] = (

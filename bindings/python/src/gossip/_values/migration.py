@@ -127,7 +127,7 @@ class MigrationReport:
         return self.text
 
     @classmethod
-    def _from_core(cls, fields: Mapping[str, Any], /) -> "MigrationReport":
+    def _from_core(cls, fields: Mapping[str, Any], /) -> MigrationReport:
         reached = fields["reached"]
         return cls(
             **{

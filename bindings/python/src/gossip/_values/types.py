@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 from enum import Enum, IntEnum
-from typing import Any, NamedTuple, TypeAlias, final
+from typing import Any, NamedTuple, final
 
 from .._base.record import record, with_fields
 from .headers import Headers
@@ -24,10 +24,11 @@ __all__ = [
     "Readiness",
 ]
 
-Buffer: TypeAlias = bytes | bytearray | memoryview
+# A union and not a `type` alias, so that `isinstance` accepts it.
+Buffer = bytes | bytearray | memoryview
 """Bytes, in any contiguous form."""
 
-HostPort: TypeAlias = tuple[str, int]
+type HostPort = tuple[str, int]
 """A host, as a name or an IP address, and a port."""
 
 
@@ -103,11 +104,11 @@ class Member:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
     @classmethod
-    def _from_core(cls, fields: tuple[Any, ...], /) -> "Member":
+    def _from_core(cls, fields: tuple[Any, ...], /) -> Member:
         return cls._all_from_core(fields)[0]
 
     @classmethod
-    def _all_from_core(cls, fields: Iterable[Any], /) -> "list[Member]":
+    def _all_from_core(cls, fields: Iterable[Any], /) -> list[Member]:
         # `fields` is flat, because a tuple and a call for each member would double the time. `zip` reuses its tuple.
         new, states = _MutableMember, _STATES
         members = []
@@ -232,7 +233,7 @@ class Message(_WithResponder):
         return Headers(() if responder is None else responder.headers())
 
     @classmethod
-    def _from_core(cls, pool_id: int, fields: tuple[Any, ...], responder: object = None, /) -> "Message":
+    def _from_core(cls, pool_id: int, fields: tuple[Any, ...], responder: object = None, /) -> Message:
         made = _MutableMessage()
         made._responder = responder
         made.data, source, made.reliable, made.sender, made.encrypted, made.received, origin = fields
@@ -271,7 +272,7 @@ class Reply(NamedTuple):
     """The reply of its handler."""
 
     @classmethod
-    def _from_core(cls, end: tuple[Any, ...], /) -> "Reply":
+    def _from_core(cls, end: tuple[Any, ...], /) -> Reply:
         fields, result = end
         member = fields and Member._from_core(fields)
         if isinstance(result, bytes):
@@ -296,7 +297,7 @@ class JoinResult(NamedTuple):
     """The number of addresses left out. If a name has more than 64, a random 64 are tried."""
 
     @classmethod
-    def _from_core(cls, found: tuple[Any, ...], /) -> "JoinResult":
+    def _from_core(cls, found: tuple[Any, ...], /) -> JoinResult:
         reached, failed, untried = found
         return cls(tuple(map(host_port, reached)), dict(failed), untried)
 

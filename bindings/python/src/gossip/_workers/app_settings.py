@@ -6,6 +6,8 @@ from base64 import b64encode
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
+lazy from difflib import get_close_matches
+lazy from hashlib import sha256
 
 from .. import _core
 from .._base.log_records import get_logger, log
@@ -108,16 +110,12 @@ def _values(texts: list[tuple[str, str]]) -> dict[str, Any]:
 
 
 def _advice(name: str) -> str:
-    from difflib import get_close_matches
-
     similar = get_close_matches(name, [*_KEYS, "keys", "leave_timeout"], 1)
     return f"did you mean {similar[0]!r}?" if similar else "see the fields of Config and PoolConfig"
 
 
 def _isolated(app: str, settings: Mapping[str, Any], folder: str) -> dict[str, Any]:
     """Gives each application of a test its own loopback address, label and map file."""
-    from hashlib import sha256
-
     digest = sha256(os.fsencode(f"{folder}/{app}")).digest()[:8]
     return {
         **{name: value for name, value in settings.items() if name not in _DEPLOYMENT},

@@ -31,7 +31,7 @@ _READ_BY_METHODS = ("dns_config_path", "protocol_version", "tcp_timeout")
 """The settings that inherited methods read before the node is open. No variable sets them."""
 
 
-def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool":
+def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> ConnectedPool:
     """Returns the pool that all processes of the application `app` share. Call it at module level.
 
     It opens nothing. Each process opens its own node when it first uses the pool, and finds the others on its host.
@@ -73,7 +73,7 @@ def _direct(
     """Calls the method of the node's ordinary pool, which doesn't wait for readiness."""
 
     @wraps(method)
-    def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
+    def call(self: ConnectedPool, /, *args: Any, **named: Any) -> Any:
         worker = worker_of(self._lazy)
         with worker.explaining_closure():
             result = getattr(worker.pool, method.__name__)(*args, **named)

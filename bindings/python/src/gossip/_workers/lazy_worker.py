@@ -33,7 +33,7 @@ _NEED_READINESS = {
 }
 _ABOUT_THE_LEAVE = {"leave_confirmed", "leave_kept_map"}
 
-_lazy_workers: list["LazyWorker"] = []
+_lazy_workers: list[LazyWorker] = []
 # Held to open a node. Reentrant, because a signal handler may use a pool.
 _lock = threading.RLock()
 

@@ -42,4 +42,4 @@ __all__ = [
 ]
 
 # A node may be open already.
-_finish_imports(__name__.rpartition(".")[0])
+_finish_imports()

@@ -32,7 +32,7 @@ HANDLERS_END = 0.5
 """Seconds after the leave until handlers are cancelled."""
 
 
-def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> "ConnectedPool":
+def connect(app: str, /, **settings: Unpack[ConnectSettings]) -> ConnectedPool:
     """Like `gossip.connect`, for coroutines. With the same arguments, both use the same node.
 
     Call it at module level, and let the server start and stop the node:
@@ -47,7 +47,7 @@ def _direct(method: Callable[..., Any]) -> Callable[..., Any]:
     """Awaits the method of the node's ordinary pool, which doesn't wait for readiness."""
 
     @wraps(method)
-    async def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
+    async def call(self: ConnectedPool, /, *args: Any, **named: Any) -> Any:
         worker = self._lazy.worker()
         with worker.explaining_closure():
             result = await getattr(pool_on_this_loop(worker), method.__name__)(*args, **named)
@@ -61,7 +61,7 @@ def _direct(method: Callable[..., Any]) -> Callable[..., Any]:
 
 def _within_block(method: Callable[..., Any]) -> Callable[..., Any]:
     @wraps(method)
-    def call(self: "ConnectedPool", /, *args: Any, **named: Any) -> Any:
+    def call(self: ConnectedPool, /, *args: Any, **named: Any) -> Any:
         return method(pool_on_this_loop(self._lazy.held()), *args, **named)
 
     return call

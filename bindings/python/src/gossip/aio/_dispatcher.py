@@ -66,7 +66,7 @@ async def _call(caller: HookCaller, call: RawEvent) -> None:
                 async with asyncio.timeout(answer.time_left()):
                     reply = await reply
         caller.finish(call, reply)
-    except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit):
+    except asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit:
         raise
     # Not only `Exception`: `pytest.fail`, for example, would silently end the task, and with it all hooks.
     except BaseException as error:
@@ -132,7 +132,7 @@ class Dispatcher:
         while not reader.has_ended:
             try:
                 cancelled = await _in_own_task(self._serve(reader))
-            except (KeyboardInterrupt, SystemExit):
+            except KeyboardInterrupt, SystemExit:
                 # The loop has raised it to the program, which has decided to continue.
                 cancelled = None
             except asyncio.CancelledError:
@@ -145,7 +145,7 @@ class Dispatcher:
                 if cancelled is not None:
                     _report_cancellation(self._caller, call, cancelled)
 
-    async def _serve(self, reader: "_Reader") -> None:
+    async def _serve(self, reader: _Reader) -> None:
         """Calls hooks until the queue ends, or until one leaves this task marked as cancelled."""
         while not _is_cancelling():
             if reader.calls:
@@ -163,7 +163,7 @@ class Dispatcher:
             else:
                 await reader.watch.ready()
 
-    def _finish(self, reader: "_Reader", call: RawEvent) -> None:
+    def _finish(self, reader: _Reader, call: RawEvent) -> None:
         reader.running = None
         if call[0] == "merge_remote_state":
             self._merged += 1

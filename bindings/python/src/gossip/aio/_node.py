@@ -5,7 +5,7 @@ import socket
 import ssl as tls
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType, TracebackType
-from typing import Self, TypeVar, final
+from typing import Self, final
 
 from .. import _core
 from .._base.wait import monotonic
@@ -34,8 +34,6 @@ from ._source import EventSource
 from ._thread import threaded
 
 __all__ = ["Gossip"]
-
-S = TypeVar("S", Listener, Packets)
 
 
 @final
@@ -266,7 +264,7 @@ class Gossip(BaseNode, EventSource):
         self._sync.close()
         self._release()
 
-    def _track(self, opened: S) -> S:
+    def _track[S: (Listener, Packets)](self, opened: S) -> S:
         self._opened.add(opened)
         return opened
 

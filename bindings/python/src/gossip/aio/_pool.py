@@ -4,7 +4,7 @@ import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, overload
 
 from .._base.wait import deadline_of, monotonic, seconds_until
 from .._pools import operations
@@ -48,8 +48,6 @@ from ._thread import threaded
 from ._time_limit import time_limit
 
 __all__ = ["Pool"]
-
-T = TypeVar("T")
 
 
 class Pool(BasePool, EventSource, Publisher):
@@ -449,7 +447,7 @@ class Pool(BasePool, EventSource, Publisher):
         """
         return self._wrap(self._sync.messages(maxsize=maxsize))
 
-    async def wait_for(self, condition: "int | Callable[[Pool], object]", *, timeout: Seconds | None = None) -> None:
+    async def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
         """Waits until the pool has at least this many members, or until `condition(pool)` is true.
 
         The condition is checked immediately, and after each change of the members, the servers or the shared map.
@@ -472,7 +470,7 @@ class Pool(BasePool, EventSource, Publisher):
                 raise TimeoutError(timeout_text(condition, len(self), timeout)) from None
             raise
 
-    async def _run(self, prepared: operations.Prepared[T], progress: Callable[[Any], object] | None = None) -> T:
+    async def _run[T](self, prepared: operations.Prepared[T], progress: Callable[[Any], object] | None = None) -> T:
         """Requests to one member do this themselves, because a further frame would slow them down."""
         operation, timeout, read = prepared
         return read(await self._calls.run(self._core, operation, timeout, progress))

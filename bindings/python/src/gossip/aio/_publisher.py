@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
+from inspect import markcoroutinefunction
 
 from .. import _core
 from .._core import Operation
@@ -10,7 +11,7 @@ from .._values.address import Seconds, optional_seconds
 from .._values.publications import Publication, PublicationsLost
 from .._values.types import Buffer
 from ._calls import Calls
-from ._subscribing import Subscribing, SubscribingCoroutine, marked_as_coroutine
+from ._subscribing import Subscribing, SubscribingCoroutine
 from ._subscription import Subscription
 from ._watch import BATCH
 
@@ -51,7 +52,8 @@ class Publisher:
         if self._published % BATCH == 0:
             await asyncio.sleep(0)
 
-    @marked_as_coroutine
+    # Mocks ask `inspect.iscoroutinefunction`.
+    @markcoroutinefunction
     def subscribe(self, subject: str, *, prefix: bool = False) -> Subscribing:
         """Subscribes to the publications to `subject`, or with `prefix` to all whose subjects start with it.
 

@@ -5,7 +5,7 @@ import errno
 import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 from types import TracebackType
-from typing import Any, Generic, Self, TypeAlias, TypeVar, final
+from typing import Any, Self, final
 
 from .._port.listener import Listener as SyncListener
 from .._port.listener import check_plain
@@ -19,16 +19,12 @@ from ._watch import Watch
 __all__ = ["AnyListener", "Listener", "Packets", "is_closed", "socket_without_tls"]
 
 
-S = TypeVar("S", bound=SyncListener | SharedListener | SyncPackets)
-T = TypeVar("T")
-
-
 def is_closed(error: OSError) -> bool:
     """Whether the error says that the socket, or the node, is closed."""
     return error.errno == errno.EBADF
 
 
-class _Queue(Generic[S]):
+class _Queue[S: SyncListener | SharedListener | SyncPackets]:
     """A non-blocking socket for which tasks can wait."""
 
     def __init__(self, sync: S, /) -> None:
@@ -48,7 +44,7 @@ class _Queue(Generic[S]):
         """The address to which the node is bound."""
         return self._sync.address
 
-    async def _next(self, take: Callable[[], T]) -> T:
+    async def _next[T](self, take: Callable[[], T]) -> T:
         if self._watch.should_yield():
             await asyncio.sleep(0)
         while True:
@@ -75,7 +71,7 @@ class _Queue(Generic[S]):
         self.close()
 
 
-async def _each(take: Callable[[], Awaitable[T]]) -> AsyncIterator[T]:
+async def _each[T](take: Callable[[], Awaitable[T]]) -> AsyncIterator[T]:
     """Yields the results of `take` until the socket is closed."""
     while True:
         try:
@@ -122,7 +118,7 @@ class Listener(_Queue[SyncListener | SharedListener]):
         return f"<gossip.aio.Listener of {self._sync!r}>"
 
 
-AnyListener: TypeAlias = Listener | SyncListener | SharedListener
+type AnyListener = Listener | SyncListener | SharedListener
 """A listener of either API, or one that another process shares."""
 
 

@@ -217,7 +217,7 @@ class RequestServer:
         try:
             reply = self._handler.begin(fields, responder)
             self._handler.finish(responder, await reply if isawaitable(reply) else reply)
-        except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit):
+        except asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit:
             raise
         # Not only `Exception`: `pytest.fail`, for example, would otherwise not be logged.
         except BaseException as error:

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from types import TracebackType
-from typing import Any, Self, TypeAlias, cast, final
+from typing import Any, Self, cast, final
 from weakref import WeakKeyDictionary, WeakSet
 
 from .._base.log_records import get_logger
@@ -20,7 +20,7 @@ __all__ = ["Handler", "Server", "create_server", "start_server"]
 
 log = get_logger("gossip.aio")
 
-Handler: TypeAlias = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None] | None]
+type Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None] | None]
 """A function that serves a connection, usually an `async def` with a reader and a writer as parameters."""
 
 BYTES_ACKED = slice(120, 128)
@@ -211,7 +211,7 @@ class Server:
             # Unless the factory raised this, the transport is closing the socket, and may still have data to send.
             if protocol is None:
                 connection.close()
-        except (GeneratorExit, KeyboardInterrupt, SystemExit):
+        except GeneratorExit, KeyboardInterrupt, SystemExit:
             raise
         except BaseException as error:
             connection.close()
@@ -249,7 +249,7 @@ class Server:
         except asyncio.CancelledError:
             _abort(writer.transport)
             raise
-        except (GeneratorExit, KeyboardInterrupt, SystemExit):
+        except GeneratorExit, KeyboardInterrupt, SystemExit:
             raise
         # Not only `Exception`: after `pytest.fail`, for example, the client would wait for ever.
         except BaseException as error:
@@ -326,7 +326,7 @@ async def start_server(
     def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             serving = client_connected_cb(reader, writer)
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             _abort(writer.transport)
             raise
         except BaseException as error:

@@ -4,14 +4,12 @@ import asyncio
 import sys
 from collections.abc import Callable, Coroutine
 from contextlib import nullcontext
-from typing import Any, TypeVar
+from typing import Any
 
 __all__ = ["shielded"]
 
-T = TypeVar("T")
 
-
-async def shielded(work: Coroutine[Any, Any, T], cancel: Callable[[], object] = lambda: None) -> T:
+async def shielded[T](work: Coroutine[Any, Any, T], cancel: Callable[[], object] = lambda: None) -> T:
     """Awaits `work` to its end. A cancellation calls `cancel` immediately, and is raised afterwards."""
     task = asyncio.get_running_loop().create_task(work)
     cancelled: asyncio.CancelledError | None = None

@@ -1,6 +1,6 @@
 """Subscriptions to kinds of events, for coroutines."""
 
-from typing import TypeVar, overload
+from typing import overload
 
 from .._pools.event_source import EventSource as SyncSource
 from .._pools.subscription import Subscription as SyncSubscription
@@ -9,28 +9,24 @@ from ._subscription import Subscription
 
 __all__ = ["EventSource"]
 
-A = TypeVar("A", bound=Kept)
-B = TypeVar("B", bound=Kept)
-C = TypeVar("C", bound=Kept)
-T = TypeVar("T")
-D = TypeVar("D", bound=Dropped)
-
 
 class EventSource:
     """A pool or a node."""
 
     @overload
-    def events(self, kind: type[A], /, *, maxsize: int = 4096, snapshot: bool = True) -> Subscription[A]: ...
+    def events[A: Kept](self, kind: type[A], /, *, maxsize: int = 4096, snapshot: bool = True) -> Subscription[A]: ...
     @overload
-    def events(
+    def events[A: Kept, B: Kept](
         self, first: type[A], second: type[B], /, *, maxsize: int = 4096, snapshot: bool = True
     ) -> Subscription[A | B]: ...
     @overload
-    def events(
+    def events[A: Kept, B: Kept, C: Kept](
         self, first: type[A], second: type[B], third: type[C], /, *, maxsize: int = 4096, snapshot: bool = True
     ) -> Subscription[A | B | C]: ...
     @overload
-    def events(self, kind: type[D], /, *, maxsize: int = 4096, snapshot: bool = True) -> Subscription[D | Overflow]: ...
+    def events[D: Dropped](
+        self, kind: type[D], /, *, maxsize: int = 4096, snapshot: bool = True
+    ) -> Subscription[D | Overflow]: ...
     @overload
     def events(self, *kinds: type[Event], maxsize: int = 4096, snapshot: bool = True) -> Subscription[Event]: ...
     def events(self, *kinds: type[Event], maxsize: int = 4096, snapshot: bool = True) -> Subscription[Event]:  # type: ignore[misc]
@@ -49,5 +45,5 @@ class EventSource:
         """Returns the same pool or node in the synchronous API."""
         raise NotImplementedError
 
-    def _wrap(self, subscription: SyncSubscription[T]) -> Subscription[T]:
+    def _wrap[T](self, subscription: SyncSubscription[T]) -> Subscription[T]:
         return Subscription(subscription)

@@ -1,18 +1,15 @@
 """The result of `subscribe`: a coroutine that also works in `async with`."""
 
-import inspect
-import sys
-from collections.abc import Callable, Coroutine, Generator
-from typing import Any, TypeAlias, TypeVar
+from collections.abc import Coroutine, Generator
+from typing import Any
 
 from .._values.publications import Publication, PublicationsLost
 from ._subscription import Subscription
 
-__all__ = ["Subscribing", "SubscribingCoroutine", "marked_as_coroutine"]
+__all__ = ["Subscribing", "SubscribingCoroutine"]
 
-F = TypeVar("F", bound=Callable[..., Any])
 
-Publications: TypeAlias = Subscription[Publication | PublicationsLost]
+type Publications = Subscription[Publication | PublicationsLost]
 
 
 class Subscribing(Coroutine[Any, Any, Publications]):
@@ -48,14 +45,3 @@ class SubscribingCoroutine(Subscribing):
         # Programs await a result only if `inspect.iscoroutine` accepts it, and anyio reads a task's `cr_frame`.
         is_native = name == "__class__" or name.startswith("cr_")
         return getattr(self._coroutine, name) if is_native else super().__getattribute__(name)
-
-
-def marked_as_coroutine(function: F) -> F:
-    """Makes `inspect.iscoroutinefunction` accept a function that returns a coroutine. Mocks depend on that."""
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(function)
-    else:
-        # In Python 3.11 an instruction creates the coroutine, so the flag doesn't change how the function runs.
-        code = function.__code__
-        function.__code__ = code.replace(co_flags=code.co_flags | inspect.CO_COROUTINE)
-    return function

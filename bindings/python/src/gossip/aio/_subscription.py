@@ -16,11 +16,12 @@ from ._watch import Watch
 
 __all__ = ["Subscription"]
 
+# A type parameter would be inferred as invariant, because `drain` returns a list.
 T_co = TypeVar("T_co", covariant=True)
 
 
 @final
-class Subscription(Generic[T_co]):
+class Subscription(Generic[T_co]):  # noqa: UP046
     """A bounded queue of the events of a pool or node, for the tasks of one loop. Each event goes to one task.
 
     Use `async for` or `get`. It ends with its pool or node, or when it is closed or garbage-collected. You can still

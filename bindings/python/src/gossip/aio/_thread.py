@@ -8,16 +8,14 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextvars import copy_context
 from threading import Thread
-from typing import Any, TypeVar
+from typing import Any
 
 from .._process.signal_mask import with_signals_blocked
 
 __all__ = ["in_new_thread", "threaded"]
 
-T = TypeVar("T")
 
-
-def threaded(shutdown: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
+def threaded[T](shutdown: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
     """Runs a shutdown in a new thread. If the system refuses one, it blocks the loop, because it frees threads."""
     try:
         return in_new_thread(shutdown, *args)
@@ -27,7 +25,7 @@ def threaded(shutdown: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
     return asyncio.wrap_future(outcome)
 
 
-def in_new_thread(call: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
+def in_new_thread[T](call: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
     """Calls a function in a new thread. The call continues if the future is cancelled."""
     outcome: Future[T] = Future()
     outcome.set_running_or_notify_cancel()
@@ -36,7 +34,7 @@ def in_new_thread(call: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
     return asyncio.wrap_future(outcome)
 
 
-def _run(outcome: Future[T], call: Callable[..., T], *args: Any) -> None:
+def _run[T](outcome: Future[T], call: Callable[..., T], *args: Any) -> None:
     try:
         outcome.set_result(call(*args))
     except BaseException as error:

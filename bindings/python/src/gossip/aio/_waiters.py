@@ -1,4 +1,4 @@
-"""Finds out whether one task is waiting for another. asyncio has no public way to ask that before Python 3.14."""
+"""Finds out whether one task is waiting for another."""
 
 import asyncio
 from collections.abc import Iterable, Iterator

@@ -2,14 +2,11 @@
 
 import os
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 __all__ = ["PerProcess"]
 
-T = TypeVar("T")
 
-
-class PerProcess(Generic[T]):
+class PerProcess[T]:
     """One value for each process, made at its first use.
 
     There is no lock, because a fork could copy it while it is held. So two threads may both call `make`, which must

@@ -298,7 +298,7 @@ def _encodable(text: str) -> str:
 def _are_valid(headers: Mapping[str, str]) -> bool:
     try:
         check_headers(headers)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 

@@ -27,7 +27,7 @@ from contextlib import contextmanager, suppress
 from functools import cache, wraps
 from importlib import import_module
 from inspect import isawaitable, iscoroutinefunction
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from opentelemetry import trace
 
@@ -43,9 +43,8 @@ __all__ = ["instrument", "process"]
 # Without OpenTelemetry, importing this module must fail, even with lazy imports.
 import_module("opentelemetry.trace")
 
-P = TypeVar("P", bound=Pool | AsyncPool)
 
-_CallSpan: TypeAlias = ClientSpan | ProducerSpan
+type _CallSpan = ClientSpan | ProducerSpan
 
 _CALLS = {"call": 0, "request": 1, "request_first": 1, "request_all": 0, "publish": 0}
 """The position of the topic or subject among the arguments of each method."""
@@ -54,7 +53,7 @@ _POLL = 0.1
 """Virtual seconds between two looks at a simulated call."""
 
 
-def instrument(pool: P, *, tracer_provider: trace.TracerProvider | None = None) -> P:
+def instrument[P: Pool | AsyncPool](pool: P, *, tracer_provider: trace.TracerProvider | None = None) -> P:
     """Makes `pool` open a client span for each call, and a server span for each handler that it gets from now on.
 
     Each `publish` gets a producer span, whose trace a subscriber continues with `process`.

@@ -46,4 +46,4 @@ __all__ = [
 ]
 
 # The compiled part can raise `ViolationError` only after `_errors` has registered it.
-_finish_imports(__name__)
+_finish_imports()

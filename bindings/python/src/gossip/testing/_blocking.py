@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Mapping
 from functools import wraps
 from inspect import iscoroutinefunction
-from typing import Any, TypeVar
+from typing import Any
 
 from .. import aio
 from .._pools.arguments import as_predicate, check_topic, positive
@@ -21,14 +21,12 @@ from ._task import Task
 
 __all__ = ["BlockingPool"]
 
-T = TypeVar("T")
-
 
 def _blocking(method: Callable[..., object]) -> Any:
     """Calls the node's method of the same name, and waits for its task."""
 
     @wraps(method)
-    def call(self: "BlockingPool", *args: Any, **named: Any) -> Any:
+    def call(self: BlockingPool, *args: Any, **named: Any) -> Any:
         task = getattr(self._node, method.__name__)(*args, **named)
         return None if task is None else self._wait(task, named.get("timeout"))
 
@@ -40,7 +38,7 @@ def _request(method: Callable[..., object]) -> Any:
     blocking = _blocking(method)
 
     @wraps(method)
-    def call(self: "BlockingPool", *args: Any, **named: Any) -> Any:
+    def call(self: BlockingPool, *args: Any, **named: Any) -> Any:
         if self._node._clock.is_running:
             raise RuntimeError("the simulation is already advancing; a handler that makes requests must await them")
         return blocking(self, *args, **named)
@@ -105,13 +103,13 @@ class BlockingPool(Pool):
     def __repr__(self) -> str:
         return f"<gossip.Pool {self.id} of {self._node!r}>"
 
-    def _subscribe(
+    def _subscribe[T](
         self, make: Callable[[RawEvent], T | None], hooks: list[str], maxsize: int, snapshot: bool
     ) -> Subscription[T]:
         subscription: Subscription[T] = self._node._subscribe(make, hooks, maxsize, snapshot)
         return subscription
 
-    def _wait(self, task: Task[T], timeout: Seconds | None) -> T:
+    def _wait[T](self, task: Task[T], timeout: Seconds | None) -> T:
         clock, longest = self._node._clock, HANG_LIMIT + (finite(optional_seconds(timeout)) or 0.0)
         if not clock.run_until(lambda: task.done, longest):
             raise clock.unreached(f"{task!r} is not done after {longest:g} s")

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import AsyncExitStack, ContextDecorator, ExitStack, asynccontextmanager, contextmanager
-from typing import Any, TypeAlias
+from typing import Any
 
 from .. import aio
 from .._node import Gossip
@@ -17,7 +17,7 @@ from ._leaks import check_leaks, resources, wait_until
 
 __all__ = ["FAST", "cluster"]
 
-MakeDelegate: TypeAlias = Callable[[str], Delegate | aio.Delegate]
+type MakeDelegate = Callable[[str], Delegate | aio.Delegate]
 
 FAST: dict[str, Any] = {
     "probe_interval": 0.2,
@@ -37,7 +37,7 @@ def cluster(
     delegate: MakeDelegate | None = None,
     timeout: float = 10.0,
     check_leaks: bool = True,
-) -> "Cluster":
+) -> Cluster:
     """Starts real nodes on loopback, named `n000` and so on, and waits up to `timeout` seconds until all have joined.
 
     `with` gives a list of `gossip.Gossip`, and `async with` a list of `gossip.aio.Gossip`. Each has one pool, by

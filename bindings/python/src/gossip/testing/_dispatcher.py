@@ -74,7 +74,7 @@ class Dispatcher(HookCaller):
                     await asyncio.sleep(0)
                 if not self._loop.is_closed():
                     await await_hook(self, queue[0])
-            except (asyncio.CancelledError, GeneratorExit):
+            except asyncio.CancelledError, GeneratorExit:
                 raise
             except BaseException as error:
                 self._loop.call_exception_handler({"exception": error})

@@ -3,7 +3,7 @@
 from asyncio import CancelledError
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakSet
 
 from .. import _core
@@ -11,7 +11,6 @@ from ..errors import ClosedError
 
 __all__ = ["Call", "Handle"]
 
-T = TypeVar("T")
 
 READABLE = ("health_score", "local_node", "map", "max_broadcast_size", "metrics", "num_members")
 """The methods without arguments that a real pool still answers after its shutdown."""
@@ -76,7 +75,7 @@ class Handle:
         }
 
 
-def _frozen(call: Callable[[], T]) -> Callable[[], T]:
+def _frozen[T](call: Callable[[], T]) -> Callable[[], T]:
     """Calls a function now, and returns one that repeats its result or exception."""
     try:
         value = call()

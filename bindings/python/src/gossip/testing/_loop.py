@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from contextvars import Context
 from functools import partial
 from types import AsyncGeneratorType
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from .._values.address import Seconds
@@ -18,8 +18,6 @@ from ._values import LONGEST
 
 __all__ = ["Loop", "new_loop"]
 
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
 
 CANCELLATIONS = 8
 """A task that survives this many cancellations is abandoned."""
@@ -173,7 +171,7 @@ class Loop(asyncio.AbstractEventLoop):
     def time(self) -> float:
         return self._clock.now
 
-    def call_soon(
+    def call_soon[*Ts](
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.Handle:
         handle = asyncio.Handle(callback, args, self, context)
@@ -184,7 +182,7 @@ class Loop(asyncio.AbstractEventLoop):
 
     call_soon_threadsafe = call_soon
 
-    def call_later(
+    def call_later[*Ts](
         self, delay: float, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.TimerHandle:
         now = self.time()
@@ -192,7 +190,7 @@ class Loop(asyncio.AbstractEventLoop):
         when = max(now + delay, math.nextafter(now, math.inf)) if delay > 0 else now + delay
         return self.call_at(when, callback, *args, context=context)
 
-    def call_at(
+    def call_at[*Ts](
         self, when: float, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.TimerHandle:
         timer = asyncio.TimerHandle(when, callback, args, self, context)
@@ -240,7 +238,7 @@ class Loop(asyncio.AbstractEventLoop):
         del self._tasks[task]
         self.mains.pop(task, None)
 
-    def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
+    def run_in_executor[*Ts, T](self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
         """Calls the function immediately, because threads would make runs differ."""
         future: asyncio.Future[T] = self.create_future()
         try:

@@ -3,11 +3,11 @@
 import logging
 from collections.abc import Callable, Coroutine
 from functools import partial
+from importlib import import_module
 from random import Random
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, final
+from typing import TYPE_CHECKING, Any, final
 
 from .. import aio
-from .._base.lazy import LazyModule
 from .._base.log_records import get_logger, log
 from .._pools.delegate import Delegate
 from .._values.address import Seconds, name_of, seconds
@@ -25,14 +25,14 @@ from ._values import Heard, Traffic
 if TYPE_CHECKING:
     import gossip
 else:
-    gossip = LazyModule(__package__.rpartition(".")[0])
+    # Only for annotations. `Simulation` imports this module, and the package may have another name.
+    gossip = import_module(__package__.rpartition(".")[0])
 
 __all__ = ["Main", "MakeDelegate", "Node"]
 
-T = TypeVar("T")
 
-MakeDelegate: TypeAlias = Callable[["Node"], Delegate | aio.Delegate]
-Main: TypeAlias = Callable[["Node"], Coroutine[Any, Any, object]]
+type MakeDelegate = Callable[[Node], Delegate | aio.Delegate]
+type Main = Callable[[Node], Coroutine[Any, Any, object]]
 
 MOVES_MAX = 200
 
@@ -48,7 +48,7 @@ class Node(SimulatedPool):
 
     def __init__(
         self,
-        sim: "gossip.testing.Simulation",
+        sim: gossip.testing.Simulation,
         name: str,
         config: PoolConfig,
         make_delegate: MakeDelegate | None,
@@ -65,7 +65,7 @@ class Node(SimulatedPool):
         self._random = Random()
 
     @property
-    def sim(self) -> "gossip.testing.Simulation":
+    def sim(self) -> gossip.testing.Simulation:
         """The simulation to which the node belongs."""
         return self._sim
 
@@ -133,7 +133,7 @@ class Node(SimulatedPool):
         self._clock.core.resume(self._index)
         self._loop.resume()
 
-    def run(self, coroutine: Coroutine[Any, Any, T], /) -> Task[T]:
+    def run[T](self, coroutine: Coroutine[Any, Any, T], /) -> Task[T]:
         """Starts a coroutine in the node's process, so that it pauses and crashes with the node."""
         return CoroutineTask(self._loop, coroutine)
 

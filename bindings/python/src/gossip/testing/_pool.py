@@ -9,7 +9,7 @@ import socket
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import cache
 from ipaddress import ip_address
-from typing import Any, Literal, NoReturn, TypeAlias, TypeVar, cast, overload
+from typing import Any, Literal, NoReturn, cast, overload
 
 from .. import _core, aio
 from .._pools import operations
@@ -52,9 +52,8 @@ from ._task import CoroutineTask, Task
 
 __all__ = ["SimulatedPool"]
 
-T = TypeVar("T")
 
-Target: TypeAlias = "SimulatedPool | Member | Endpoint"
+type Target = SimulatedPool | Member | Endpoint
 
 _DNS_PREFIX = re.compile(r"(?<![^/\s])dns(srv(noa)?)?\+(?!.*/)", re.IGNORECASE)
 
@@ -74,7 +73,7 @@ class SubscribingTask(Task[aio.Subscription[Publication | PublicationsLost]], Su
 class SimulatedPool(aio.Pool):
     """Replaces the coroutines of a pool with methods that start the operation and return a `Task`."""
 
-    def __init__(self, clock: Clock, peers: "Mapping[str, SimulatedPool]", name: str, config: PoolConfig) -> None:
+    def __init__(self, clock: Clock, peers: Mapping[str, SimulatedPool], name: str, config: PoolConfig) -> None:
         self._clock = clock
         self._peers = peers
         self._name = name
@@ -106,15 +105,15 @@ class SimulatedPool(aio.Pool):
     def __contains__(self, item: object) -> bool:
         return super().__contains__(item.name if isinstance(item, SimulatedPool) else item)
 
-    def explain(self, member: "SimulatedPool | Member | str", /) -> Explanation:
+    def explain(self, member: SimulatedPool | Member | str, /) -> Explanation:
         """Explains why this node considers another alive, suspect or dead."""
         return super().explain(member.name if isinstance(member, SimulatedPool) else member)
 
-    def forget(self, member: "SimulatedPool | Member | str", /) -> None:
+    def forget(self, member: SimulatedPool | Member | str, /) -> None:
         """Makes all members stop trying to reconnect to a lost member."""
         super().forget(member.name if isinstance(member, SimulatedPool) else member)
 
-    def join(self, seeds: "Iterable[Target]", *, timeout: Seconds | None = None) -> Task[JoinResult]:
+    def join(self, seeds: Iterable[Target], *, timeout: Seconds | None = None) -> Task[JoinResult]:
         """Joins the pool through nodes, their names or addresses. Fails with `JoinError` if no seed responds."""
         return self._join(self._seeds(seeds), self._pool.leaves(), timeout)
 
@@ -144,7 +143,7 @@ class SimulatedPool(aio.Pool):
         """Waits until this node has joined another member and loaded the shared map, or the timeout has expired."""
         return self._when_merged("wait_ready", self._begin("wait_ready", operations.wait_ready(timeout)), timeout)
 
-    def _when_merged(self, what: str, exchange: Task[T], timeout: Seconds | None) -> Task[T]:
+    def _when_merged[T](self, what: str, exchange: Task[T], timeout: Seconds | None) -> Task[T]:
         """Delays the end of a task until the delegate has merged the states that have arrived."""
         hooks = self._hooks
         if current_hook_runner.get() is hooks:
@@ -159,7 +158,7 @@ class SimulatedPool(aio.Pool):
 
         return Task(f"{what} of {self.name}", is_done, exchange.result)
 
-    def add_seeds(self, seeds: "Iterable[Target]") -> None:
+    def add_seeds(self, seeds: Iterable[Target]) -> None:
         """Adds seeds that the pool keeps trying to join. `SeedsTried` reports the first attempt."""
         added = self._seeds(seeds)
         self.config.replace(seeds=added)  # checks them
@@ -408,11 +407,11 @@ class SimulatedPool(aio.Pool):
         if not self._is_open:
             raise ClosedError(f"{self.name} is down")
 
-    def _begin(self, what: str, prepared: operations.Prepared[T]) -> Task[T]:
+    def _begin[T](self, what: str, prepared: operations.Prepared[T]) -> Task[T]:
         operation, timeout, read = prepared
         return self._task(what, self._pool.start(operation, timeout), read)
 
-    def _task(self, what: str, begun: _core.SimulatedCall, read: Callable[[Any], T]) -> Task[T]:
+    def _task[T](self, what: str, begun: _core.SimulatedCall, read: Callable[[Any], T]) -> Task[T]:
         call = self._host.follow(begun)
         return Task(f"{what} of {self.name}", lambda: call.is_done(), lambda: read(call.result()), call.cancel)
 
@@ -422,7 +421,7 @@ class SimulatedPool(aio.Pool):
     def _broadcast(self, message: Buffer, name: str | Buffer, timeout: Seconds | None) -> Task[None]:
         return self._begin("broadcast", operations.broadcast(message, name, timeout))
 
-    def _subscribe(
+    def _subscribe[T](
         self, make: Callable[[RawEvent], T | None], hooks: list[str], maxsize: int, snapshot: bool
     ) -> Subscription[T]:
         queue = _core.Events(count(maxsize, "maxsize"))
@@ -439,12 +438,12 @@ class SimulatedPool(aio.Pool):
             changes._queue.close()
         return changes
 
-    def _wrap(self, subscription: Subscription[T]) -> aio.Subscription[T]:
+    def _wrap[T](self, subscription: Subscription[T]) -> aio.Subscription[T]:
         wrapped = aio.Subscription(subscription)
         wrapped._watch = self._readers
         return wrapped
 
-    def _seeds(self, seeds: "Iterable[Target]") -> list[str]:
+    def _seeds(self, seeds: Iterable[Target]) -> list[str]:
         """Converts seeds to text."""
         if isinstance(seeds, str | bytes | Member | SimulatedPool):
             raise TypeError("seeds must be a list, such as [nodes[0]], not a single seed")

@@ -18,7 +18,7 @@ __all__ = ["Topics"]
 class _Responder:
     """Answers one request, like `_core.Responder`."""
 
-    def __init__(self, topics: "Topics", number: int, deadline: float, headers: dict[str, str]) -> None:
+    def __init__(self, topics: Topics, number: int, deadline: float, headers: dict[str, str]) -> None:
         self._deadline = deadline
         self._headers = headers
         self._topics = topics
@@ -63,7 +63,7 @@ class _Responder:
 class _Source:
     """The queued requests of one topic, like `_core.Server`."""
 
-    def __init__(self, topics: "Topics", topic: str, limit: int) -> None:
+    def __init__(self, topics: Topics, topic: str, limit: int) -> None:
         self.limit = limit
         self.requests: deque[tuple[tuple[Any, ...], _Responder]] = deque()
         self.on_readable: Callable[[], None] = lambda: None

@@ -4,7 +4,7 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping
 from contextlib import suppress
 from random import Random
 from types import MappingProxyType, TracebackType
-from typing import Any, Self, TypeVar, final
+from typing import Any, Self, final
 
 from .. import _core, aio
 from .._pools.delegate import Delegate
@@ -20,8 +20,6 @@ from ._task import CoroutineTask, Task, Timer
 from ._values import Bounds, Detection, Heard, Quality, Report, Traffic, nanos
 
 __all__ = ["Cut", "Simulation"]
-
-T = TypeVar("T")
 
 
 @final
@@ -205,7 +203,7 @@ class Simulation:
             raise self._clock.unreached(f"{condition!r} is still false after {limit} s{hint}")
         return (self._core.now() - start) / 1e9
 
-    def run(self, coroutine: Coroutine[Any, Any, T], /) -> Task[T]:
+    def run[T](self, coroutine: Coroutine[Any, Any, T], /) -> Task[T]:
         """Starts a coroutine in virtual time, and returns immediately. `wait` returns its result.
 
         It runs while the simulation advances, and `advance` raises its exception. It belongs to the test, so it
@@ -213,7 +211,7 @@ class Simulation:
         """
         return CoroutineTask(self._loop, coroutine)
 
-    def wait(self, task: Coroutine[Any, Any, T], limit: Seconds = 60.0) -> T:
+    def wait[T](self, task: Coroutine[Any, Any, T], limit: Seconds = 60.0) -> T:
         """Advances time until a task or coroutine is done, and returns its result."""
         started = task if isinstance(task, Task) else self.run(task)
         self.run_until(started, limit)

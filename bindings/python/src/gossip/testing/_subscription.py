@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Callable
-from typing import TypeVar
 
 from .. import _core, aio
 from .._base.wakeups import Wakeups
@@ -18,7 +17,6 @@ from ._values import LONGEST
 
 __all__ = ["HANG_LIMIT", "BlockingSubscription", "Messages", "Readers", "SimulatedChanges", "finite"]
 
-T = TypeVar("T")
 
 HANG_LIMIT = 600.0
 """Virtual seconds after which a blocking call without a timeout fails the test instead of hanging."""
@@ -29,11 +27,11 @@ def finite(timeout: float | None) -> float | None:
     return None if timeout is None or timeout > LONGEST - HANG_LIMIT else timeout
 
 
-class BlockingSubscription(Subscription[T]):
+class BlockingSubscription[T](Subscription[T]):
     """Advances the simulation while it waits."""
 
     def __init__(
-        self, queue: _core.Events, make: Callable[[RawEvent], T | None], clock: Clock, readers: "Readers"
+        self, queue: _core.Events, make: Callable[[RawEvent], T | None], clock: Clock, readers: Readers
     ) -> None:
         super().__init__(queue, make)
         self._clock = clock

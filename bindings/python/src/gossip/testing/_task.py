@@ -3,7 +3,7 @@
 import asyncio
 import inspect
 from collections.abc import Callable, Coroutine, Generator
-from typing import Any, Generic, NoReturn, TypeVar, final
+from typing import Any, NoReturn, final
 
 from .._values.address import Seconds
 from ..errors import ClosedError
@@ -12,10 +12,8 @@ from ._loop import Loop
 
 __all__ = ["CoroutineTask", "Task", "Timer"]
 
-T = TypeVar("T")
 
-
-class Task(Coroutine[Any, Any, T], Generic[T]):
+class Task[T](Coroutine[Any, Any, T]):
     """An operation that has started, and takes virtual time.
 
     A test waits for it with `Simulation.wait`. A simulated application uses it like a coroutine.
@@ -100,7 +98,7 @@ class Task(Coroutine[Any, Any, T], Generic[T]):
 
 
 @final
-class CoroutineTask(Task[T]):
+class CoroutineTask[T](Task[T]):
     """A coroutine on a simulated loop. Unless it is `quiet` or awaited, `Simulation.advance` raises its exception."""
 
     def __init__(self, loop: Loop, coroutine: Coroutine[Any, Any, T], *, quiet: bool = False) -> None:
