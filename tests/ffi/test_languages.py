@@ -18,7 +18,7 @@ HERE = Path(__file__).resolve().parent
 DECLARATIONS = ROOT / "include/gossip/gossip.cdef.h"
 WORK = TARGET / "ffi"
 KOFFI = "koffi@3"
-JNA = "net.java.dev.jna:jna:5.17.0"
+JNA = "net.java.dev.jna:jna:5.19.1"
 
 
 @pytest.fixture(autouse=True)
