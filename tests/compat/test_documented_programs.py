@@ -11,8 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
+import fragments
 import gossip
-import guides
 import programs
 import pytest
 import tutorial
@@ -88,9 +88,13 @@ def check_each(tree: Path, files: Iterable[Path], check: Callable[[Path], object
     assert_intended({name: repr(error) for name, result in results.items() if (error := result.exception())})
 
 
+def has_folders(tree: Path) -> bool:
+    """The manual of 0.2.0 has none."""
+    return (tree / "docs/start").is_dir()
+
+
 def dialects_of(tree: Path) -> dict[str, str]:
-    """The programs of 0.2.0, whose manual has no folders, are in older dialects."""
-    return programs.DIALECTS if (tree / "docs/start").is_dir() else {".c": "-std=c99", ".cpp": "-std=c++17"}
+    return programs.DIALECTS if has_folders(tree) else {".c": "-std=c99", ".cpp": "-std=c++17"}
 
 
 def environment() -> dict[str, str]:
@@ -143,8 +147,8 @@ def test_the_other_programs_of_the_pages(released_files: Path, build: Build, mon
                     block, "utf-8"
                 )
                 run(*build(source), env=environment(), cwd=page.parent)
-        for block in guides.BLOCK.findall(text):
-            guides.check(block)
+        if fragments.check(text, has_folders(released_files)):
+            seen.add("fragment")
         for block in re.findall(r"(?<!-->\n)```cpp\n(.*?)```", text, re.DOTALL):
             # The fragment for asio is a function of its own.
             if "async_wait" not in block:
@@ -161,7 +165,7 @@ def test_the_other_programs_of_the_pages(released_files: Path, build: Build, mon
         monkeypatch.delenv(name)
     # The blocks of the guides redirect this process's output, so only one page runs at a time.
     check_each(released_files, pages_of(released_files), check, at_once=1)
-    assert seen == set(patterns)
+    assert seen == {*patterns, "fragment"}
 
 
 def test_the_examples(released_files: Path, build: Build, sandbox: Sandbox) -> None:

@@ -25,7 +25,7 @@ FILES = {"python": "tutorial.py", "c": "tutorial.c"}
 
 def programs_of(tree: Path) -> dict[str, tuple[Path, str]]:
     """The page and the program of each language, in a checkout."""
-    programs = {}
+    programs: dict[str, tuple[Path, str]] = {}
     for page in tree.glob("docs/**/tutorial*.md"):
         text = page.read_text(encoding="utf-8")
         assert "Hello, Alan" in text and "Welcome, Alan" in text, f"{page.name} doesn't show the replies"
