@@ -15,7 +15,9 @@ def build(site: Path) -> list[Item]:
     out = site / FOLDER
     templates = Path(__file__).with_name("pdoc_templates")
     options = ["--no-show-source", f"--template-directory={templates}", f"--output-directory={out}"]
-    subprocess.run([sys.executable, "-m", "pdoc", *options, *MODULES], check=True)
+    # pdoc doesn't resolve lazy imports.
+    program = "from gossip import *; from pdoc.__main__ import cli; cli()"
+    subprocess.run([sys.executable, "-c", program, *options, *MODULES], check=True)
     items = []
     for page in sorted(out.rglob("*.html")):
         path = page.relative_to(out)

@@ -29,12 +29,11 @@ def add(site: Path, items: Iterable[Item]) -> None:
     file = site / "search.json"
     index = json.loads(file.read_text("utf-8"))
     for item in dict.fromkeys(items):
-        words = item.name.replace("::", " ").replace(".", " ")
         entry = {
             "location": item.location,
             "level": 2,
             "title": html.escape(item.name),
-            "text": html.escape(words if words != item.name else ""),
+            "text": "",
             "path": ["API", item.language],
             "tags": [],
         }
