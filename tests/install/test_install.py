@@ -384,7 +384,7 @@ class TestPkgConfig:
             installed = self.tree / "share/doc/gossip/examples" / source.relative_to(ROOT / "examples")
             program = WORK / source.parent.name / source.stem
             program.parent.mkdir(exist_ok=True)
-            compiler = ("cc", "-std=c99") if source.suffix == ".c" else ("c++", "-std=c++17")
+            compiler = ("cc", "-std=c23") if source.suffix == ".c" else ("c++", "-std=c++23")
             libraries = [*self.shared(), *examples.other_flags(source), "-pthread"]
             run(need(compiler[0]), compiler[1], *STRICT, installed, *libraries, "-o", program)
             examples.run(program, loading())
