@@ -165,6 +165,11 @@ def test_the_service_in_python(lab: Lab) -> None:
     shop.expect("/metrics", "gossip_pool_ready.*200$", first)
     shop.expect_no_warning()
 
+    (server := shop.services.pop(first)).terminate()
+    server.wait()
+    assert "Application shutdown complete" in server.log() and "Traceback" not in server.log(), server.log()
+    assert "lost" not in administer(shop.hosts[1], "gossip members --app shop")
+
 
 def test_hosts_that_start_without_waiting_for_each_other(shop: Shop) -> None:
     first, second, third = shop.hosts
