@@ -32,11 +32,14 @@ quoted = '$(subst ','\'',$(1))'
 # Names each missing tool of a build, with the command that installs it.
 NEEDS = $(foreach name,CARGO CC PYTHON,$(name)=$(call quoted,$($(name)))) sh packaging/scripts/needs.sh
 
-.PHONY: demo run file-to-run gossip help compilers built site library install wheel clean test test-python test-release check lint
+.PHONY: demo demo-tools run file-to-run gossip help compilers built site library install wheel clean test test-python test-release check lint
 .PHONY: promises publications planted test-upgrade version dist test-dist bench bench-python faults header docs licences function-order
 
-demo: built
+demo: demo-tools built
 	@sh examples/demo/play.sh
+
+demo-tools:
+	@$(NEEDS) cargo cc c23 python
 
 # These use the demo's build: make run FILE=hello.c ARGS="ada 'two words'", or make gossip ARGS="demo --nodes 8".
 # Only the shell reads ARGS. Exporting it, or omitting $(value), would let make expand its dollar signs first.
@@ -58,7 +61,7 @@ gossip: built
 define HELP
 Common
   make demo              three local nodes, in C, Python and Rust
-  make run               your C, C++ or Python program with the demo's build: FILE=hello.py ARGS="its arguments"
+  make run               your C, C++ or Python program with the demo's build: FILE=examples/hello.py ARGS="its arguments"
   make gossip            the agent and its commands from that build: ARGS=agent, ARGS=members, ARGS=demo
   make test              the quick tests; needs no root
   make install           the library for C and C++ and the command, in PREFIX=/usr/local; make library only builds them
@@ -122,7 +125,7 @@ install: library
 
 # tests/run.py builds everything once and runs the jobs of tests/parts.py in parallel.
 # It replaces the shell, so that it notices when make is killed.
-TESTS = $(NEEDS) cargo cc c++ cmake openssl python venv && exec env PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
+TESTS = $(NEEDS) cargo cc c23 c++ cmake openssl python venv && exec env PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
 TIERS = quick
 test:
 	@$(TESTS) $(TIERS:%=--tier %)
@@ -142,7 +145,7 @@ lint:
 	sh tests/lint.sh rust
 	sh tests/lint.sh
 
-# Builds the wheel for Python 3.11 and later, and the source distribution, in target/wheels, and tests the wheel in a new
+# Builds the wheel for Python 3.15 and later, and the source distribution, in target/wheels, and tests the wheel in a new
 # environment. It needs a glibc at least as new as this machine's. The wheel of make dist also runs with older versions.
 # WHEEL_FLAGS are options of maturin build.
 MATURIN ?= $(firstword $(wildcard $(abspath $(BUILD))/venv/bin/maturin) maturin)

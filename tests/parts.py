@@ -168,6 +168,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     yield from _rust_tests(programs, others)
     for job in (
         ctest("ctest-slow", "slow"),
+        ctest("cpp17", "cpp17"),
         ctest("address-sanitizer", "address"),
         ctest("thread-sanitizer", "thread"),
         Job("c", "examples-slow", [*EXAMPLES, "-m", "slow"]),
@@ -194,7 +195,9 @@ def _with_cargo() -> Iterator[Job]:
     """The jobs that use cargo's folder, where they would wait for each other's lock."""
     without = {"BENCH_WITHOUT": "foca,al8n,nats,redis,zeromq"}
     short = script(
-        "bench/bench.py", "--short", *"memory idle port publish rooms subscriptions workers mapredis command".split()
+        "bench/bench.py",
+        "--short",
+        *"memory idle port publish rooms chat subscriptions workers mapredis command".split(),
     )
     for job in (
         Job(
@@ -305,7 +308,6 @@ def _cheap() -> Iterator[Job]:
     today = {"TODAY": time.strftime("%Y-%m-%d")}
     advisories = [CARGO, "deny", "--locked", "--workspace", "check", "advisories"]
     yield Job("project", "advisories", advisories, environment=today, needs=["cargo-deny"])
-    yield Job("python", "oldest", python("oldest"))
     package = {"PYTHONPATH": "bindings/python/src:tests"}
     kills = script("bindings/python/tests/process/killed_saves.py", "200")
     yield Job("python", "killed-saves", kills, environment=package)

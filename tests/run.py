@@ -37,7 +37,7 @@ from runner.session import describe, run_all
 from runner.watchdog import PATIENCE
 
 LOGS = TARGET / "tests"
-TOOLS = ("make", "cargo", "cc", "c++", "cmake", "openssl", "python", "venv")
+TOOLS = ("make", "cargo", "cc", "c23", "c++", "cmake", "openssl", "python", "venv")
 
 
 def arguments(words: Sequence[str]) -> argparse.Namespace:

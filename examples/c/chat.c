@@ -19,7 +19,10 @@
             fail(#call, err); \
     while (0)
 
-enum { HEAD = 80, REMEMBERED = 256, LINE = 512, WAIT_MS = 5000 };
+constexpr int HEAD = 80;
+constexpr int REMEMBERED = 256;
+constexpr int LINE = 512;
+constexpr int WAIT_MS = 5000;
 
 /* A broadcast may arrive twice. Each is "NAME NUMBER TEXT"; the part before the text,
  * which no other message has, says whether it is new. Only callbacks touch this, and those
@@ -48,24 +51,23 @@ static size_t head_of(const uint8_t *data, size_t len)
     return 0;
 }
 
-static int is_new(struct chat *chat, const uint8_t *data, size_t head)
+static bool is_new(struct chat *chat, const uint8_t *data, size_t head)
 {
     for (size_t i = 0; i < REMEMBERED; i++)
         if (chat->heard[i].len == head && memcmp(chat->heard[i].bytes, data, head) == 0)
-            return 0;
+            return false;
     memcpy(chat->heard[chat->next].bytes, data, head);
     chat->heard[chat->next].len = head;
     chat->next = (chat->next + 1) % REMEMBERED;
-    return 1;
+    return true;
 }
 
-static void on_message(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void on_message(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *)
 {
     struct chat *chat = user_data;
     size_t head = head_of(data, len);
     size_t name = strlen(chat->name);
 
-    (void)message;
     if (head == 0 || (head > name && memcmp(data, chat->name, name) == 0 && data[name] == ' '))
         return;
     if (!is_new(chat, data, head))
@@ -73,30 +75,29 @@ static void on_message(void *user_data, const uint8_t *data, size_t len, const g
     printf("%.*s\n", (int)len, (const char *)data);
     fflush(stdout);
     /* Forward it without waiting. If the queue is full, other members will. */
-    if (gossip_pool_broadcast(chat->pool, data, len, 0, NULL) != GOSSIP_OK)
+    if (gossip_pool_broadcast(chat->pool, data, len, 0, nullptr) != GOSSIP_OK)
         fprintf(stderr, "not passed on\n");
 }
 
-static void on_join(void *user_data, const gossip_member_t *member)
+static void on_join(void *, const gossip_member_t *member)
 {
-    (void)user_data;
-    printf("* %s is here, at %s\n", gossip_member_name(member, NULL), gossip_member_addr_text(member));
+    printf("* %s is here, at %s\n", gossip_member_name(member, nullptr), gossip_member_addr_text(member));
     fflush(stdout);
 }
 
 int main(int argc, char **argv)
 {
     static struct chat chat;
-    gossip_error_t *err = NULL;
+    gossip_error_t *err = nullptr;
     gossip_config_t *config;
     gossip_pool_config_t *lan;
     gossip_delegate_t delegate;
     gossip_t *node;
     char line[LINE];
     char text[LINE + HEAD];
-    unsigned long number = (unsigned long)time(NULL); /* unique across restarts */
+    unsigned long number = (unsigned long)time(nullptr); /* unique across restarts */
 
-    if (argc < 3 || strchr(argv[1], ' ') != NULL || strlen(argv[1]) > HEAD / 2) {
+    if (argc < 3 || strchr(argv[1], ' ') != nullptr || strlen(argv[1]) > HEAD / 2) {
         fprintf(stderr, "usage: chat NAME PORT [SEED...], a name of up to %d bytes without blanks\n", HEAD / 2);
         return 2;
     }
@@ -116,8 +117,8 @@ int main(int argc, char **argv)
     TRY(gossip_register_pool(node, lan, &delegate, &chat.pool, &err));
     TRY(gossip_start(node, &err));
     if (argc > 3)
-        TRY(gossip_pool_join(chat.pool, (const char *const *)argv + 3, (size_t)argc - 3, WAIT_MS, NULL, &err));
-    while (fgets(line, sizeof line, stdin) != NULL) {
+        TRY(gossip_pool_join(chat.pool, (const char *const *)argv + 3, (size_t)argc - 3, WAIT_MS, nullptr, &err));
+    while (fgets(line, sizeof line, stdin) != nullptr) {
         int len = snprintf(text, sizeof text, "%s %lu %.*s", argv[1], number++, (int)strcspn(line, "\n"), line);
         TRY(gossip_pool_broadcast(chat.pool, text, (size_t)len, WAIT_MS, &err));
     }

@@ -22,16 +22,15 @@ static gossip_error_t *err;
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK) {
-        fprintf(stderr, "%s\n", err != NULL ? gossip_error_message(err) : gossip_status_message(status));
+        fprintf(stderr, "%s\n", err != nullptr ? gossip_error_message(err) : gossip_status_message(status));
         exit(1);
     }
 }
 
 static volatile sig_atomic_t is_stopping;
 
-static void stop(int signal_number)
+static void stop(int)
 {
-    (void)signal_number;
     is_stopping = 1;
 }
 
@@ -40,7 +39,7 @@ static void print_entry(const gossip_entry_t *entry)
     size_t len;
     const char *value = gossip_entry_value(entry, &len); /* bytes, not a C string */
 
-    if (value == NULL)
+    if (value == nullptr)
         printf("%s is gone\n", gossip_entry_key(entry));
     else
         printf("%s = %.*s\n", gossip_entry_key(entry), (int)len, value);
@@ -69,7 +68,7 @@ static void follow(const gossip_pool_t *pool, const gossip_queue_t *queue)
         check(status);
         if (gossip_event_type(event) == GOSSIP_EVENT_ENTRY) {
             const gossip_entry_t *entry = gossip_event_entry(event);
-            if (entry != NULL)
+            if (entry != nullptr)
                 print_entry(entry);
             else
                 print_map(pool); /* anything may have changed: at the start, or after the queue was full */
@@ -82,7 +81,7 @@ static void get(const gossip_pool_t *pool, const char *key)
 {
     static char value[GOSSIP_MAP_VALUE_MAX];
     size_t len;
-    gossip_status_t status = gossip_pool_get(pool, key, value, sizeof value, &len, NULL);
+    gossip_status_t status = gossip_pool_get(pool, key, value, sizeof value, &len, nullptr);
 
     if (status == GOSSIP_ERR_NOT_FOUND) {
         printf("%s is not set\n", key);
@@ -94,10 +93,10 @@ static void get(const gossip_pool_t *pool, const char *key)
 
 int main(int argc, char **argv)
 {
-    const int is_follow = argc == 2 && strcmp(argv[1], "follow") == 0;
-    const int is_put = argc == 4 && strcmp(argv[1], "put") == 0;
-    const int is_get = argc == 3 && strcmp(argv[1], "get") == 0;
-    const int is_delete = argc == 3 && strcmp(argv[1], "delete") == 0;
+    const bool is_follow = argc == 2 && strcmp(argv[1], "follow") == 0;
+    const bool is_put = argc == 4 && strcmp(argv[1], "put") == 0;
+    const bool is_get = argc == 3 && strcmp(argv[1], "get") == 0;
+    const bool is_delete = argc == 3 && strcmp(argv[1], "delete") == 0;
     gossip_queue_t *queue;
     gossip_pool_t *pool;
     int32_t writes_may_be_lost;
@@ -106,10 +105,10 @@ int main(int argc, char **argv)
         fputs("usage: connect_map follow | put KEY VALUE | get KEY | delete KEY\n", stderr);
         return 2;
     }
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
 
     check(gossip_queue_new(10000, 64 << 20, &queue)); /* limits: events, bytes */
-    check(gossip_connect("example", NULL, queue, 30000, &pool, &err)); /* returns when it has loaded the map */
+    check(gossip_connect("example", nullptr, queue, 30000, &pool, &err)); /* returns when it has loaded the map */
 
     if (is_follow)
         follow(pool, queue);
@@ -118,7 +117,7 @@ int main(int argc, char **argv)
     else if (is_put) /* with the time to live 0, the entry never expires */
         check(gossip_pool_put(pool, argv[2], argv[3], strlen(argv[3]), GOSSIP_PUT_SHARED, 0, &err));
     else /* the value NULL deletes the entry */
-        check(gossip_pool_put(pool, argv[2], NULL, 0, GOSSIP_PUT_SHARED, 0, &err));
+        check(gossip_pool_put(pool, argv[2], nullptr, 0, GOSSIP_PUT_SHARED, 0, &err));
 
     check(gossip_disconnect(pool, 5000, &writes_may_be_lost, &err));
     if (writes_may_be_lost)

@@ -18,16 +18,15 @@ static gossip_error_t *err;
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK) {
-        fprintf(stderr, "%s\n", err != NULL ? gossip_error_message(err) : gossip_status_message(status));
+        fprintf(stderr, "%s\n", err != nullptr ? gossip_error_message(err) : gossip_status_message(status));
         exit(1);
     }
 }
 
 static volatile sig_atomic_t is_stopping;
 
-static void stop(int signal_number)
+static void stop(int)
 {
-    (void)signal_number;
     is_stopping = 1;
 }
 
@@ -41,7 +40,7 @@ static void print_members(const gossip_pool_t *pool)
         const gossip_member_t *member = gossip_members_get(members, i);
         size_t len;
         const uint8_t *role = gossip_member_meta(member, &len);
-        printf(" %s (%.*s)", gossip_member_name(member, NULL), (int)len, (const char *)role);
+        printf(" %s (%.*s)", gossip_member_name(member, nullptr), (int)len, (const char *)role);
     }
     printf("\n");
     gossip_members_free(members);
@@ -50,7 +49,7 @@ static void print_members(const gossip_pool_t *pool)
 static void handle(const gossip_pool_t *pool, const gossip_event_t *event)
 {
     const gossip_member_t *member = gossip_event_member(event);
-    const char *name = gossip_member_name(member, NULL);
+    const char *name = gossip_member_name(member, nullptr);
 
     switch (gossip_event_type(event)) {
     case GOSSIP_EVENT_JOIN: /* also for this process */
@@ -77,10 +76,10 @@ int main(int argc, char **argv)
         fputs("usage: connect_members ROLE\n", stderr);
         return 2;
     }
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
 
     /* The metadata is up to 512 bytes of your choice. gossip_pool_update_node can change it later. */
-    const char *settings[] = {"meta", argv[1], NULL};
+    const char *settings[] = {"meta", argv[1], nullptr};
     check(gossip_queue_new(10000, 64 << 20, &queue)); /* limits: events, bytes */
     check(gossip_connect("example", settings, queue, 30000, &pool, &err));
 
@@ -96,7 +95,7 @@ int main(int argc, char **argv)
         gossip_event_free(event);
     }
 
-    check(gossip_disconnect(pool, 5000, NULL, &err));
+    check(gossip_disconnect(pool, 5000, nullptr, &err));
     gossip_queue_free(queue);
     return 0;
 }

@@ -18,16 +18,15 @@ static gossip_error_t *err;
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK) {
-        fprintf(stderr, "%s\n", err != NULL ? gossip_error_message(err) : gossip_status_message(status));
+        fprintf(stderr, "%s\n", err != nullptr ? gossip_error_message(err) : gossip_status_message(status));
         exit(1);
     }
 }
 
 static volatile sig_atomic_t is_stopping;
 
-static void stop(int signal_number)
+static void stop(int)
 {
-    (void)signal_number;
     is_stopping = 1;
 }
 
@@ -35,7 +34,7 @@ static void print_publication(const gossip_event_t *event)
 {
     size_t len;
     const uint8_t *text = gossip_event_data(event, &len); /* bytes, not a C string */
-    const char *sender = gossip_event_sender_name(event, NULL);
+    const char *sender = gossip_event_sender_name(event, nullptr);
 
     printf("%s: %.*s from %s\n", gossip_event_subject(event), (int)len, (const char *)text, sender);
 }
@@ -67,23 +66,23 @@ static void subscribe(const gossip_pool_t *pool, const char *prefix)
 
 int main(int argc, char **argv)
 {
-    const int is_subscribe = argc == 3 && strcmp(argv[1], "subscribe") == 0;
-    const int is_publish = argc == 4 && strcmp(argv[1], "publish") == 0;
+    const bool is_subscribe = argc == 3 && strcmp(argv[1], "subscribe") == 0;
+    const bool is_publish = argc == 4 && strcmp(argv[1], "publish") == 0;
     gossip_pool_t *pool;
 
     if (!is_subscribe && !is_publish) {
         fputs("usage: connect_pubsub subscribe PREFIX | publish SUBJECT TEXT\n", stderr);
         return 2;
     }
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
 
-    check(gossip_connect("example", NULL, NULL, 30000, &pool, &err)); /* no settings, no queue */
+    check(gossip_connect("example", nullptr, nullptr, 30000, &pool, &err)); /* no settings, no queue */
     if (is_subscribe)
         subscribe(pool, argv[2]);
     else
         check(gossip_pool_publish(pool, argv[2], argv[3], strlen(argv[3]), 5000, &err));
 
     /* gossip_pool_publish only queues the data. This call waits until the subscribers have it. */
-    check(gossip_disconnect(pool, 5000, NULL, &err));
+    check(gossip_disconnect(pool, 5000, nullptr, &err));
     return 0;
 }

@@ -1,6 +1,6 @@
 /* A daemon that serves prices from the shared map, and counts the views of each item. It authenticates no client.
  *
- *     cc daemon.c -lgossip -pthread -o daemon
+ *     cc -std=c23 daemon.c -lgossip -pthread -o daemon
  *     ./daemon &                            # docs/start/production.md has the variables for several hosts
  *     gossip map --app shop --set tea 3.50
  *     echo price tea | nc 127.0.0.1 7946    # also over UDP; "view tea" needs TCP
@@ -21,7 +21,6 @@
 #include <gossip/gossip.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,7 +81,7 @@ static size_t running_scrapes;
 
 static volatile sig_atomic_t is_stopping;
 
-static int64_t now_ms(void)
+static int64_t now_ms()
 {
     struct timespec now;
 
@@ -127,14 +126,14 @@ static void count_view(void *pool, const gossip_event_t *request)
     const char *data = (const char *)gossip_event_data(request, &len);
 
     snprintf(item, sizeof item, "%.*s", (int)len, data);
-    gossip_status_t status = gossip_pool_get(pool, item, count, sizeof count - 1, &len, NULL);
+    gossip_status_t status = gossip_pool_get(pool, item, count, sizeof count - 1, &len, nullptr);
     if (status != GOSSIP_OK && status != GOSSIP_ERR_NOT_FOUND)
         return;
 
-    const unsigned long long before = strtoull(count, NULL, 10);
+    const unsigned long long before = strtoull(count, nullptr, 10);
     snprintf(count, sizeof count, "%llu", before + 1);
     len = strlen(count);
-    status = gossip_pool_put(pool, item, count, len, GOSSIP_PUT_SHARED, 0, NULL);
+    status = gossip_pool_put(pool, item, count, len, GOSSIP_PUT_SHARED, 0, nullptr);
     if (status == GOSSIP_OK)
         gossip_event_reply_bytes(request, count, len);
 }
@@ -162,12 +161,12 @@ static const char *reason_phrase(int status)
 
 static void write_http_response(FILE *out, const struct client *client, int status, const void *body, size_t len)
 {
-    const time_t now = time(NULL);
+    const time_t now = time(nullptr);
     struct tm utc;
     char date[64];
 
     fprintf(out, "HTTP/1.1 %d %s\r\n", status, reason_phrase(status));
-    if (gmtime_r(&now, &utc) != NULL && strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &utc) > 0)
+    if (gmtime_r(&now, &utc) != nullptr && strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &utc) > 0)
         fprintf(out, "Date: %s\r\n", date);
     fputs("Content-Type: text/plain; version=0.0.4; charset=utf-8\r\n", out); /* the version is for Prometheus */
     fprintf(out, "Content-Length: %zu\r\n", len);
@@ -184,7 +183,7 @@ static void respond(struct client *client, int status, const void *body, size_t 
 {
     FILE *out = open_memstream(&client->response, &client->response_len);
 
-    if (out == NULL) {
+    if (out == nullptr) {
         client->state = FINISHED;
         return;
     }
@@ -210,7 +209,7 @@ static void respond_text(struct client *client, int status, const char *text)
 /* If the pool isn't ready, `why` receives the reason. */
 static bool is_ready(const gossip_pool_t *pool, char why[TEXT_SIZE])
 {
-    const gossip_status_t status = gossip_pool_why_not_ready(pool, why, TEXT_SIZE, NULL);
+    const gossip_status_t status = gossip_pool_why_not_ready(pool, why, TEXT_SIZE, nullptr);
 
     if (status != GOSSIP_OK)
         snprintf(why, TEXT_SIZE, "not ready: %s", gossip_status_name(status));
@@ -224,7 +223,7 @@ static int find_price(const char *item, char text[TEXT_SIZE])
 
     if (!is_ready(prices, text))
         return 503;
-    const gossip_status_t status = gossip_pool_get(prices, item, text, TEXT_SIZE - 1, &len, NULL);
+    const gossip_status_t status = gossip_pool_get(prices, item, text, TEXT_SIZE - 1, &len, nullptr);
     text[status == GOSSIP_OK ? len : 0] = '\0';
     if (status == GOSSIP_ERR_NOT_FOUND)
         return 404;
@@ -272,7 +271,7 @@ static void begin_view(struct client *client, const char *item)
     }
     /* The item is both the routing key and the data. */
     const gossip_status_t status =
-        gossip_pool_call_async(views, "view", item, len, item, len, CALL_MS, results, (uintptr_t)client, NULL);
+        gossip_pool_call_async(views, "view", item, len, item, len, CALL_MS, results, (uintptr_t)client, nullptr);
     if (status != GOSSIP_OK) {
         respond_text(client, 503, gossip_status_name(status));
         return;
@@ -288,7 +287,7 @@ static void begin_scrape(struct client *client)
         respond_text(client, 503, "too many scrapes are running");
         return;
     }
-    const gossip_status_t status = gossip_pool_all_metrics_async(prices, SCRAPE_MS, results, (uintptr_t)client, NULL);
+    const gossip_status_t status = gossip_pool_all_metrics_async(prices, SCRAPE_MS, results, (uintptr_t)client, nullptr);
     if (status != GOSSIP_OK) {
         respond_text(client, 503, gossip_status_name(status));
         return;
@@ -302,7 +301,7 @@ static void begin_scrape(struct client *client)
 static void finish_call_or_scrape(const gossip_event_t *result)
 {
     struct client *client = (struct client *)(uintptr_t)gossip_event_tag(result);
-    const gossip_status_t status = gossip_event_result(result, NULL);
+    const gossip_status_t status = gossip_event_result(result, nullptr);
     size_t len;
     const uint8_t *data = gossip_event_data(result, &len);
 
@@ -334,19 +333,19 @@ static char *next_word(char **rest)
 static const char *item_of(char *request, const char *command)
 {
     if (!starts_with(request, command))
-        return NULL;
+        return nullptr;
     char *rest = request + strlen(command);
     if (*rest != ' ' && *rest != '/')
-        return NULL;
+        return nullptr;
     rest++;
     const char *item = next_word(&rest);
-    return item[0] == '\0' ? NULL : item;
+    return item[0] == '\0' ? nullptr : item;
 }
 
 /* A NUL would end the text early, so that the request would name another item. */
 static bool has_nul(const char *text, size_t len)
 {
-    return memchr(text, '\0', len) != NULL;
+    return memchr(text, '\0', len) != nullptr;
 }
 
 static void serve_line(struct client *client)
@@ -357,9 +356,9 @@ static void serve_line(struct client *client)
 
     if (is_invalid)
         respond_text(client, 400, "");
-    else if (priced != NULL)
+    else if (priced != nullptr)
         serve_price(client, priced);
-    else if (viewed != NULL)
+    else if (viewed != nullptr)
         begin_view(client, viewed);
     else
         respond_text(client, 400, "");
@@ -370,7 +369,7 @@ static char *path_of(char *target)
 {
     target[strcspn(target, "?")] = '\0';
     char *after_scheme = strstr(target, "://");
-    if (target[0] != '/' && after_scheme != NULL) {
+    if (target[0] != '/' && after_scheme != nullptr) {
         target = after_scheme + strlen("://");
         target += strcspn(target, "/");
     }
@@ -392,7 +391,7 @@ static void serve_http(struct client *client)
     const bool is_options = strcmp(method, "OPTIONS") == 0; /* HAProxy's default for a probe */
 
     client->is_head = strcmp(method, "HEAD") == 0;
-    client->allowed = is_probe ? "GET, HEAD, OPTIONS" : viewed != NULL ? "GET" : "GET, HEAD";
+    client->allowed = is_probe ? "GET, HEAD, OPTIONS" : viewed != nullptr ? "GET" : "GET, HEAD";
     if (client->is_line_too_long)
         respond_text(client, 414, "");
     else if (is_cut || client->host_headers > 1 || (needs_host && client->host_headers == 0))
@@ -401,11 +400,11 @@ static void serve_http(struct client *client)
         serve_probe(client);
     else if (is_probe && (is_get || client->is_head || is_options))
         serve_probe(client);
-    else if (viewed != NULL && is_get) /* HEAD must not change anything */
+    else if (viewed != nullptr && is_get) /* HEAD must not change anything */
         begin_view(client, viewed);
-    else if (viewed != NULL || !(is_get || client->is_head))
+    else if (viewed != nullptr || !(is_get || client->is_head))
         respond_text(client, 405, "");
-    else if (priced != NULL)
+    else if (priced != nullptr)
         serve_price(client, priced);
     else if (strcmp(path, "metrics") == 0)
         begin_scrape(client);
@@ -420,7 +419,7 @@ static bool is_http(const char *line)
 
     if (rest == line || rest[0] != ' ')
         return false;
-    return rest[1] == '/' || strstr(rest, "://") != NULL || strstr(rest, " HTTP/") != NULL;
+    return rest[1] == '/' || strstr(rest, "://") != nullptr || strstr(rest, " HTTP/") != nullptr;
 }
 
 static void add_to_line(struct client *client, char byte)
@@ -461,15 +460,15 @@ static void serve_datagram(char *request, size_t len, const gossip_addr_t *sende
 
     if (!starts_with(request, "price ")) /* a client may repeat a datagram, which would count a view twice */
         return;
-    const char *item = has_nul(request, len) ? NULL : item_of(request, "price");
-    const int status = item == NULL ? 400 : find_price(item, text);
+    const char *item = has_nul(request, len) ? nullptr : item_of(request, "price");
+    const int status = item == nullptr ? 400 : find_price(item, text);
     snprintf(reply, sizeof reply, "%d %s\n", status, text);
-    gossip_packets_send(packets, sender, reply, strlen(reply), NULL); /* a failure is like a loss in the network */
+    gossip_packets_send(packets, sender, reply, strlen(reply), nullptr); /* a failure is like a loss in the network */
 }
 
 /* ---- Connections ---- */
 
-static bool should_retry(void)
+static bool should_retry()
 {
     return errno == EAGAIN || errno == EINTR;
 }
@@ -537,7 +536,7 @@ static void remove_finished_and_late_clients(int64_t now)
 }
 
 /* Removes the client that is closest to its deadline, so that stalled clients can't keep a probe out. */
-static void make_room(void)
+static void make_room()
 {
     size_t chosen = 0;
 
@@ -554,7 +553,7 @@ static void add_client(int fd)
 {
     struct client *client = calloc(1, sizeof *client);
 
-    if (client == NULL) {
+    if (client == nullptr) {
         close(fd);
         return;
     }
@@ -572,19 +571,19 @@ enum { LISTENER, PACKETS, RESULTS, FIRST_CLIENT };
 static struct pollfd watched[FIRST_CLIENT + MAX_CLIENTS];
 
 /* Returns whether more clients may be queued. */
-static bool accept_clients(void)
+static bool accept_clients()
 {
     gossip_fd_t fd;
 
     for (int i = 0; i < BATCH; i++) {
-        if (gossip_listener_accept(listener, 0, GOSSIP_FD_NONBLOCK, &fd, NULL) != GOSSIP_OK)
+        if (gossip_listener_accept(listener, 0, GOSSIP_FD_NONBLOCK, &fd, nullptr) != GOSSIP_OK)
             return false;
         add_client(fd);
     }
     return true;
 }
 
-static void receive_datagrams(void)
+static void receive_datagrams()
 {
     static char request[65536];
     gossip_addr_t sender;
@@ -598,7 +597,7 @@ static void receive_datagrams(void)
     }
 }
 
-static void receive_results(void)
+static void receive_results()
 {
     gossip_event_t *result;
 
@@ -610,7 +609,7 @@ static void receive_results(void)
     }
 }
 
-static void watch_clients(void)
+static void watch_clients()
 {
     for (size_t i = 0; i < client_count; i++) {
         struct pollfd *entry = &watched[FIRST_CLIENT + i];
@@ -619,7 +618,7 @@ static void watch_clients(void)
     }
 }
 
-static void serve_clients(void)
+static void serve_clients()
 {
     for (size_t i = 0; i < client_count; i++) {
         if (watched[FIRST_CLIENT + i].revents == 0)
@@ -632,7 +631,7 @@ static void serve_clients(void)
 }
 
 /* Waits up to TICK_MS, and does the work that has arrived. */
-static void run_one_turn(void)
+static void run_one_turn()
 {
     const int64_t began = now_ms(); /* before poll, so that a pause of this process makes no client late */
 
@@ -660,12 +659,11 @@ static gossip_error_t *error;
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK)
-        errx(1, "%s", error != NULL ? gossip_error_message(error) : gossip_status_name(status));
+        errx(1, "%s", error != nullptr ? gossip_error_message(error) : gossip_status_name(status));
 }
 
-static void on_stop_signal(int number)
+static void on_stop_signal(int)
 {
-    (void)number;
     is_stopping = 1;
 }
 
@@ -674,12 +672,12 @@ static void handle_signal(int number, void (*handler)(int))
     struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
 
     sigemptyset(&action.sa_mask);
-    if (sigaction(number, &action, NULL) != 0)
+    if (sigaction(number, &action, nullptr) != 0)
         err(1, "cannot handle signal %d", number);
 }
 
 /* Clients may use half of the file descriptors. The node needs the others, also for clients that it has queued. */
-static void choose_client_limit(void)
+static void choose_client_limit()
 {
     const rlim_t wanted = 2 * MAX_CLIENTS;
     struct rlimit files;
@@ -694,7 +692,7 @@ static void choose_client_limit(void)
     client_limit = files.rlim_cur < wanted ? (size_t)files.rlim_cur / 2 : MAX_CLIENTS;
 }
 
-static void create_node_and_pools(void)
+static void create_node_and_pools()
 {
     const gossip_delegate_t delegate = {
         .struct_size = sizeof delegate,
@@ -706,19 +704,19 @@ static void create_node_and_pools(void)
     gossip_pool_config_t *prices_config;
     gossip_pool_config_t *views_config;
 
-    check(gossip_connect_config("shop", NULL, &config, &prices_config, &error));
+    check(gossip_connect_config("shop", nullptr, &config, &prices_config, &error));
     check(gossip_pool_config_further_pool(prices_config, 2, &views_config, &error));
     check(gossip_new(config, &node, &error));
-    check(gossip_set_log(node, GOSSIP_LOG_INFO, on_log, stderr, NULL, &error));
+    check(gossip_set_log(node, GOSSIP_LOG_INFO, on_log, stderr, nullptr, &error));
     check(gossip_register_pool(node, prices_config, &delegate, &prices, &error));
-    check(gossip_register_pool(node, views_config, NULL, &views, &error));
-    check(gossip_pool_serve_with(views, "view", 1, count_view, views, NULL, &error));
+    check(gossip_register_pool(node, views_config, nullptr, &views, &error));
+    check(gossip_pool_serve_with(views, "view", 1, count_view, views, nullptr, &error));
     gossip_config_free(config);
     gossip_pool_config_free(prices_config);
     gossip_pool_config_free(views_config);
 }
 
-static void listen_for_clients(void)
+static void listen_for_clients()
 {
     check(gossip_listen_tcp(node, &listener, &error));
     check(gossip_packets(node, &packets, &error));
@@ -743,7 +741,7 @@ static void drain(int seconds)
 }
 
 /* Step 2: the running requests end. They can still use the pools, and each of their states has a time limit. */
-static void finish_clients(void)
+static void finish_clients()
 {
     /* Closing the listener would drop the clients that it has queued, which are at most MAX_CLIENTS. */
     for (int taken = 0; taken < MAX_CLIENTS && accept_clients(); taken += BATCH)
@@ -757,7 +755,7 @@ static void finish_clients(void)
 }
 
 /* Step 3: the leave saves the map. The node is freed even if that fails, so that the log is complete. */
-static void leave(void)
+static void leave()
 {
     const gossip_status_t status = gossip_leave(node, LEAVE_MS, &error);
 

@@ -16,21 +16,21 @@ enum { READY = 1, GREET, LEAVE }; /* our tags for asynchronous calls */
 static gossip_pool_t *pool;
 static gossip_queue_t *queue;
 static gossip_error_t *err;
-static int is_leaving, has_left;
+static bool is_leaving, has_left;
 
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK) {
-        fprintf(stderr, "%s\n", err != NULL ? gossip_error_message(err) : gossip_status_name(status));
+        fprintf(stderr, "%s\n", err != nullptr ? gossip_error_message(err) : gossip_status_name(status));
         exit(1);
     }
 }
 
 /* With the timeout 0, gossip_connect doesn't wait for other members. The readiness arrives as an event. */
-static void start(void)
+static void start()
 {
     check(gossip_queue_new(10000, 64 << 20, &queue)); /* limits: events, bytes */
-    check(gossip_connect("example", NULL, queue, 0, &pool, &err));
+    check(gossip_connect("example", nullptr, queue, 0, &pool, &err));
     check(gossip_pool_wait_ready_async(pool, 15000, queue, READY, &err));
 }
 
@@ -43,7 +43,7 @@ static void on_readiness(const gossip_event_t *event)
         puts("ready"); /* a real program begins to serve here */
         return;
     }
-    gossip_pool_why_not_ready(pool, why, sizeof why, NULL);
+    gossip_pool_why_not_ready(pool, why, sizeof why, nullptr);
     printf("not ready: %s\n", why);
     check(gossip_pool_wait_ready_async(pool, 15000, queue, READY, &err));
 }
@@ -51,7 +51,7 @@ static void on_readiness(const gossip_event_t *event)
 static void handle(const gossip_event_t *event)
 {
     const gossip_member_t *member = gossip_event_member(event);
-    const char *name = gossip_member_name(member, NULL);
+    const char *name = gossip_member_name(member, nullptr);
     size_t len;
     const uint8_t *data = gossip_event_data(event, &len);
 
@@ -68,16 +68,16 @@ static void handle(const gossip_event_t *event)
         break;
     case GOSSIP_EVENT_RESULT:
         if (gossip_event_tag(event) == GREET)
-            printf("greeting: %s\n", gossip_status_name(gossip_event_result(event, NULL)));
+            printf("greeting: %s\n", gossip_status_name(gossip_event_result(event, nullptr)));
         else if (gossip_event_tag(event) == LEAVE)
-            has_left = 1;
+            has_left = true;
         else if (!is_leaving)
             on_readiness(event);
     }
     fflush(stdout);
 }
 
-int main(void)
+int main()
 {
     struct epoll_event events = {.events = EPOLLIN}, term = {.events = EPOLLIN | EPOLLONESHOT}, ready;
     int loop = epoll_create1(EPOLL_CLOEXEC);
@@ -87,7 +87,7 @@ int main(void)
 
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
-    sigprocmask(SIG_BLOCK, &signals, NULL);
+    sigprocmask(SIG_BLOCK, &signals, nullptr);
     start();
     term.data.fd = signalfd(-1, &signals, SFD_CLOEXEC);
     check(gossip_queue_fd(queue, &fd));
@@ -97,7 +97,7 @@ int main(void)
 
     while (!has_left) {
         if (epoll_wait(loop, &ready, 1, -1) == 1 && ready.data.fd == term.data.fd) {
-            is_leaving = 1;
+            is_leaving = true;
             check(gossip_pool_leave_async(pool, 5000, queue, LEAVE, &err));
         }
         /* Under load the queue is never empty. The limit gives the signal its turn. */

@@ -11,6 +11,8 @@
  *
  * Without a key, only the programs of one user can join. The variable KEY_FILE names a file with a key.
  * It also replies to datagrams. It leaves at the end of input, on Ctrl-C and on SIGTERM.
+ *
+ * Unlike the other examples, it also compiles with -std=c99 on systems with an old compiler.
  */
 #define _POSIX_C_SOURCE 200809L
 

@@ -1,6 +1,6 @@
 /* An HTTP server on the gossip port. The node accepts the connections, and libmicrohttpd speaks HTTP on them.
  *
- *     cc http_server.c -lgossip -lmicrohttpd -pthread -o http_server    # Debian: apt install libmicrohttpd-dev
+ *     cc -std=c23 http_server.c -lgossip -lmicrohttpd -pthread -o http_server    # Debian: apt install libmicrohttpd-dev
  *     ./http_server &
  *     gossip map --app shop --set 'green tea' 3.50
  *     curl 127.0.0.1:7946/price/green%20tea                             # also /readyz and /metrics
@@ -26,25 +26,29 @@
 #error "this example needs libmicrohttpd 0.9.72 or later, where any thread may call MHD_add_connection"
 #endif
 
-enum { IDLE_SECONDS = 30, SCRAPE_MS = 1000, LEAVE_MS = 5000 };
-enum { MAX_CONNECTIONS = 1000, TEXT_SIZE = 4096, METRICS_SIZE = 8 << 20 };
+constexpr int IDLE_SECONDS = 30;
+constexpr int SCRAPE_MS = 1000;
+constexpr int LEAVE_MS = 5000;
+constexpr int MAX_CONNECTIONS = 1000;
+constexpr int TEXT_SIZE = 4096;
+constexpr int METRICS_SIZE = 8 << 20;
 
 static gossip_pool_t *pool;
 static gossip_listener_t *listener;
 static gossip_error_t *error;
-static int is_stopping; /* several threads use it, and C99 has no atomic_int */
+static _Atomic bool is_stopping;
 
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK)
-        errx(1, "%s", error != NULL ? gossip_error_message(error) : gossip_status_name(status));
+        errx(1, "%s", error != nullptr ? gossip_error_message(error) : gossip_status_name(status));
 }
 
 static enum MHD_Result respond(struct MHD_Connection *connection, unsigned status, const char *text)
 {
     struct MHD_Response *response = MHD_create_response_from_buffer(strlen(text), (void *)text, MHD_RESPMEM_MUST_COPY);
 
-    if (response == NULL)
+    if (response == nullptr)
         return MHD_NO;
     const char *type = "text/plain; version=0.0.4; charset=utf-8"; /* the version is for Prometheus */
     enum MHD_Result result = MHD_add_response_header(response, "Content-Type", type);
@@ -54,9 +58,9 @@ static enum MHD_Result respond(struct MHD_Connection *connection, unsigned statu
     return result;
 }
 
-static int is_ready(char why[TEXT_SIZE])
+static bool is_ready(char why[TEXT_SIZE])
 {
-    const gossip_status_t status = gossip_pool_why_not_ready(pool, why, TEXT_SIZE, NULL);
+    const gossip_status_t status = gossip_pool_why_not_ready(pool, why, TEXT_SIZE, nullptr);
 
     if (status != GOSSIP_OK)
         snprintf(why, TEXT_SIZE, "not ready: %s", gossip_status_name(status));
@@ -67,7 +71,7 @@ static enum MHD_Result serve_probe(struct MHD_Connection *connection)
 {
     char why[TEXT_SIZE];
 
-    if (__atomic_load_n(&is_stopping, __ATOMIC_SEQ_CST))
+    if (is_stopping)
         return respond(connection, 503, "stopping");
     if (!is_ready(why))
         return respond(connection, 503, why);
@@ -81,7 +85,7 @@ static enum MHD_Result serve_price(struct MHD_Connection *connection, const char
 
     if (!is_ready(text))
         return respond(connection, 503, text);
-    const gossip_status_t status = gossip_pool_get(pool, item, text, sizeof text - 1, &len, NULL);
+    const gossip_status_t status = gossip_pool_get(pool, item, text, sizeof text - 1, &len, nullptr);
     if (status == GOSSIP_ERR_INVALID_UTF8)
         return respond(connection, 400, "");
     if (status != GOSSIP_OK)
@@ -94,9 +98,9 @@ static enum MHD_Result serve_metrics(struct MHD_Connection *connection)
 {
     char *text = malloc(METRICS_SIZE);
 
-    if (text == NULL)
+    if (text == nullptr)
         return MHD_NO;
-    const gossip_status_t status = gossip_pool_all_metrics(pool, SCRAPE_MS, text, METRICS_SIZE, NULL);
+    const gossip_status_t status = gossip_pool_all_metrics(pool, SCRAPE_MS, text, METRICS_SIZE, nullptr);
     const enum MHD_Result result =
         status == GOSSIP_OK ? respond(connection, 200, text) : respond(connection, 503, gossip_status_name(status));
     free(text);
@@ -119,16 +123,15 @@ static const char *path_of(const char *target)
 {
     const char *after_scheme = strstr(target, "://");
 
-    if (target[0] == '/' || after_scheme == NULL)
+    if (target[0] == '/' || after_scheme == nullptr)
         return target;
     const char *path = strchr(after_scheme + strlen("://"), '/');
-    return path == NULL ? "/" : path;
+    return path == nullptr ? "/" : path;
 }
 
 /* libmicrohttpd would turn %00 into a NUL, which silently ends the path. So on_request decodes the path instead. */
-static size_t keep_escapes(void *context, struct MHD_Connection *connection, char *text)
+static size_t keep_escapes(void *, struct MHD_Connection *, char *text)
 {
-    (void)context, (void)connection;
     return strlen(text);
 }
 
@@ -138,17 +141,17 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
                                   void **state)
 {
     (void)context, (void)method, (void)body; /* no route changes anything, so any method will do */
-    if (*state == NULL || *body_len > 0) {
+    if (*state == nullptr || *body_len > 0) {
         *state = connection; /* anything but NULL */
         *body_len = 0;       /* discards this part */
         return MHD_YES;
     }
     const char *host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host");
-    if (host == NULL && strcmp(version, MHD_HTTP_VERSION_1_1) == 0) /* RFC 9112, section 3.2 */
+    if (host == nullptr && strcmp(version, MHD_HTTP_VERSION_1_1) == 0) /* RFC 9112, section 3.2 */
         return respond(connection, 400, "");
 
     char *path = strdup(path_of(target));
-    if (path == NULL)
+    if (path == nullptr)
         return MHD_NO;
     const size_t len = MHD_http_unescape(path);
     const enum MHD_Result result = len == strlen(path) ? serve_path(connection, path) : respond(connection, 400, "");
@@ -161,7 +164,7 @@ static void *hand_over_connections(void *server)
 {
     gossip_fd_t fd;
 
-    while (gossip_listener_accept(listener, -1, GOSSIP_FD_NONBLOCK, &fd, NULL) == GOSSIP_OK) {
+    while (gossip_listener_accept(listener, -1, GOSSIP_FD_NONBLOCK, &fd, nullptr) == GOSSIP_OK) {
         struct sockaddr_storage peer;
         socklen_t len = sizeof peer;
 
@@ -170,11 +173,11 @@ static void *hand_over_connections(void *server)
         else
             close(fd);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Clients may use half of the file descriptors. Without the others, the node couldn't talk to the other members. */
-static unsigned connection_limit(void)
+static unsigned connection_limit()
 {
     const long files = sysconf(_SC_OPEN_MAX);
 
@@ -193,29 +196,29 @@ int main(int argc, char **argv)
     sigemptyset(&stop); /* block the signals before any thread starts */
     sigaddset(&stop, SIGTERM);
     sigaddset(&stop, SIGINT);
-    sigprocmask(SIG_BLOCK, &stop, NULL);
+    sigprocmask(SIG_BLOCK, &stop, nullptr);
 
-    check(gossip_connect("shop", NULL, NULL, 0, &pool, &error)); /* it doesn't wait: /readyz says when it is ready */
+    check(gossip_connect("shop", nullptr, nullptr, 0, &pool, &error)); /* it doesn't wait: /readyz says when it is ready */
     check(gossip_listen_tcp(gossip_pool_node(pool), &listener, &error));
-    struct MHD_Daemon *server = MHD_start_daemon(flags, 0, NULL, NULL, on_request, NULL,
+    struct MHD_Daemon *server = MHD_start_daemon(flags, 0, nullptr, nullptr, on_request, nullptr,
                                                  MHD_OPTION_CONNECTION_LIMIT, connection_limit(),
                                                  MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS,
-                                                 MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
+                                                 MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, nullptr,
                                                  MHD_OPTION_END);
-    if (server == NULL)
+    if (server == nullptr)
         errx(1, "cannot start the HTTP server");
-    if (pthread_create(&acceptor, NULL, hand_over_connections, server) != 0)
+    if (pthread_create(&acceptor, nullptr, hand_over_connections, server) != 0)
         errx(1, "cannot start a thread");
     fputs("serving HTTP\n", stderr);
 
     sigwait(&stop, &number);
-    __atomic_store_n(&is_stopping, 1, __ATOMIC_SEQ_CST);
+    is_stopping = true;
     sleep(argc > 1 ? (unsigned)atoi(argv[1]) : 5); /* until the load balancers have noticed */
 
     check(gossip_listener_close(listener));
-    pthread_join(acceptor, NULL);
+    pthread_join(acceptor, nullptr);
     MHD_stop_daemon(server); /* it waits for the handlers, which use the pool */
     gossip_listener_free(listener);
-    check(gossip_disconnect(pool, LEAVE_MS, NULL, &error));
+    check(gossip_disconnect(pool, LEAVE_MS, nullptr, &error));
     return 0;
 }

@@ -18,7 +18,9 @@
 #include <string.h>
 #include <time.h>
 
-enum { NODES = 3, WAIT_MS = 10000, KEY_SIZE = 32 };
+constexpr int NODES = 3;
+constexpr int WAIT_MS = 10000;
+constexpr int KEY_SIZE = 32;
 
 struct node {
     const char *name;
@@ -39,7 +41,7 @@ static struct {
 
 #define TRY(call) \
     do { \
-        gossip_error_t *err = NULL; \
+        gossip_error_t *err = nullptr; \
         if ((call) != GOSSIP_OK) \
             fail(#call, err); \
     } while (0)
@@ -53,26 +55,21 @@ static void fail(const char *call, const gossip_error_t *err)
 static void pause_ms(long ms)
 {
     struct timespec span = {0, ms * 1000000};
-    nanosleep(&span, NULL);
+    nanosleep(&span, nullptr);
 }
 
 /* ---- traffic ------------------------------------------------------------------------ */
 
-static void on_message(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void on_message(void *, const uint8_t *, size_t, const gossip_message_t *)
 {
-    (void)user_data;
-    (void)data;
-    (void)len;
-    (void)message;
     pthread_mutex_lock(&traffic.lock);
     traffic.received++;
     pthread_mutex_unlock(&traffic.lock);
 }
 
 /* Every node writes to every other one, again and again. */
-static void *run_traffic(void *unused)
+static void *run_traffic(void *)
 {
-    (void)unused;
     for (unsigned turn = 0;; turn++) {
         const struct node *from = &nodes[turn % NODES], *to = &nodes[(turn + 1 + turn / NODES % 2) % NODES];
 
@@ -81,8 +78,8 @@ static void *run_traffic(void *unused)
         traffic.sent += !stopped;
         pthread_mutex_unlock(&traffic.lock);
         if (stopped)
-            return NULL;
-        TRY(gossip_pool_send_reliable_to(from->pool, to->addr, "hello", 5, WAIT_MS, NULL, &err));
+            return nullptr;
+        TRY(gossip_pool_send_reliable_to(from->pool, to->addr, "hello", 5, WAIT_MS, nullptr, &err));
         pause_ms(1);
     }
 }
@@ -129,7 +126,7 @@ static void open_node(struct node *node, const void *key, const char *under)
     TRY(gossip_register_pool(node->gossip, local, &delegate, &node->pool, &err));
     TRY(gossip_start(node->gossip, &err));
     TRY(gossip_local_addr(node->gossip, &addr));
-    TRY(gossip_addr_format(&addr, node->addr, sizeof node->addr, NULL));
+    TRY(gossip_addr_format(&addr, node->addr, sizeof node->addr, nullptr));
     gossip_pool_config_free(local);
     gossip_config_free(config);
 }
@@ -149,10 +146,10 @@ static int latecomer(const char *what, const void *key, const char *under)
     gossip_error_t *err;
 
     open_node(&late, key, under);
-    gossip_status_t status = gossip_pool_join(late.pool, &seed, 1, WAIT_MS, NULL, &err);
+    gossip_status_t status = gossip_pool_join(late.pool, &seed, 1, WAIT_MS, nullptr, &err);
     printf("%-36s %s\n", what, status == GOSSIP_OK ? "joined" : gossip_status_message(status));
     for (size_t i = 0; i < gossip_error_problem_count(err); i++)
-        if (gossip_error_problem_at(err, i, NULL, &addr, &reason) == GOSSIP_OK)
+        if (gossip_error_problem_at(err, i, nullptr, &addr, &reason) == GOSSIP_OK)
             printf("%-36s   %s: %s\n", "", addr, reason);
     gossip_error_free(err);
     if (status == GOSSIP_OK)
@@ -164,13 +161,12 @@ static int latecomer(const char *what, const void *key, const char *under)
 /* ---- the change --------------------------------------------------------------------- */
 
 /* The coordinating node is notified when a member completes a step. */
-static void on_progress(void *user_data, int32_t step, const char *member, const char *trouble, size_t done, size_t total)
+static void on_progress(void *, int32_t step, const char *member, const char *trouble, size_t done, size_t total)
 {
     static const char *const steps[] = {"", "accept", "speak", "require"};
 
-    (void)user_data;
-    printf("  %-8s %-6s %zu of %zu%s%s\n", steps[step], member, done, total, trouble == NULL ? "" : ": ",
-           trouble == NULL ? "" : trouble);
+    printf("  %-8s %-6s %zu of %zu%s%s\n", steps[step], member, done, total, trouble == nullptr ? "" : ": ",
+           trouble == nullptr ? "" : trouble);
 }
 
 static void everywhere(const char *what, gossip_migration_kind_t kind, const void *bytes, size_t len)
@@ -178,8 +174,8 @@ static void everywhere(const char *what, gossip_migration_kind_t kind, const voi
     gossip_error_t *err;
 
     printf("%s\n", what);
-    if (gossip_pool_migrate(nodes[1].pool, (int32_t)kind, bytes, len, GOSSIP_STEP_REQUIRE, 0, WAIT_MS, on_progress, NULL,
-                            NULL, &err) != GOSSIP_OK)
+    if (gossip_pool_migrate(nodes[1].pool, (int32_t)kind, bytes, len, GOSSIP_STEP_REQUIRE, 0, WAIT_MS, on_progress, nullptr,
+                            nullptr, &err) != GOSSIP_OK)
         fail("gossip_pool_migrate", err); /* it lists the blocking members; call it again, on any node */
     await(&traffic.sent, count(&traffic.sent) + 20);
     unsigned long sent = count(&traffic.sent);
@@ -188,10 +184,8 @@ static void everywhere(const char *what, gossip_migration_kind_t kind, const voi
 }
 
 /* This node has completed a step. A real program saves its new configuration here. */
-static void on_migrated(void *user_data, int32_t kind, int32_t step, const char *by)
+static void on_migrated(void *, int32_t kind, int32_t step, const char *)
 {
-    (void)user_data;
-    (void)by;
     if (kind == GOSSIP_MIGRATION_KEY && step == GOSSIP_STEP_SPEAK) {
         pthread_mutex_lock(&traffic.lock);
         traffic.saved++; /* gossip_pool_keyring_list has the keys, the primary one first */
@@ -203,7 +197,7 @@ static void make_key(uint8_t *key)
 {
     FILE *random = fopen("/dev/urandom", "rb");
 
-    if (random == NULL || fread(key, 1, KEY_SIZE, random) != KEY_SIZE) {
+    if (random == nullptr || fread(key, 1, KEY_SIZE, random) != KEY_SIZE) {
         perror("/dev/urandom");
         exit(1);
     }
@@ -223,22 +217,22 @@ static void list_keys(const struct node *node)
     memset(keys, 0, sizeof keys);
 }
 
-int main(void)
+int main()
 {
     uint8_t old_key[KEY_SIZE], new_key[KEY_SIZE];
     pthread_t thread;
 
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     make_key(old_key);
     make_key(new_key);
     for (int i = 0; i < NODES; i++) {
         const char *seed = nodes[0].addr;
         open_node(&nodes[i], old_key, "");
         if (i > 0)
-            TRY(gossip_pool_join(nodes[i].pool, &seed, 1, WAIT_MS, NULL, &err));
+            TRY(gossip_pool_join(nodes[i].pool, &seed, 1, WAIT_MS, nullptr, &err));
     }
     list_keys(&nodes[0]);
-    if (pthread_create(&thread, NULL, run_traffic, NULL) != 0)
+    if (pthread_create(&thread, nullptr, run_traffic, nullptr) != 0)
         return 1;
 
     everywhere("another key", GOSSIP_MIGRATION_KEY, new_key, KEY_SIZE);
@@ -253,7 +247,7 @@ int main(void)
     pthread_mutex_lock(&traffic.lock);
     traffic.stopped = 1;
     pthread_mutex_unlock(&traffic.lock);
-    pthread_join(thread, NULL);
+    pthread_join(thread, nullptr);
     await(&traffic.received, count(&traffic.sent));
     printf("%lu messages sent, %lu received\n", traffic.sent, traffic.received);
     for (int i = 0; i < NODES; i++)

@@ -22,7 +22,7 @@ static void fail(const char *call, const gossip_error_t *err)
 
 int main(int argc, char **argv)
 {
-    gossip_error_t *err = NULL;
+    gossip_error_t *err = nullptr;
     gossip_config_t *config;
     gossip_pool_config_t *lan;
     gossip_t *node;
@@ -39,14 +39,14 @@ int main(int argc, char **argv)
     TRY(gossip_config_set(config, "bind_port", argv[2], &err));
     TRY(gossip_new(config, &node, &err));
     TRY(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
-    TRY(gossip_register_pool(node, lan, NULL, &pool, &err));
+    TRY(gossip_register_pool(node, lan, nullptr, &pool, &err));
     TRY(gossip_start(node, &err));
     if (argc > 3)
-        TRY(gossip_pool_join(pool, (const char *const *)argv + 3, (size_t)argc - 3, 5000, NULL, &err));
+        TRY(gossip_pool_join(pool, (const char *const *)argv + 3, (size_t)argc - 3, 5000, nullptr, &err));
     TRY(gossip_pool_members(pool, &members));
     for (size_t i = 0; i < gossip_members_len(members); i++) {
         const gossip_member_t *member = gossip_members_get(members, i);
-        printf("%s at %s\n", gossip_member_name(member, NULL), gossip_member_addr_text(member));
+        printf("%s at %s\n", gossip_member_name(member, nullptr), gossip_member_addr_text(member));
     }
     printf("press enter to leave\n");
     getchar();

@@ -6,22 +6,22 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static int work(void)
+static int work()
 {
     gossip_pool_t *pool;
     gossip_error_t *err;
 
     if (getuid() == 0 && (setgid(65534) != 0 || setuid(65534) != 0)) /* an unprivileged user */
         return 1;
-    if (gossip_connect("example", NULL, NULL, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("example", nullptr, nullptr, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
     /* ... the loop of the worker ... */
-    return gossip_disconnect(pool, 5000, NULL, NULL) != GOSSIP_OK;
+    return gossip_disconnect(pool, 5000, nullptr, nullptr) != GOSSIP_OK;
 }
 
-int main(void)
+int main()
 {
     int status, succeeded = 0;
 

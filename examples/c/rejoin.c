@@ -32,11 +32,11 @@ static void print_diagnosis(const gossip_pool_t *pool, const char *name)
     gossip_explanation_t *why;
     gossip_diagnosis_t *diagnosis;
 
-    if (gossip_pool_explain(pool, name, strlen(name), &why, NULL) == GOSSIP_OK) {
+    if (gossip_pool_explain(pool, name, strlen(name), &why, nullptr) == GOSSIP_OK) {
         printf("%s\n", gossip_explanation_text(why));
         gossip_explanation_free(why);
     }
-    if (gossip_pool_doctor(pool, name, 5000, &diagnosis, NULL) == GOSSIP_OK) {
+    if (gossip_pool_doctor(pool, name, 5000, &diagnosis, nullptr) == GOSSIP_OK) {
         printf("%s\n", gossip_diagnosis_text(diagnosis));
         gossip_diagnosis_free(diagnosis);
     }
@@ -48,12 +48,12 @@ static void print_event(const gossip_pool_t *pool, const gossip_event_t *event)
 
     switch (gossip_event_type(event)) {
     case GOSSIP_EVENT_JOIN:
-        printf("+ %s\n", gossip_member_name(member, NULL));
+        printf("+ %s\n", gossip_member_name(member, nullptr));
         break;
     case GOSSIP_EVENT_LEAVE:
-        printf("- %s %s\n", gossip_member_name(member, NULL), gossip_state_name(gossip_member_state(member)));
+        printf("- %s %s\n", gossip_member_name(member, nullptr), gossip_state_name(gossip_member_state(member)));
         if (gossip_member_state(member) == GOSSIP_STATE_DEAD)
-            print_diagnosis(pool, gossip_member_name(member, NULL));
+            print_diagnosis(pool, gossip_member_name(member, nullptr));
         break;
     case GOSSIP_EVENT_ISOLATED:
         printf("! isolated; still trying\n");
@@ -68,7 +68,7 @@ static void print_event(const gossip_pool_t *pool, const gossip_event_t *event)
 
 int main(int argc, char **argv)
 {
-    gossip_error_t *err = NULL;
+    gossip_error_t *err = nullptr;
     gossip_config_t *config;
     gossip_pool_config_t *lan;
     gossip_queue_t *queue;
@@ -92,7 +92,7 @@ int main(int argc, char **argv)
     TRY(gossip_queue_new(10000, 64 << 20, &queue));
     TRY(gossip_queue_fd(queue, &fd));
     TRY(gossip_pool_config_set_queue(lan, queue, 0, 0, &err));
-    TRY(gossip_register_pool(node, lan, NULL, &pool, &err));
+    TRY(gossip_register_pool(node, lan, nullptr, &pool, &err));
     TRY(gossip_start(node, &err)); /* does not wait for the seeds */
 
     struct pollfd waits[] = {{fd, POLLIN, 0}, {0, POLLIN, 0}};

@@ -65,7 +65,7 @@ typedef struct {
     const char *body;
 } request_t;
 
-static long long now_ms(void)
+static long long now_ms()
 {
     struct timespec now;
 
@@ -103,7 +103,7 @@ static void respond(const request_t *request, int status, const char *type, char
     char head[256];
     int size = sprintf(head, "HTTP/1.1 %d \r\nConnection: close\r\n", status);
 
-    if (type != NULL)
+    if (type != nullptr)
         size += sprintf(head + size, "Content-Type: %s\r\n", type);
     if (status != 204)
         size += sprintf(head + size, "Content-Length: %zu\r\n", len);
@@ -117,7 +117,7 @@ static long content_length(const request_t *request)
 {
     for (const char *line = request->head; (line = strstr(line, "\r\n")) + 4 != request->body; line += 2)
         if (strncasecmp(line, "\r\nContent-Length:", 17) == 0)
-            return strtol(line + 17, NULL, 10);
+            return strtol(line + 17, nullptr, 10);
     return -1;
 }
 
@@ -133,12 +133,12 @@ static int put_entry(const request_t *request, const char *key)
 
     if (len < 0 || len > GOSSIP_MAP_VALUE_MAX)
         return len < 0 ? 411 : 413;
-    if ((value = malloc((size_t)len + 1)) == NULL)
+    if ((value = malloc((size_t)len + 1)) == nullptr)
         return 500;
     early = early < (size_t)len ? early : (size_t)len;
     memcpy(value, request->body, early);
     if (transfer_all(request, POLLIN, value + early, (size_t)len - early)) {
-        gossip_status_t put = gossip_pool_put(pool, key, value, (size_t)len, GOSSIP_PUT_SHARED, 0, NULL);
+        gossip_status_t put = gossip_pool_put(pool, key, value, (size_t)len, GOSSIP_PUT_SHARED, 0, nullptr);
         status = put == GOSSIP_OK ? 204 : put == GOSSIP_ERR_MAP_FULL ? 507 : 500;
     }
     free(value);
@@ -148,24 +148,24 @@ static int put_entry(const request_t *request, const char *key)
 /* Responds with the value of an entry, or without a key with the metrics. */
 static void get(const request_t *request, const char *key)
 {
-    char *body = NULL, *larger;
+    char *body = nullptr, *larger;
     size_t len = 0, cap;
     gossip_status_t status = GOSSIP_ERR_BUFFER_TOO_SMALL;
 
     /* The size may change between two calls, so allocate a little more. */
-    while (status == GOSSIP_ERR_BUFFER_TOO_SMALL && (larger = realloc(body, cap = len + 1024)) != NULL) {
+    while (status == GOSSIP_ERR_BUFFER_TOO_SMALL && (larger = realloc(body, cap = len + 1024)) != nullptr) {
         body = larger;
-        status = key != NULL ? gossip_pool_get(pool, key, body, cap, &len, NULL)
+        status = key != nullptr ? gossip_pool_get(pool, key, body, cap, &len, nullptr)
                              : gossip_metrics_text(node, body, cap, &len);
     }
     if (status == GOSSIP_OK)
-        respond(request, 200, key != NULL ? NULL : "text/plain; version=0.0.4; charset=utf-8", body, len);
+        respond(request, 200, key != nullptr ? nullptr : "text/plain; version=0.0.4; charset=utf-8", body, len);
     else
-        respond(request, status == GOSSIP_ERR_NOT_FOUND ? 404 : 500, NULL, NULL, 0);
+        respond(request, status == GOSSIP_ERR_NOT_FOUND ? 404 : 500, nullptr, nullptr, 0);
     free(body);
 }
 
-static int is_key(const char *text)
+static bool is_key(const char *text)
 {
     const size_t len = strlen(text);
 
@@ -177,9 +177,9 @@ static void serve(int fd)
     request_t request = {.fd = fd, .deadline_ms = now_ms() + REQUEST_TIMEOUT_MS};
     char method[8] = "", path[512] = "";
     const char *key = path + strlen("/entries/");
-    int status = 0, flags, is_entry;
+    int status = 0;
 
-    while ((request.body = strstr(request.head, "\r\n\r\n")) == NULL) {
+    while ((request.body = strstr(request.head, "\r\n\r\n")) == nullptr) {
         size_t room = sizeof request.head - 1 - request.received;
         size_t more = transfer(&request, POLLIN, request.head + request.received, room);
         if (more == 0)
@@ -188,8 +188,8 @@ static void serve(int fd)
     }
     request.body += 4;
     sscanf(request.head, "%7s %511[^ ?]", method, path);
-    is_entry = strncmp(path, "/entries/", strlen("/entries/")) == 0 && is_key(key);
-    flags = health_with(0);
+    const bool is_entry = strncmp(path, "/entries/", strlen("/entries/")) == 0 && is_key(key);
+    const int flags = health_with(0);
 
     if (is_entry && !(flags & STARTED))
         status = 503;
@@ -198,7 +198,7 @@ static void serve(int fd)
     else if (strcmp(method, "GET") != 0)
         status = 405;
     else if (is_entry || strcmp(path, "/metrics") == 0)
-        get(&request, is_entry ? key : NULL);
+        get(&request, is_entry ? key : nullptr);
     else if (strcmp(path, "/readyz") == 0)
         status = flags == STARTED ? 200 : 503;
     else if (strcmp(path, "/healthz") == 0)
@@ -206,7 +206,7 @@ static void serve(int fd)
     else
         status = 404;
     if (status != 0)
-        respond(&request, status, NULL, NULL, 0);
+        respond(&request, status, nullptr, nullptr, 0);
 }
 
 /* Serves until the listener is closed. */
@@ -214,7 +214,7 @@ static void *work(void *unused)
 {
     gossip_fd_t fd;
 
-    while (gossip_listener_accept(listener, -1, GOSSIP_FD_NONBLOCK, &fd, NULL) == GOSSIP_OK) {
+    while (gossip_listener_accept(listener, -1, GOSSIP_FD_NONBLOCK, &fd, nullptr) == GOSSIP_OK) {
         serve(fd);
         close(fd);
     }
@@ -251,24 +251,23 @@ static const char *setting(const char *name)
     const char *text = getenv(name);
 
     free(copy);
-    copy = text != NULL ? strdup(text) : NULL;
-    return copy != NULL && *(text = trimmed(copy)) != '\0' ? text : NULL;
+    copy = text != nullptr ? strdup(text) : nullptr;
+    return copy != nullptr && *(text = trimmed(copy)) != '\0' ? text : nullptr;
 }
 
 static int seconds(const char *name, int otherwise)
 {
     const char *text = setting(name);
 
-    if (text != NULL && (strlen(text) > 6 || text[strspn(text, "0123456789")] != '\0'))
+    if (text != nullptr && (strlen(text) > 6 || text[strspn(text, "0123456789")] != '\0'))
         refuse(name, "must be a whole number of seconds");
-    return text != NULL ? atoi(text) : otherwise;
+    return text != nullptr ? atoi(text) : otherwise;
 }
 
 /* The life of the node. */
 
-static void pool_has_ended(void *unused)
+static void pool_has_ended(void *)
 {
-    (void)unused;
     health_with(ENDED);
 }
 
@@ -277,23 +276,23 @@ static void open_node(const char *min_members)
     static const char *const variables[][2] = {
         {"NODE_NAME", "name"}, {"NODE_ADDR", "bind_addr"}, {"NODE_PORT", "bind_port"}};
     const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_shutdown = pool_has_ended};
-    gossip_error_t *err = NULL;
+    gossip_error_t *err = nullptr;
     gossip_config_t *config;
     gossip_pool_config_t *lan;
     gossip_addr_t addr;
     char name[256], address[GOSSIP_ADDR_TEXT_SIZE];
     const char *text;
 
-    if (setting("KEY_FILE") == NULL)
+    if (setting("KEY_FILE") == nullptr)
         refuse("usage", "set KEY_FILE, and if needed NODE_NAME, NODE_ADDR, NODE_PORT and SEEDS");
     TRY(gossip_config_new(&config));
     for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
-        if ((text = setting(variables[i][0])) != NULL)
+        if ((text = setting(variables[i][0])) != nullptr)
             TRY(gossip_config_set(config, variables[i][1], text, &err));
     TRY(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
     TRY(gossip_pool_config_set(lan, "map_size", "67108864", &err));
     TRY(gossip_pool_config_set(lan, "min_members", min_members, &err));
-    if ((text = setting("SEEDS")) != NULL)
+    if ((text = setting("SEEDS")) != nullptr)
         TRY(gossip_pool_config_set(lan, "seeds", text, &err));
     /* The pool saves a rotated key in this file, so that the next start has it. */
     TRY(gossip_pool_config_set(lan, "key_file", setting("KEY_FILE"), &err));
@@ -305,9 +304,9 @@ static void open_node(const char *min_members)
     gossip_pool_config_free(lan);
     gossip_config_free(config);
 
-    TRY(gossip_node_name(node, name, sizeof name, NULL));
+    TRY(gossip_node_name(node, name, sizeof name, nullptr));
     TRY(gossip_local_addr(node, &addr));
-    TRY(gossip_addr_format(&addr, address, sizeof address, NULL));
+    TRY(gossip_addr_format(&addr, address, sizeof address, nullptr));
     fprintf(stderr, "%s listens on %s\n", name, address);
 }
 
@@ -318,12 +317,12 @@ static void *start(void *timeout_ms)
 
     /* This copy lacks members or their map, and the pool logs why. Staying unready halts a rolling update. */
     while (readiness == GOSSIP_READINESS_INCOMPLETE)
-        if (gossip_pool_wait_ready(pool, wait_ms, &readiness, NULL) != GOSSIP_OK)
-            return NULL; /* The service stops. */
-    if (readiness == GOSSIP_READINESS_ALONE && setting("SEEDS") != NULL)
+        if (gossip_pool_wait_ready(pool, wait_ms, &readiness, nullptr) != GOSSIP_OK)
+            return nullptr; /* The service stops. */
+    if (readiness == GOSSIP_READINESS_ALONE && setting("SEEDS") != nullptr)
         fputs("serving without the whole map (alone); check SEEDS, unless this is the first copy\n", stderr);
     health_with(STARTED);
-    return NULL;
+    return nullptr;
 }
 
 int main(int argc, char **argv)
@@ -331,7 +330,7 @@ int main(int argc, char **argv)
     int32_t ready_timeout_ms = seconds("READY_TIMEOUT", 30) * 1000;
     const int stop_delay = seconds("STOP_DELAY", 5);
     pthread_t starter, workers[WORKERS];
-    gossip_error_t *err = NULL;
+    gossip_error_t *err = nullptr;
     sigset_t signals;
     int number, status = 0;
 
@@ -339,14 +338,14 @@ int main(int argc, char **argv)
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGINT);
-    pthread_sigmask(SIG_BLOCK, &signals, NULL);
+    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
 
     if (argc != 1 && (argc != 3 || strcmp(argv[1], "--min-members") != 0))
         refuse("usage", "the only option is --min-members N");
     open_node(argc == 3 ? argv[2] : "0");
-    number = pthread_create(&starter, NULL, start, &ready_timeout_ms);
+    number = pthread_create(&starter, nullptr, start, &ready_timeout_ms);
     for (int i = 0; i < WORKERS && number == 0; i++)
-        number = pthread_create(&workers[i], NULL, work, NULL);
+        number = pthread_create(&workers[i], nullptr, work, nullptr);
     if (number != 0)
         refuse("cannot start a thread", strerror(number));
     sigwait(&signals, &number);
@@ -357,7 +356,7 @@ int main(int argc, char **argv)
     /* Step 2: the running requests end while the node is still a member. */
     gossip_listener_close(listener);
     for (int i = 0; i < WORKERS; i++)
-        pthread_join(workers[i], NULL);
+        pthread_join(workers[i], nullptr);
     /* Step 3: the node hands over the map, and notifies the members. */
     if (gossip_leave(node, LEAVE_TIMEOUT_MS, &err) != GOSSIP_OK) {
         fprintf(stderr, "the last writes may be lost: %s\n", gossip_error_message(err));
@@ -365,8 +364,8 @@ int main(int argc, char **argv)
         status = 1;
     }
     /* Step 4: the port closes. */
-    gossip_shutdown(node, -1, NULL);
-    pthread_join(starter, NULL);
+    gossip_shutdown(node, -1, nullptr);
+    pthread_join(starter, nullptr);
     gossip_listener_free(listener);
     gossip_pool_free(pool);
     gossip_free(node);

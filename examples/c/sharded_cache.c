@@ -24,7 +24,11 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { TIMEOUT_MS = 500, TTL_S = 60, SLOTS = 4096, LINE = 1024, RESPONSE = 2 * LINE };
+constexpr int TIMEOUT_MS = 500;
+constexpr int TTL_S = 60;
+constexpr int SLOTS = 4096;
+constexpr int LINE = 1024;
+constexpr int RESPONSE = 2 * LINE;
 
 /* The members that serve this topic own the keys. An agent that joins to look at the cluster owns none. */
 static const char topic[] = "cache";
@@ -52,7 +56,7 @@ static struct slot *slot_of(const char *key)
     return &slots[hash % SLOTS];
 }
 
-static time_t now(void)
+static time_t now()
 {
     struct timespec time;
 
@@ -63,12 +67,12 @@ static time_t now(void)
 static int owns(const char *key)
 {
     gossip_members_t *servers;
-    const gossip_member_t *owner = NULL;
+    const gossip_member_t *owner = nullptr;
 
     if (gossip_pool_servers(pool, topic, &servers) != GOSSIP_OK)
         return 0;
     gossip_members_owners(servers, key, strlen(key), &owner, 1);
-    const int is_own = strcmp(gossip_member_name(owner, NULL), name) == 0;
+    const bool is_own = strcmp(gossip_member_name(owner, nullptr), name) == 0;
     gossip_members_free(servers);
     return is_own;
 }
@@ -76,10 +80,10 @@ static int owns(const char *key)
 /* Ends `text` after its first word, and returns the rest, or NULL. */
 static char *split(char *text)
 {
-    char *space = text != NULL ? strchr(text, ' ') : NULL;
+    char *space = text != nullptr ? strchr(text, ' ') : nullptr;
 
-    if (space == NULL)
-        return NULL;
+    if (space == nullptr)
+        return nullptr;
     *space = '\0';
     return space + 1;
 }
@@ -87,8 +91,8 @@ static char *split(char *text)
 static void respond(char *request, char response[RESPONSE])
 {
     char *key = split(request), *value = split(key);
-    const int is_set = value != NULL && strcmp(request, "SET") == 0;
-    const int is_get = key != NULL && value == NULL && strcmp(request, "GET") == 0;
+    const bool is_set = value != nullptr && strcmp(request, "SET") == 0;
+    const bool is_get = key != nullptr && value == nullptr && strcmp(request, "GET") == 0;
 
     if (!is_set && !is_get) {
         snprintf(response, RESPONSE, "%s ERROR send GET key, or SET key value", name);
@@ -124,14 +128,13 @@ static void drop_values(int even_own)
 
 /* ---- the other copies ------------------------------------------------------------- */
 
-static void handle_request(void *unused, const gossip_event_t *event)
+static void handle_request(void *, const gossip_event_t *event)
 {
     char request[LINE], response[RESPONSE];
     size_t len;
     const uint8_t *data = gossip_event_data(event, &len);
 
-    (void)unused;
-    if (len >= LINE || memchr(data, '\0', len) != NULL) {
+    if (len >= LINE || memchr(data, '\0', len) != nullptr) {
         gossip_event_reject(event, "the request is too long, or is not text");
         return;
     }
@@ -144,11 +147,11 @@ static void handle_request(void *unused, const gossip_event_t *event)
 /* While the owner is silent, the next copy responds. It stores nothing, so the key keeps a single writer. */
 static void ask_owner(char *request, char response[RESPONSE])
 {
-    const char *space = strchr(request, ' '), *key = space != NULL ? space + 1 : "";
+    const char *space = strchr(request, ' '), *key = space != nullptr ? space + 1 : "";
     gossip_event_t *reply;
     size_t len;
 
-    if (gossip_pool_call(pool, topic, key, strcspn(key, " "), request, strlen(request), TIMEOUT_MS, &reply, NULL) != GOSSIP_OK) {
+    if (gossip_pool_call(pool, topic, key, strcspn(key, " "), request, strlen(request), TIMEOUT_MS, &reply, nullptr) != GOSSIP_OK) {
         respond(request, response);
         return;
     }
@@ -178,14 +181,14 @@ static void *serve_client(void *connection)
 {
     char request[LINE], response[RESPONSE];
 
-    while (fgets(request, sizeof request, connection) != NULL && strchr(request, '\n') != NULL) {
+    while (fgets(request, sizeof request, connection) != nullptr && strchr(request, '\n') != nullptr) {
         request[strcspn(request, "\r\n")] = '\0';
         ask_owner(request, response);
         if (dprintf(fileno(connection), "%s\n", response) < 0)
             break;
     }
     fclose(connection);
-    return NULL;
+    return nullptr;
 }
 
 static void *accept_clients(void *unused)
@@ -193,11 +196,11 @@ static void *accept_clients(void *unused)
     gossip_fd_t fd;
     pthread_t thread;
 
-    while (gossip_listener_accept(listener, -1, GOSSIP_FD_BLOCKING, &fd, NULL) == GOSSIP_OK) {
+    while (gossip_listener_accept(listener, -1, GOSSIP_FD_BLOCKING, &fd, nullptr) == GOSSIP_OK) {
         FILE *connection = fdopen(fd, "r");
-        if (connection == NULL)
+        if (connection == nullptr)
             close(fd);
-        else if (pthread_create(&thread, NULL, serve_client, connection) != 0)
+        else if (pthread_create(&thread, nullptr, serve_client, connection) != 0)
             fclose(connection);
         else
             pthread_detach(thread);
@@ -215,16 +218,16 @@ static gossip_t *start(const char *own_name, const char *seeds)
         "bind_addr", "127.0.0.1",
         "bind_port", "0",
         "seeds",     seeds,
-        key_file != NULL ? "key_file" : NULL, key_file, /* without a file, the list ends here */
-        NULL,
+        key_file != nullptr ? "key_file" : nullptr, key_file, /* without a file, the list ends here */
+        nullptr,
     };
-    gossip_error_t *err = NULL;
+    gossip_error_t *err = nullptr;
     gossip_t *node;
 
     if (gossip_queue_new(10000, 64 << 20, &events) != GOSSIP_OK ||
         gossip_open(settings, events, &node, &pool, &err) != GOSSIP_OK ||
-        gossip_node_name(node, name, sizeof name, NULL) != GOSSIP_OK ||
-        gossip_pool_serve_with(pool, topic, 1, handle_request, NULL, NULL, &err) != GOSSIP_OK ||
+        gossip_node_name(node, name, sizeof name, nullptr) != GOSSIP_OK ||
+        gossip_pool_serve_with(pool, topic, 1, handle_request, nullptr, nullptr, &err) != GOSSIP_OK ||
         gossip_listen_tcp(node, &listener, &err) != GOSSIP_OK) {
         fprintf(stderr, "cannot start: %s\n", gossip_error_message(err));
         exit(1);
@@ -248,24 +251,24 @@ int main(int argc, char **argv)
     sigemptyset(&stop);
     sigaddset(&stop, SIGINT);
     sigaddset(&stop, SIGTERM);
-    pthread_sigmask(SIG_BLOCK, &stop, NULL);
+    pthread_sigmask(SIG_BLOCK, &stop, nullptr);
     signal(SIGPIPE, SIG_IGN);
 
     gossip_t *node = start(argv[1], argc > 2 ? argv[2] : "");
-    if (pthread_create(&following, NULL, follow_servers, NULL) != 0 || pthread_create(&accepting, NULL, accept_clients, NULL) != 0)
+    if (pthread_create(&following, nullptr, follow_servers, nullptr) != 0 || pthread_create(&accepting, nullptr, accept_clients, nullptr) != 0)
         return 1;
     gossip_local_addr(node, &addr);
-    gossip_addr_format(&addr, text, sizeof text, NULL);
+    gossip_addr_format(&addr, text, sizeof text, nullptr);
     printf("at %s\n", text);
     fflush(stdout);
     sigwait(&stop, &number);
 
     /* The leave withdraws the topic, and finishes the requests that this copy has accepted. The handles stay,
      * because the threads of clients may use them until the process ends. */
-    gossip_leave(node, 5000, NULL);
-    gossip_shutdown(node, 5000, NULL);
+    gossip_leave(node, 5000, nullptr);
+    gossip_shutdown(node, 5000, nullptr);
     gossip_queue_close(events);
-    pthread_join(following, NULL);
-    pthread_join(accepting, NULL);
+    pthread_join(following, nullptr);
+    pthread_join(accepting, nullptr);
     return 0;
 }

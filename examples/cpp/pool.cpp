@@ -6,25 +6,13 @@
 // `/who` lists the members, `/quit` or the end of input leaves.
 #include <gossip/gossip.hpp>
 
+#include <cstdio>
 #include <iostream>
-#include <sstream>
+#include <print>
 
 using namespace std::chrono_literals;
 
 namespace {
-
-// Callbacks run on threads of the library: a line is written in one piece.
-void say(const std::ostringstream &line)
-{
-    std::cout << line.str() + "\n" << std::flush;
-}
-
-template <class... Parts> void say(const Parts &...parts)
-{
-    std::ostringstream line;
-    (line << ... << parts);
-    say(line);
-}
 
 void chat(const std::string &name, const std::string &port, const std::vector<std::string> &seeds)
 {
@@ -32,10 +20,11 @@ void chat(const std::string &name, const std::string &port, const std::vector<st
     config.set("name", name).set("bind_addr", "127.0.0.1").set("bind_port", port); // default: every interface, 7946
     const gossip::node node(config);
 
+    // Callbacks run on threads of the library. std::println writes each line in one piece.
     gossip::callbacks hears;
-    hears.notify_join = [](gossip::member who) { say("+ ", who.name(), " at ", who.addr_text()); };
-    hears.notify_leave = [](gossip::member who) { say("- ", who.name(), " ", to_string(who.state())); };
-    hears.notify_msg = [](gossip::bytes data, gossip::message) { say(data.text()); };
+    hears.notify_join = [](gossip::member who) { std::println("+ {} at {}", who.name(), who.addr_text()); };
+    hears.notify_leave = [](gossip::member who) { std::println("- {} {}", who.name(), to_string(who.state())); };
+    hears.notify_msg = [](gossip::bytes data, gossip::message) { std::println("{}", data.text()); };
     const gossip::pool pool = node.register_pool(gossip::pool_config(1), hears);
 
     node.start();
@@ -44,7 +33,7 @@ void chat(const std::string &name, const std::string &port, const std::vector<st
     for (std::string line; std::getline(std::cin, line) && line != "/quit";) {
         if (line == "/who")
             for (const gossip::member who : pool.members())
-                say(who.name(), " at ", who.addr_text(), " is ", to_string(who.state()));
+                std::println("{} at {} is {}", who.name(), who.addr_text(), to_string(who.state()));
         else
             pool.broadcast(name + ": " + line);
     }
@@ -56,13 +45,14 @@ void chat(const std::string &name, const std::string &port, const std::vector<st
 int main(int argc, char **argv)
 {
     if (argc < 3) {
-        std::cerr << "usage: pool NAME PORT [SEED...]\n";
+        std::println(stderr, "usage: pool NAME PORT [SEED...]");
         return 2;
     }
+    std::setvbuf(stdout, nullptr, _IOLBF, 0);
     try {
         chat(argv[1], argv[2], {argv + 3, argv + argc});
     } catch (const gossip::error &error) {
-        std::cerr << error.what() << "\n";
+        std::println(stderr, "{}", error.what());
         return 1;
     }
 }

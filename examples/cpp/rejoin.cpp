@@ -7,8 +7,10 @@
 // All nodes use the same seeds, which may include their own address. The end of input leaves.
 #include <gossip/gossip.hpp>
 
+#include <cstdio>
 #include <iostream>
 #include <limits>
+#include <print>
 #include <thread>
 
 using namespace std::chrono_literals;
@@ -21,23 +23,22 @@ void print_event(const gossip::pool &pool, const gossip::event &event)
 
     switch (event.type()) {
     case gossip::event_type::join:
-        std::cout << "+ " << who.name() << std::endl;
+        std::println("+ {}", who.name());
         break;
     case gossip::event_type::leave:
-        std::cout << "- " << who.name() << " " << to_string(who.state()) << std::endl;
+        std::println("- {} {}", who.name(), to_string(who.state()));
         if (who.state() == gossip::state::dead) {
             // Explain the member's state and check the network path to it.
             std::error_code ended; // the results are empty if the node shuts down meanwhile
-            std::cout << pool.explain(who.name(), ended).text() << "\n"
-                      << pool.doctor(who.name(), 5s, ended).text() << std::endl;
+            std::println("{}", pool.explain(who.name(), ended).text());
+            std::println("{}", pool.doctor(who.name(), 5s, ended).text());
         }
         break;
     case gossip::event_type::isolated:
-        std::cout << "! isolated; still trying" << std::endl;
+        std::println("! isolated; still trying");
         break;
     case gossip::event_type::healed:
-        std::cout << "* healed: " << event.returned() << " are back, " << event.missing()
-                  << " are missing" << std::endl;
+        std::println("* healed: {} are back, {} are missing", event.returned(), event.missing());
         break;
     default:
         break;
@@ -71,13 +72,14 @@ void run(const std::string &name, const std::string &port, const std::string &se
 int main(int argc, char **argv)
 {
     if (argc != 4) {
-        std::cerr << "usage: rejoin NAME PORT SEED,SEED...\n";
+        std::println(stderr, "usage: rejoin NAME PORT SEED,SEED...");
         return 2;
     }
+    std::setvbuf(stdout, nullptr, _IOLBF, 0);
     try {
         run(argv[1], argv[2], argv[3]);
     } catch (const gossip::error &error) {
-        std::cerr << error.what() << "\n";
+        std::println(stderr, "{}", error.what());
         return 1;
     }
 }

@@ -16,12 +16,13 @@
 #include <cerrno>
 #include <condition_variable>
 #include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <functional>
-#include <iostream>
 #include <map>
 #include <mutex>
 #include <optional>
+#include <print>
 #include <set>
 #include <thread>
 
@@ -117,7 +118,7 @@ public:
             // The owner would never learn of this value, and would go on serving its own.
             if (!owns(key))
                 return name_ + " ERROR the owner is unavailable";
-            if (values_.size() == most_values && values_.count(key) == 0)
+            if (values_.size() == most_values && !values_.contains(key))
                 values_.erase(values_.begin());
             values_[key] = {std::string(request), steady::now() + ttl};
             return name_ + " OK";
@@ -172,7 +173,7 @@ public:
         switch (event.type()) {
         case gossip::event_type::declared_dead:
             shard_.keep_if([](const std::string &) { return false; });
-            std::cout << "declared dead: dropped all values" << std::endl;
+            std::println("declared dead: dropped all values");
             break;
         case gossip::event_type::servers:
             shard_.keep_if([this](const std::string &key) { return shard_.owns(key); });
@@ -225,7 +226,7 @@ private:
                 std::thread(&line_server::serve, this, lines(std::move(got.fd))).detach();
                 open_.insert(fd);
             } catch (const std::system_error &error) {
-                std::cerr << "closed a connection, because no thread can be started: " << error.what() << "\n";
+                std::println(stderr, "closed a connection, because no thread can be started: {}", error.what());
             }
         }
     }
@@ -279,7 +280,7 @@ void run(const std::string &name, const std::string &seeds)
         for (const gossip::event &event : events.events())
             routes.follow(event);
     });
-    std::cout << "at " << node.local_addr().str() << std::endl;
+    std::println("at {}", node.local_addr().str());
     int number = 0;
     sigwait(&stop, &number);
 
@@ -295,13 +296,14 @@ void run(const std::string &name, const std::string &seeds)
 int main(int argc, char **argv)
 {
     if (argc < 2 || argc > 3) {
-        std::cerr << "usage: sharded_cache NAME [SEED,SEED...]\n";
+        std::println(stderr, "usage: sharded_cache NAME [SEED,SEED...]");
         return 2;
     }
+    std::setvbuf(stdout, nullptr, _IOLBF, 0);
     try {
         run(argv[1], argc > 2 ? argv[2] : "");
     } catch (const gossip::error &error) {
-        std::cerr << error.what() << "\n";
+        std::println(stderr, "{}", error.what());
         return 1;
     }
 }

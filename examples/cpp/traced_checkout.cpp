@@ -4,7 +4,8 @@
 #include <gossip/gossip.hpp>
 
 #include <csignal>
-#include <iostream>
+#include <cstdio>
+#include <print>
 
 using namespace std::chrono_literals;
 
@@ -46,13 +47,13 @@ void run(const char *seed)
 int main(int argc, char **argv)
 {
     if (argc != 2) {
-        std::cerr << "usage: traced_checkout SEED\n";
+        std::println(stderr, "usage: traced_checkout SEED");
         return 2;
     }
     try {
         run(argv[1]);
     } catch (const gossip::error &error) {
-        std::cerr << error.what() << "\n";
+        std::println(stderr, "{}", error.what());
         return 1;
     }
 }

@@ -320,10 +320,10 @@ def main() -> int:
             node.close()
     print(
         f"\n{green('All steps passed')} in {time.monotonic() - started:.1f} s. "
-        f"To write your own, see {dim('docs/start/tutorial.md')} and {dim('examples/README.md')}."
+        f"To write your own, see {dim('docs/start')} and {dim('examples/README.md')}."
     )
     print(
-        f"This build runs your program with {bold('make run FILE=hello.py')}, and the agent with {bold('make gossip ARGS=agent')}"
+        f"This build runs your program with {bold('make run FILE=examples/hello.py')}, and the agent with {bold('make gossip ARGS=agent')}"
     )
     return 0
 

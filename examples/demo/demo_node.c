@@ -88,7 +88,7 @@ static void put_text(const char *key, const char *text)
     put_field(key, text, strlen(text));
 }
 
-static void end_event(void)
+static void end_event()
 {
     printf("}\n");
     fflush(stdout);
@@ -142,20 +142,18 @@ static void on_leave(void *user_data, const gossip_member_t *member)
     end_event();
 }
 
-static void on_message(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void on_message(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *)
 {
-    (void)message;
     begin_event("message");
     printf(",\"pool\":%d", pool_id(user_data));
     put_field("text", (const char *)data, len);
     end_event();
 }
 
-static void on_whoami(void *unused, const gossip_event_t *request)
+static void on_whoami(void *, const gossip_event_t *request)
 {
     char reply[LINE];
 
-    (void)unused;
     snprintf(reply, sizeof reply, "%s (C)", name);
     gossip_event_reply_bytes(request, reply, strlen(reply));
 }
@@ -237,27 +235,26 @@ static void *run_service(void *argument)
     const struct service *service = argument;
     gossip_fd_t fd;
 
-    while (gossip_listener_accept(*service->listener, -1, GOSSIP_FD_BLOCKING, &fd, NULL) == GOSSIP_OK) {
+    while (gossip_listener_accept(*service->listener, -1, GOSSIP_FD_BLOCKING, &fd, nullptr) == GOSSIP_OK) {
         service->serve(fd);
         close(fd);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Prints answers and answers all other datagrams. Both arrive at the same port, so an answer
  * must look like one, or two nodes would answer each other for ever. */
-static void *run_datagrams(void *unused)
+static void *run_datagrams(void *)
 {
     static char datagram[DATAGRAM_MAX + 1], answer[DATAGRAM_MAX];
     gossip_addr_t from;
     size_t len;
 
-    (void)unused;
     while (gossip_packets_recv(packets, datagram, DATAGRAM_MAX, &len, &from, -1) == GOSSIP_OK) {
         datagram[len] = '\0';
-        if (strstr(datagram, " got: ") != NULL) {
+        if (strstr(datagram, " got: ") != nullptr) {
             char sender[GOSSIP_ADDR_TEXT_SIZE] = "";
-            gossip_addr_format(&from, sender, sizeof sender, NULL);
+            gossip_addr_format(&from, sender, sizeof sender, nullptr);
             begin_event("datagram");
             put_text("from", sender);
             put_field("reply", datagram, len);
@@ -265,18 +262,17 @@ static void *run_datagrams(void *unused)
         } else {
             int size = snprintf(answer, sizeof answer, "%s got: %s", name, datagram);
             if (size > 0 && (size_t)size < sizeof answer)
-                gossip_packets_send(packets, &from, answer, (size_t)size, NULL);
+                gossip_packets_send(packets, &from, answer, (size_t)size, nullptr);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Prints the events of all subscriptions until their queue is closed. */
-static void *run_publications(void *unused)
+static void *run_publications(void *)
 {
     gossip_event_t *event;
 
-    (void)unused;
     while (gossip_queue_poll(publications, -1, &event) == GOSSIP_OK) {
         if (gossip_event_type(event) == GOSSIP_EVENT_PUBLICATION) {
             size_t name_len, len;
@@ -294,7 +290,7 @@ static void *run_publications(void *unused)
         }
         gossip_event_free(event);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- commands --------------------------------------------------------------------- */
@@ -303,7 +299,7 @@ static void join(const char *addr)
 {
     for (int i = 0; i < POOLS; i++) {
         gossip_error_t *err;
-        if (gossip_pool_join(pools[i], &addr, 1, WAIT_MS, NULL, &err) != GOSSIP_OK)
+        if (gossip_pool_join(pools[i], &addr, 1, WAIT_MS, nullptr, &err) != GOSSIP_OK)
             report("join", err);
     }
 }
@@ -334,7 +330,7 @@ static void list_members(gossip_pool_t *pool, int id)
     gossip_members_free(members);
 }
 
-static void list_servers(void)
+static void list_servers()
 {
     gossip_members_t *servers;
 
@@ -462,12 +458,12 @@ static void ask_datagram(const char *addr, const char *text)
 /* Runs a command. Returns 0 to quit. */
 static int obey(char *line)
 {
-    char *rest = NULL;
+    char *rest = nullptr;
     const char *command = strtok_r(line, " \r\n", &rest);
-    const char *target = strtok_r(NULL, " \r\n", &rest);
-    const char *text = strtok_r(NULL, "\r\n", &rest);
+    const char *target = strtok_r(nullptr, " \r\n", &rest);
+    const char *text = strtok_r(nullptr, "\r\n", &rest);
 
-    if (command == NULL)
+    if (command == nullptr)
         return 1;
     if (strcmp(command, "quit") == 0)
         return 0;
@@ -476,21 +472,21 @@ static int obey(char *line)
             list_members(pools[i], i + 1);
     } else if (strcmp(command, "servers") == 0)
         list_servers();
-    else if (strcmp(command, "call") == 0 && target != NULL)
+    else if (strcmp(command, "call") == 0 && target != nullptr)
         call(target);
-    else if (strcmp(command, "subscribe") == 0 && target != NULL)
+    else if (strcmp(command, "subscribe") == 0 && target != nullptr)
         subscribe(target);
-    else if (strcmp(command, "publish") == 0 && text != NULL)
+    else if (strcmp(command, "publish") == 0 && text != nullptr)
         publish(target, text);
-    else if (strcmp(command, "join") == 0 && target != NULL)
+    else if (strcmp(command, "join") == 0 && target != nullptr)
         join(target);
-    else if (strcmp(command, "http") == 0 && target != NULL)
+    else if (strcmp(command, "http") == 0 && target != nullptr)
         ask_http(target);
-    else if (strcmp(command, "broadcast") == 0 && text != NULL)
+    else if (strcmp(command, "broadcast") == 0 && text != nullptr)
         broadcast(target, text);
-    else if (strcmp(command, "mux") == 0 && text != NULL)
+    else if (strcmp(command, "mux") == 0 && text != nullptr)
         ask_echo(target, text);
-    else if (strcmp(command, "datagram") == 0 && text != NULL)
+    else if (strcmp(command, "datagram") == 0 && text != nullptr)
         ask_datagram(target, text);
     else
         fprintf(stderr, "demo_node: unknown command: %s\n", command);
@@ -499,10 +495,10 @@ static int obey(char *line)
 
 /* ---- from start to end ------------------------------------------------------------ */
 
-static void open_node(void)
+static void open_node()
 {
     gossip_config_t *config;
-    gossip_error_t *err = NULL;
+    gossip_error_t *err = nullptr;
 
     if (gossip_config_new(&config) != GOSSIP_OK ||
         gossip_config_set(config, "name", name, &err) != GOSSIP_OK ||
@@ -536,26 +532,26 @@ static void open_pool(int index)
     gossip_pool_config_free(config);
 }
 
-static void open_services(void)
+static void open_services()
 {
     gossip_error_t *err;
 
-    if (gossip_pool_serve_with(pools[0], "whoami", 1, on_whoami, NULL, NULL, &err) != GOSSIP_OK ||
+    if (gossip_pool_serve_with(pools[0], "whoami", 1, on_whoami, nullptr, nullptr, &err) != GOSSIP_OK ||
         gossip_listen(node, ECHO_ID, &echo_listener, &err) != GOSSIP_OK ||
         gossip_listen_tcp(node, &http_listener, &err) != GOSSIP_OK ||
         gossip_packets(node, &packets, &err) != GOSSIP_OK)
         die("services", err);
     if (gossip_queue_new(1000, 1 << 20, &publications) != GOSSIP_OK)
-        die("queue", NULL);
+        die("queue", nullptr);
 }
 
-static void announce(void)
+static void announce()
 {
     char text[GOSSIP_ADDR_TEXT_SIZE] = "";
     gossip_addr_t addr;
 
     if (gossip_local_addr(node, &addr) == GOSSIP_OK)
-        gossip_addr_format(&addr, text, sizeof text, NULL);
+        gossip_addr_format(&addr, text, sizeof text, nullptr);
     begin_event("ready");
     put_text("name", name);
     put_text("addr", text);
@@ -569,7 +565,7 @@ int main(int argc, char **argv)
     static const struct service http = {&http_listener, serve_http};
     pthread_t threads[4];
     gossip_error_t *err;
-    char *line = NULL;
+    char *line = nullptr;
     size_t cap = 0;
     int goodbye = 0;
 
@@ -582,11 +578,11 @@ int main(int argc, char **argv)
     for (int i = 0; i < POOLS; i++)
         open_pool(i);
     open_services();
-    if (pthread_create(&threads[0], NULL, run_service, (void *)&echo) != 0 ||
-        pthread_create(&threads[1], NULL, run_service, (void *)&http) != 0 ||
-        pthread_create(&threads[2], NULL, run_datagrams, NULL) != 0 ||
-        pthread_create(&threads[3], NULL, run_publications, NULL) != 0)
-        die("threads", NULL);
+    if (pthread_create(&threads[0], nullptr, run_service, (void *)&echo) != 0 ||
+        pthread_create(&threads[1], nullptr, run_service, (void *)&http) != 0 ||
+        pthread_create(&threads[2], nullptr, run_datagrams, nullptr) != 0 ||
+        pthread_create(&threads[3], nullptr, run_publications, nullptr) != 0)
+        die("threads", nullptr);
     if (gossip_start(node, &err) != GOSSIP_OK)
         die("start", err);
     announce();
@@ -601,7 +597,7 @@ int main(int argc, char **argv)
         report("quit", err);
     gossip_queue_close(publications);
     for (int i = 0; i < 4; i++) /* their calls have returned CLOSED */
-        pthread_join(threads[i], NULL);
+        pthread_join(threads[i], nullptr);
     gossip_queue_free(publications);
     gossip_packets_free(packets);
     gossip_listener_free(http_listener);

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Names each tool that a build lacks, with the command that installs it: needs.sh TOOL...
 #
-# The tools are cargo, cc, c++, python, venv, make, cmake, openssl and maturin. CARGO, CC, CXX, PYTHON and MATURIN may name other programs.
+# The tools are cargo, cc, c23, c++, python, venv, make, cmake, openssl and maturin. CARGO, CC, CXX, PYTHON and MATURIN may name other programs.
 root=${0%/*}/../..
 status=0
 
@@ -75,6 +75,11 @@ has_c_compiler() {
     exists "${CC:-cc}" || { [ "${CC:-cc}" = cc ] && { exists gcc || exists clang; }; }
 }
 
+# The examples and the tests need it, but the library doesn't.
+knows_c23() {
+    echo 'constexpr void *none = nullptr;' | ${CC:-cc} -std=c23 -fsyntax-only -x c - >/dev/null 2>&1
+}
+
 python_runs() {
     if command -v "$python" >/dev/null; then "$python" -c "$1"; else $python -c "$1"; fi >/dev/null 2>&1
 }
@@ -86,9 +91,14 @@ for tool; do
     cmake) check_cmake ;;
     cc) has_c_compiler || lacks "a C compiler, but ${CC:-cc} is missing" "$(package 'gcc libc6-dev' gcc build-base gcc)" ;;
     c++) exists "${CXX:-c++}" || lacks "a C++ compiler, but ${CXX:-c++} is missing" "$(package g++ gcc-c++ build-base gcc)" ;;
+    c23)
+        ! exists "${CC:-cc}" || knows_c23 ||
+            lacks "a compiler for C23, such as GCC 16, as ${CC:-cc} or as CC" "$(package clang-22 gcc build-base gcc)"
+        ;;
+    # The packages of most distributions are too old.
     python)
-        python_runs 'import sys; sys.exit(sys.version_info < (3, 11))' ||
-            lacks "Python 3.11 or later, as $python or as PYTHON" "$(package python3 python3 python3 python)"
+        python_runs 'import sys; sys.exit(sys.version_info < (3, 15))' ||
+            lacks "Python 3.15 or later, as $python or as PYTHON" 'pipx run uv python install --default 3.15'
         ;;
     venv)
         [ -x "${CARGO_TARGET_DIR:-$root/target}/venv/bin/pip" ] || ! exists "$python" || python_runs 'import venv, ensurepip' ||

@@ -24,9 +24,10 @@ case $file in
 esac
 [ -f "$file" ] || fail "there is no file $file"
 
+# gnu2x is C23 with POSIX, under the name that old compilers know too.
 case $file in
 *.py) compiler='' ;;
-*.c) compiler="${CC:-cc} -g -Wall -Iinclude ${CPPFLAGS:-} ${CFLAGS:-}" ;;
+*.c) compiler="${CC:-cc} -std=gnu2x -g -Wall -Iinclude ${CPPFLAGS:-} ${CFLAGS:-}" ;;
 *.cpp | *.cc | *.cxx) compiler="${CXX:-c++} -std=c++23 -g -Wall -Iinclude ${CPPFLAGS:-} ${CXXFLAGS:-}" ;;
 *) fail "the name of $file must end in .c, .cpp, .cc, .cxx or .py" ;;
 esac

@@ -13,7 +13,7 @@ static int has_series(const gossip_pool_t *worker, const char *before, const cha
 
     EXPECT(GOSSIP_OK, gossip_local_addr(gossip_pool_node(worker), &addr));
     snprintf(line, sizeof line, "\n%sworker=\"%d\"%s ", before, addr.port, after);
-    return strstr(text, line) != NULL;
+    return strstr(text, line) != nullptr;
 }
 
 static int has_all(const gossip_pool_t *first, const gossip_pool_t *second)
@@ -23,10 +23,10 @@ static int has_all(const gossip_pool_t *first, const gossip_pool_t *second)
            has_series(second, "gossip_pool_ready{pool=\"1\",", "}");
 }
 
-int main(void)
+int main()
 {
     char seed[GOSSIP_ADDR_TEXT_SIZE];
-    const char *joining[] = {"seeds", seed, "log_level", "error", NULL};
+    const char *joining[] = {"seeds", seed, "log_level", "error", nullptr};
     gossip_config_t *node_config;
     gossip_pool_config_t *shop, *further;
     gossip_pool_t *first, *views, *second;
@@ -37,25 +37,25 @@ int main(void)
     CHECK(setenv("GOSSIP_BIND", ":0", 1) == 0);
     start_watchdog();
     gossip_queue_t *queue = open_queue(1);
-    OK(gossip_connect("shop", NULL, NULL, WAIT_MS, &first, &err));
-    OK(gossip_connect_config("shop", NULL, &node_config, &shop, &err));
+    OK(gossip_connect("shop", nullptr, nullptr, WAIT_MS, &first, &err));
+    OK(gossip_connect_config("shop", nullptr, &node_config, &shop, &err));
     OK(gossip_pool_config_further_pool(shop, 2, &further, &err));
-    OK(gossip_register_pool(gossip_pool_node(first), further, NULL, &views, &err));
+    OK(gossip_register_pool(gossip_pool_node(first), further, nullptr, &views, &err));
     OK(gossip_listen_tcp(gossip_pool_node(first), &listener, &err));
     EXPECT(GOSSIP_OK, gossip_local_addr(gossip_pool_node(first), &addr));
-    EXPECT(GOSSIP_OK, gossip_addr_format(&addr, seed, sizeof seed, NULL));
-    OK(gossip_connect("shop", joining, NULL, WAIT_MS, &second, &err));
+    EXPECT(GOSSIP_OK, gossip_addr_format(&addr, seed, sizeof seed, nullptr));
+    OK(gossip_connect("shop", joining, nullptr, WAIT_MS, &second, &err));
 
     EVENTUALLY(gossip_pool_all_metrics(views, WAIT_MS, text, sizeof text, &len) == GOSSIP_OK && has_all(first, second));
     CHECK(len == strlen(text));
-    EXPECT(GOSSIP_OK, gossip_pool_all_metrics(second, 0, text, sizeof text, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_all_metrics(second, 0, text, sizeof text, nullptr));
     CHECK(has_series(second, "gossip_pool_ready{pool=\"1\",", "}") && !has_all(first, second));
     EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_pool_all_metrics(first, WAIT_MS, text, 10, &len));
     CHECK(len > 10 && strlen(text) == 9);
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_all_metrics(first, WAIT_MS, NULL, sizeof text, NULL));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_all_metrics(first, WAIT_MS, nullptr, sizeof text, nullptr));
 
     OK(gossip_pool_all_metrics_async(second, WAIT_MS, queue, 7, &err));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_all_metrics_async(second, WAIT_MS, queue, 8, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_all_metrics_async(second, WAIT_MS, queue, 8, nullptr));
     gossip_event_t *result = await(queue, GOSSIP_EVENT_RESULT);
     OK(gossip_event_result(result, &err));
     const uint8_t *data = gossip_event_data(result, &len);
@@ -66,12 +66,12 @@ int main(void)
     gossip_event_free(result);
 
     OK(gossip_pool_shutdown(views, WAIT_MS, &err));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_all_metrics(views, WAIT_MS, text, sizeof text, NULL));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_all_metrics_async(views, WAIT_MS, queue, 9, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_all_metrics(views, WAIT_MS, text, sizeof text, nullptr));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_all_metrics_async(views, WAIT_MS, queue, 9, nullptr));
     gossip_pool_free(views);
     gossip_listener_free(listener);
-    OK(gossip_disconnect(second, WAIT_MS, NULL, &err));
-    OK(gossip_disconnect(first, WAIT_MS, NULL, &err));
+    OK(gossip_disconnect(second, WAIT_MS, nullptr, &err));
+    OK(gossip_disconnect(first, WAIT_MS, nullptr, &err));
     gossip_config_free(node_config);
     gossip_pool_config_free(shop);
     gossip_pool_config_free(further);

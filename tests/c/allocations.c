@@ -13,14 +13,14 @@ enum { ID = 0x0101, CONNECTIONS = 50 };
 static uint64_t unaccepted(const gossip_listener_t *listener)
 {
     uint64_t pending = 0;
-    EXPECT(GOSSIP_OK, gossip_listener_stats(listener, NULL, NULL, &pending, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_stats(listener, nullptr, nullptr, &pending, nullptr));
     return pending;
 }
 
 static int connect_to(const gossip_t *node)
 {
     const unsigned char id[2] = {ID >> 8, ID & 0xff};
-    struct sockaddr_in to = {0};
+    struct sockaddr_in to = {};
     gossip_addr_t local;
     int client = socket(AF_INET, SOCK_STREAM, 0);
 
@@ -60,14 +60,14 @@ static void a_snapshot_of_what_has_not_changed_is_one_handle(const gossip_pool_t
     long before;
 
     EXPECT(GOSSIP_OK, gossip_pool_members(pool, &members));
-    CHECK(strcmp(gossip_member_name(gossip_members_get(members, 0), NULL), "ada") == 0);
+    CHECK(strcmp(gossip_member_name(gossip_members_get(members, 0), nullptr), "ada") == 0);
     before = allocations;
     EXPECT(GOSSIP_OK, gossip_pool_members(pool, &again));
-    CHECK(gossip_member_name(gossip_members_get(again, 0), NULL) ==
-          gossip_member_name(gossip_members_get(members, 0), NULL));
+    CHECK(gossip_member_name(gossip_members_get(again, 0), nullptr) ==
+          gossip_member_name(gossip_members_get(members, 0), nullptr));
     CHECK(allocations - before == 1);
     gossip_members_free(members);
-    CHECK(strcmp(gossip_member_name(gossip_members_get(again, 0), NULL), "ada") == 0);
+    CHECK(strcmp(gossip_member_name(gossip_members_get(again, 0), nullptr), "ada") == 0);
     gossip_members_free(again);
 }
 
@@ -87,7 +87,7 @@ static void looking_allocates_nothing(const gossip_t *node, const gossip_pool_t 
     EXPECT(GOSSIP_OK, gossip_pool_max_broadcast_size(pool, &size));
     CHECK(num_members(pool) == 1);
     EXPECT(GOSSIP_ERR_AGAIN, gossip_queue_poll(queue, 0, &event));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_listener_accept(listener, 0, 0, &fd, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_listener_accept(listener, 0, 0, &fd, nullptr));
     CHECK(allocations == before);
 }
 
@@ -121,7 +121,7 @@ static void polling_a_reply_allocates_nothing(const gossip_pool_t *pool)
         event = await(queue, GOSSIP_EVENT_REQUEST);
         EXPECT(GOSSIP_OK, gossip_event_reply_bytes(event, "ho", 2));
         gossip_event_free(event);
-        EVENTUALLY(gossip_queue_stats(queue, NULL, NULL, &pending, NULL) == GOSSIP_OK && pending == 1);
+        EVENTUALLY(gossip_queue_stats(queue, nullptr, nullptr, &pending, nullptr) == GOSSIP_OK && pending == 1);
 
         const long before = allocations;
         EXPECT(GOSSIP_OK, gossip_queue_poll(queue, 0, &event));
@@ -148,7 +148,7 @@ static void a_publication_allocates_nothing_of_its_own(const gossip_pool_t *pool
     for (int i = 0; i < MANY; i++) {
         event = await(queue, GOSSIP_EVENT_PUBLICATION);
         CHECK(is_text(event, "hi") && strcmp(gossip_event_subject(event), "s") == 0);
-        CHECK(strcmp(gossip_event_sender_name(event, NULL), "ada") == 0);
+        CHECK(strcmp(gossip_event_sender_name(event, nullptr), "ada") == 0);
         gossip_event_free(event);
     }
     CHECK(allocations - before < MANY / 4);
@@ -158,9 +158,9 @@ static void a_publication_allocates_nothing_of_its_own(const gossip_pool_t *pool
 /* The node takes the buffer of publications whenever it gets a CPU, and the next publication allocates a new one. So the
  * node must not run between any two publications. Its threads inherit both settings, and with SCHED_BATCH a thread that
  * wakes up doesn't preempt the running one (sched(7)). */
-static void let_threads_take_turns(void)
+static void let_threads_take_turns()
 {
-    const struct sched_param priority = {0};
+    const struct sched_param priority = {};
     cpu_set_t one;
 
     CPU_ZERO(&one);
@@ -170,7 +170,7 @@ static void let_threads_take_turns(void)
         CHECK(sched_setscheduler(0, SCHED_BATCH, &priority) == 0);
 }
 
-int main(void)
+int main()
 {
     gossip_listener_t *listener;
     gossip_queue_t *queue;

@@ -11,9 +11,9 @@ static gossip_event_t *result(gossip_queue_t *queue, uint64_t tag, gossip_status
 {
     gossip_event_t *event = await(queue, GOSSIP_EVENT_RESULT);
 
-    if (gossip_event_result(event, NULL) != status)
+    if (gossip_event_result(event, nullptr) != status)
         OK(gossip_event_result(event, &err)); /* prints the message */
-    EXPECT(status, gossip_event_result(event, NULL));
+    EXPECT(status, gossip_event_result(event, nullptr));
     CHECK(gossip_event_tag(event) == tag && gossip_event_pool_id(event) == 1);
     return event;
 }
@@ -23,7 +23,7 @@ static void expect_message(gossip_queue_t *queue, const char *text)
     gossip_event_t *event = await(queue, GOSSIP_EVENT_MESSAGE);
 
     CHECK(is_text(event, text));
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_event_result(event, NULL));
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_event_result(event, nullptr));
     gossip_event_free(event);
 }
 
@@ -55,7 +55,7 @@ static void join_and_messages(struct peer ada, struct peer bob)
     OK(gossip_pool_update_node_async(ada.pool, "web", 3, PATIENCE_MS, ada.queue, 4, &err));
     gossip_event_free(result(ada.queue, 4, GOSSIP_OK));
     event = await(bob.queue, GOSSIP_EVENT_UPDATE);
-    CHECK(strcmp((const char *)gossip_member_meta(gossip_event_member(event), NULL), "web") == 0);
+    CHECK(strcmp((const char *)gossip_member_meta(gossip_event_member(event), nullptr), "web") == 0);
     gossip_event_free(event);
 }
 
@@ -63,12 +63,12 @@ static void blocking_calls_take_names_too(struct peer ada, struct peer bob)
 {
     const char *name = "bob";
 
-    OK(gossip_pool_send_reliable_to(ada.pool, name, "three", 5, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_send_reliable_to(ada.pool, name, "three", 5, PATIENCE_MS, nullptr, &err));
     expect_message(bob.queue, "three");
     OK(gossip_pool_send_best_effort_to(ada.pool, name, "four", 4, 0, &err));
     expect_message(bob.queue, "four");
-    OK(gossip_pool_ping_to(ada.pool, name, PATIENCE_MS, NULL, &err));
-    OK(gossip_pool_join(ada.pool, &name, 1, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_ping_to(ada.pool, name, PATIENCE_MS, nullptr, &err));
+    OK(gossip_pool_join(ada.pool, &name, 1, PATIENCE_MS, nullptr, &err));
 }
 
 static void a_connection_is_taken_once_or_closed(struct peer ada, struct peer bob)
@@ -81,7 +81,7 @@ static void a_connection_is_taken_once_or_closed(struct peer ada, struct peer bo
     for (int is_taken = 0; is_taken < 2; is_taken++) {
         OK(gossip_pool_dial_async(ada.pool, "bob", SERVICE, PATIENCE_MS, ada.queue, 5, &err));
         gossip_event_t *event = result(ada.queue, 5, GOSSIP_OK);
-        OK(gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &accepted, NULL));
+        OK(gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &accepted, nullptr));
         EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_take_fd(event, 99, &fd));
         if (is_taken) {
             OK(gossip_event_take_fd(event, GOSSIP_FD_NONBLOCK, &fd));
@@ -93,7 +93,7 @@ static void a_connection_is_taken_once_or_closed(struct peer ada, struct peer bo
         CHECK(read(accepted, &byte, 1) == is_taken && close(accepted) == 0);
     }
     OK(gossip_pool_dial(ada.pool, "bob", SERVICE, PATIENCE_MS, GOSSIP_FD_BLOCKING, &fd, &err));
-    OK(gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &accepted, NULL));
+    OK(gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &accepted, nullptr));
     CHECK(!(fcntl(fd, F_GETFL) & O_NONBLOCK) && close(fd) == 0 && close(accepted) == 0);
     gossip_listener_free(listener);
 }
@@ -130,18 +130,18 @@ static void leave(struct peer ada, struct peer bob)
     gossip_event_free(event);
 }
 
-static void each_call_has_exactly_one_result(void)
+static void each_call_has_exactly_one_result()
 {
-    struct peer ada = start_peer(open_node("ada"), patient_pool(), NULL);
+    struct peer ada = start_peer(open_node("ada"), patient_pool(), nullptr);
     gossip_t *unstarted = open_node("silent"); /* its port accepts connections and never responds */
     const char *silent = addr_of(unstarted);
     gossip_queue_t *queue = open_queue(2);
     gossip_event_t *event;
     gossip_error_t *why;
 
-    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_send_reliable_async(ada.pool, silent, "x", SIZE_MAX / 2, -1, queue, 0, NULL));
-    EXPECT(GOSSIP_ERR_RESERVED, gossip_pool_dial_async(ada.pool, silent, 0xFE01, -1, queue, 0, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_leave_async(ada.pool, -1, NULL, 0, NULL));
+    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_send_reliable_async(ada.pool, silent, "x", SIZE_MAX / 2, -1, queue, 0, nullptr));
+    EXPECT(GOSSIP_ERR_RESERVED, gossip_pool_dial_async(ada.pool, silent, 0xFE01, -1, queue, 0, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_leave_async(ada.pool, -1, nullptr, 0, nullptr));
 
     OK(gossip_pool_dial_async(ada.pool, closed_addr(), GOSSIP_DIAL_NATIVE, PATIENCE_MS, queue, 1, &err));
     event = result(queue, 1, GOSSIP_ERR_CONNECT);
@@ -154,7 +154,7 @@ static void each_call_has_exactly_one_result(void)
 
     OK(gossip_pool_send_reliable_async(ada.pool, silent, "x", 1, -1, queue, 3, &err));
     OK(gossip_pool_ping_async(ada.pool, silent, -1, queue, 4, &err));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_ping_async(ada.pool, silent, -1, queue, 5, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_ping_async(ada.pool, silent, -1, queue, 5, nullptr));
     OK(gossip_queue_cancel(queue, 3));
     EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_queue_cancel(queue, 3));
     gossip_event_free(result(queue, 3, GOSSIP_ERR_CANCELLED));
@@ -162,7 +162,7 @@ static void each_call_has_exactly_one_result(void)
     OK(gossip_pool_ping_async(ada.pool, silent, -1, ada.queue, 6, &err));
     OK(gossip_queue_close(ada.queue));
     gossip_event_free(result(ada.queue, 6, GOSSIP_ERR_CANCELLED));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_leave_async(ada.pool, -1, ada.queue, 7, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_leave_async(ada.pool, -1, ada.queue, 7, nullptr));
 
     free_peer(ada);
     gossip_event_free(result(queue, 4, GOSSIP_ERR_CLOSED));
@@ -177,10 +177,10 @@ static struct peer start_encrypted(const char *name)
 
     OK(gossip_pool_config_set(config, "probe_timeout_ms", "500", &err)); /* a migration waits that long */
     OK(gossip_pool_config_add_key(config, "the first key 12", 16, &err));
-    return start_peer(open_node(name), config, NULL);
+    return start_peer(open_node(name), config, nullptr);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     struct peer ada = start_encrypted("ada"), bob = start_encrypted("bob");

@@ -39,7 +39,7 @@ static void open_group(struct group *group, size_t size, void configure(gossip_p
         OK(gossip_start(group->nodes[i], &err));
         seed = addr_of(group->nodes[0]);
         if (i > 0)
-            OK(gossip_pool_join(group->pools[i], &seed, 1, PATIENCE_MS, NULL, &err));
+            OK(gossip_pool_join(group->pools[i], &seed, 1, PATIENCE_MS, nullptr, &err));
     }
     EVENTUALLY(all_see(group, size));
 }
@@ -66,7 +66,7 @@ static void patient(gossip_pool_config_t *config)
 
 static void a_broadcast_reaches_everyone_once(struct group *group, size_t sender)
 {
-    int heard[MOST] = {0};
+    int heard[MOST] = {};
 
     OK(gossip_pool_broadcast(group->pools[sender], "to all", 6, PATIENCE_MS, &err));
     for (size_t count = 1; count < group->size; count++) {
@@ -81,7 +81,7 @@ static void a_broadcast_reaches_everyone_once(struct group *group, size_t sender
 /* A member that has the newest is told of no older one. */
 static void the_newest_of_a_name_is_what_everyone_has_in_the_end(struct group *group, size_t sender)
 {
-    int newest[MOST] = {0};
+    int newest[MOST] = {};
     size_t done = 1;
 
     for (int value = 1; value <= VALUES; value++) {
@@ -174,7 +174,7 @@ static void halves_find_each_other_again(struct group *group)
         EVENTUALLY(counted(group->pools[i], "members_lost") == 0);
 }
 
-int main(void)
+int main()
 {
     static struct group group;
 

@@ -23,25 +23,24 @@ struct questions {
     atomic_int stuck;
 };
 
-static int32_t shut_down_when_asked(void *user_data, int32_t join, gossip_buffer_t *out)
+static int32_t shut_down_when_asked(void *user_data, int32_t, gossip_buffer_t *out)
 {
     struct questions *questions = user_data;
 
-    (void)join;
-    questions->shutdown = gossip_shutdown(questions->own, -1, NULL);
+    questions->shutdown = gossip_shutdown(questions->own, -1, nullptr);
     questions->asked_by = thread_id();
     questions->asked++;
     EXPECT(GOSSIP_OK, gossip_buffer_append(out, "state", 5));
     return GOSSIP_CB_DONE;
 }
 
-static void a_shutdown_from_a_question_is_refused(void)
+static void a_shutdown_from_a_question_is_refused()
 {
     struct questions questions = {.own = open_node("asked"), .shutdown = 1};
     gossip_delegate_t delegate = {
         .struct_size = sizeof delegate, .user_data = &questions, .local_state = shut_down_when_asked};
     gossip_t *other = open_node("asking");
-    gossip_pool_t *pool = open_pool(questions.own, 1, &delegate), *other_pool = open_pool(other, 1, NULL);
+    gossip_pool_t *pool = open_pool(questions.own, 1, &delegate), *other_pool = open_pool(other, 1, nullptr);
 
     OK(gossip_start(questions.own, &err));
     OK(gossip_start(other, &err));
@@ -54,17 +53,16 @@ static void a_shutdown_from_a_question_is_refused(void)
     gossip_pool_free(other_pool);
 }
 
-static void end_the_other(void *user_data, const gossip_member_t *member)
+static void end_the_other(void *user_data, const gossip_member_t *)
 {
     struct questions *questions = user_data;
 
-    (void)member;
     questions->notified_by = thread_id();
-    questions->other_shutdown = gossip_shutdown(questions->other, PATIENCE_MS, NULL);
+    questions->other_shutdown = gossip_shutdown(questions->other, PATIENCE_MS, nullptr);
     questions->notified++;
 }
 
-static void a_callback_can_end_another_node(void)
+static void a_callback_can_end_another_node()
 {
     struct questions questions = {.other = open_node("other"), .other_shutdown = 1};
     gossip_delegate_t delegate = {
@@ -81,22 +79,19 @@ static void a_callback_can_end_another_node(void)
     gossip_pool_free(pool);
 }
 
-static void stay_in_the_notification(void *user_data, const gossip_member_t *member)
+static void stay_in_the_notification(void *user_data, const gossip_member_t *)
 {
     struct questions *questions = user_data;
 
-    (void)member;
     questions->notified++;
     pthread_mutex_lock(&questions->lock);
     pthread_mutex_unlock(&questions->lock);
 }
 
-static int32_t answer(void *user_data, int32_t join, gossip_buffer_t *out)
+static int32_t answer(void *user_data, int32_t, gossip_buffer_t *)
 {
     struct questions *questions = user_data;
 
-    (void)join;
-    (void)out;
     questions->asked++;
     if (questions->stuck) {
         pthread_mutex_lock(&questions->lock);
@@ -112,12 +107,12 @@ static void joins_although(int stuck_in_the_question)
     gossip_delegate_t delegate = {
         .struct_size = sizeof delegate,
         .user_data = &questions,
-        .notify_join = stuck_in_the_question ? NULL : stay_in_the_notification,
+        .notify_join = stuck_in_the_question ? nullptr : stay_in_the_notification,
         .local_state = answer,
     };
     gossip_t *node = open_node("node"), *other = open_node("other");
     gossip_pool_config_t *config = fast_pool(1);
-    gossip_pool_t *pool, *other_pool = open_pool(other, 1, NULL);
+    gossip_pool_t *pool, *other_pool = open_pool(other, 1, nullptr);
 
     OK(gossip_pool_config_set(config, "query_timeout_ms", "50", &err));
     OK(gossip_register_pool(node, config, &delegate, &pool, &err));
@@ -136,12 +131,12 @@ static void joins_although(int stuck_in_the_question)
     gossip_pool_free(other_pool);
 }
 
-static void a_slow_notification_delays_no_question(void)
+static void a_slow_notification_delays_no_question()
 {
     joins_although(0);
 }
 
-static void a_question_without_an_answer_has_a_deadline(void)
+static void a_question_without_an_answer_has_a_deadline()
 {
     joins_although(1);
 }
@@ -150,20 +145,20 @@ static void ping_who_joined(void *user_data, const gossip_member_t *member)
 {
     struct questions *questions = user_data;
 
-    if (strcmp(gossip_member_name(member, NULL), "joining") != 0)
+    if (strcmp(gossip_member_name(member, nullptr), "joining") != 0)
         return;
     questions->notified_by = thread_id();
-    questions->ping = gossip_pool_ping(questions->other_pool, member, PATIENCE_MS, NULL, NULL);
+    questions->ping = gossip_pool_ping(questions->other_pool, member, PATIENCE_MS, nullptr, nullptr);
     questions->notified++;
 }
 
-static void callbacks_may_make_blocking_calls(void)
+static void callbacks_may_make_blocking_calls()
 {
     struct questions questions = {.ping = 1};
     gossip_delegate_t delegate = {
         .struct_size = sizeof delegate, .user_data = &questions, .notify_join = ping_who_joined};
     gossip_t *node = open_node("node"), *other = open_node("joining");
-    gossip_pool_t *other_pool = open_pool(other, 1, NULL);
+    gossip_pool_t *other_pool = open_pool(other, 1, nullptr);
 
     questions.other_pool = open_pool(node, 1, &delegate);
     OK(gossip_start(node, &err));
@@ -178,7 +173,7 @@ static void callbacks_may_make_blocking_calls(void)
     gossip_pool_free(other_pool);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     a_shutdown_from_a_question_is_refused();

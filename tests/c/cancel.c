@@ -32,8 +32,8 @@ static void *broadcast(void *argument)
 {
     struct work *work = argument;
     for (;; work->rounds++)
-        (void)gossip_pool_broadcast(work->pool, "x", 1, 0, NULL);
-    return NULL;
+        (void)gossip_pool_broadcast(work->pool, "x", 1, 0, nullptr);
+    return nullptr;
 }
 
 static void *look_at_members(void *argument)
@@ -44,7 +44,7 @@ static void *look_at_members(void *argument)
         if (gossip_pool_members(work->pool, &members) == GOSSIP_OK)
             gossip_members_free(members);
     }
-    return NULL;
+    return nullptr;
 }
 
 #ifndef __SANITIZE_ADDRESS__
@@ -53,13 +53,13 @@ static void *begin_and_end(void *argument)
     struct work *work = argument;
     for (;; work->rounds++) {
         gossip_t *node = open_node("short");
-        gossip_pool_t *pool = open_pool(node, 1, NULL);
+        gossip_pool_t *pool = open_pool(node, 1, nullptr);
         OK(gossip_start(node, &err));
         OK(gossip_shutdown(node, PATIENCE_MS, &err));
         gossip_pool_free(pool);
         gossip_free(node);
     }
-    return NULL;
+    return nullptr;
 }
 #endif
 
@@ -77,7 +77,7 @@ static void a_thread_that_calls_in_a_loop_ends(struct work *work)
         pthread_t thread;
         void *result;
         work->rounds = 0;
-        CHECK(pthread_create(&thread, NULL, loops[i], work) == 0);
+        CHECK(pthread_create(&thread, nullptr, loops[i], work) == 0);
         EVENTUALLY(work->rounds > 2);
         CHECK(pthread_cancel(thread) == 0 && pthread_join(thread, &result) == 0);
         CHECK(result == PTHREAD_CANCELED);
@@ -87,13 +87,13 @@ static void a_thread_that_calls_in_a_loop_ends(struct work *work)
 enum { WAIT_MS = 300 };
 
 /* On a busy machine the call may be over before the thread is cancelled. */
-static void *wait_to_be_cancelled(void)
+static void *wait_to_be_cancelled()
 {
     for (;;) {
         pthread_testcancel(); /* nothing else here ends a thread: the thread sanitizer takes it for an error */
         sched_yield();
     }
-    return NULL;
+    return nullptr;
 }
 
 static void *poll_queue(void *argument)
@@ -109,7 +109,7 @@ static void *accept_connection(void *argument)
 {
     struct work *work = argument;
     gossip_fd_t fd;
-    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_listener_accept(work->listener, WAIT_MS, 0, &fd, NULL));
+    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_listener_accept(work->listener, WAIT_MS, 0, &fd, nullptr));
     work->returned = 1;
     return wait_to_be_cancelled();
 }
@@ -119,7 +119,7 @@ static void *receive(void *argument)
     struct work *work = argument;
     char data[10];
     size_t len;
-    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_packets_recv(work->packets, data, sizeof data, &len, NULL, WAIT_MS));
+    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_packets_recv(work->packets, data, sizeof data, &len, nullptr, WAIT_MS));
     work->returned = 1;
     return wait_to_be_cancelled();
 }
@@ -128,7 +128,7 @@ static void *join(void *argument)
 {
     struct work *work = argument;
     const char *seed = work->silent;
-    CHECK(gossip_pool_join(work->pool, &seed, 1, WAIT_MS, NULL, NULL) != GOSSIP_OK);
+    CHECK(gossip_pool_join(work->pool, &seed, 1, WAIT_MS, nullptr, nullptr) != GOSSIP_OK);
     work->returned = 1;
     return wait_to_be_cancelled();
 }
@@ -136,7 +136,7 @@ static void *join(void *argument)
 static void *send_reliable(void *argument)
 {
     struct work *work = argument;
-    CHECK(gossip_pool_send_reliable_to(work->pool, work->silent, "x", 1, WAIT_MS, NULL, NULL) != GOSSIP_OK);
+    CHECK(gossip_pool_send_reliable_to(work->pool, work->silent, "x", 1, WAIT_MS, nullptr, nullptr) != GOSSIP_OK);
     work->returned = 1;
     return wait_to_be_cancelled();
 }
@@ -144,7 +144,7 @@ static void *send_reliable(void *argument)
 static void *ping(void *argument)
 {
     struct work *work = argument;
-    CHECK(gossip_pool_ping_to(work->pool, closed_addr(), WAIT_MS, NULL, NULL) != GOSSIP_OK);
+    CHECK(gossip_pool_ping_to(work->pool, closed_addr(), WAIT_MS, nullptr, nullptr) != GOSSIP_OK);
     work->returned = 1;
     return wait_to_be_cancelled();
 }
@@ -159,7 +159,7 @@ static void a_call_that_waits_comes_to_its_end(struct work *work)
         const int64_t deadline = now_ms() + PATIENCE_MS;
         /* A thread that is cancelled before it enters the call doesn't return from it, so try again. */
         for (work->returned = 0; !work->returned;) {
-            CHECK(now_ms() < deadline && pthread_create(&thread, NULL, waits[i], work) == 0);
+            CHECK(now_ms() < deadline && pthread_create(&thread, nullptr, waits[i], work) == 0);
             pause_ms(WAIT_MS / 3);
             CHECK(pthread_cancel(thread) == 0 && pthread_join(thread, &result) == 0);
             CHECK(result == PTHREAD_CANCELED);
@@ -176,10 +176,10 @@ static void *open_one_more(void *argument)
 
     while (!go) { /* which ends no thread */
     }
-    if (gossip_new(NULL, &node, NULL) == GOSSIP_OK)
+    if (gossip_new(nullptr, &node, nullptr) == GOSSIP_OK)
         gossip_free(node);
     work->returned = 1;
-    return NULL;
+    return nullptr;
 }
 
 static void a_cancelled_thread_begins_nothing(struct work *work)
@@ -188,7 +188,7 @@ static void a_cancelled_thread_begins_nothing(struct work *work)
     void *result;
 
     work->returned = 0;
-    CHECK(pthread_create(&thread, NULL, open_one_more, work) == 0);
+    CHECK(pthread_create(&thread, nullptr, open_one_more, work) == 0);
     CHECK(pthread_cancel(thread) == 0);
     go = 1;
     CHECK(pthread_join(thread, &result) == 0 && result == PTHREAD_CANCELED && !work->returned);
@@ -199,10 +199,8 @@ static void count(void *user_data)
     (*(atomic_int *)user_data)++;
 }
 
-static void on_record(void *user_data, const gossip_record_t *record)
+static void on_record(void *, const gossip_record_t *)
 {
-    (void)user_data;
-    (void)record;
 }
 
 /* Closing a descriptor and writing to one would end a cancelled thread in the middle. */
@@ -225,8 +223,8 @@ static void *give_away(void *argument)
     EXPECT(GOSSIP_OK, gossip_queue_fd(queue, &fd));
     OK(gossip_start(node, &err));
     pthread_cancel(pthread_self());
-    CHECK(gossip_register_pool(node, config, &delegate, NULL, NULL) == GOSSIP_OK);
-    CHECK(gossip_set_log(node, GOSSIP_LOG_ERROR, on_record, destroyed, count, NULL) == GOSSIP_OK);
+    CHECK(gossip_register_pool(node, config, &delegate, nullptr, nullptr) == GOSSIP_OK);
+    CHECK(gossip_set_log(node, GOSSIP_LOG_ERROR, on_record, destroyed, count, nullptr) == GOSSIP_OK);
     gossip_listener_free(listener);
     gossip_packets_free(packets);
     gossip_queue_free(queue);
@@ -235,20 +233,20 @@ static void *give_away(void *argument)
     return wait_to_be_cancelled();
 }
 
-static void a_cancelled_thread_frees_and_is_rid_of_its_delegates(void)
+static void a_cancelled_thread_frees_and_is_rid_of_its_delegates()
 {
     atomic_int destroyed = 0;
     pthread_t thread;
     void *result;
 
-    CHECK(pthread_create(&thread, NULL, give_away, &destroyed) == 0);
+    CHECK(pthread_create(&thread, nullptr, give_away, &destroyed) == 0);
     CHECK(pthread_join(thread, &result) == 0 && result == PTHREAD_CANCELED);
     CHECK(destroyed == 2);
 }
 
-int main(void)
+int main()
 {
-    struct work work = {0};
+    struct work work = {};
 
     struct sockaddr_in addr = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     socklen_t size = sizeof addr;
@@ -259,7 +257,7 @@ int main(void)
     CHECK(getsockname(silent, (struct sockaddr *)&addr, &size) == 0);
     snprintf(work.silent, sizeof work.silent, "127.0.0.1:%u", ntohs(addr.sin_port));
     work.node = open_node("node");
-    work.pool = open_pool(work.node, 1, NULL);
+    work.pool = open_pool(work.node, 1, nullptr);
     EXPECT(GOSSIP_OK, gossip_queue_new(10, 1000, &work.queue));
     OK(gossip_listen(work.node, 0x0101, &work.listener, &err));
     OK(gossip_packets(work.node, &work.packets, &err));

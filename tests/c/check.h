@@ -33,7 +33,7 @@ enum { PATIENCE_MS = 20000, LIFETIME_S = 300 };
 /* Success, or the error's message. `call` uses `&err`. */
 #define OK(call) \
     do { \
-        gossip_error_t *err = NULL; \
+        gossip_error_t *err = nullptr; \
         const gossip_status_t check_of_call = (call); \
         check_ok(__FILE__, __LINE__, #call, check_of_call, err); \
         gossip_error_free(err); \
@@ -76,7 +76,7 @@ static inline void check_ok(const char *file, int line, const char *call, gossip
     _exit(1);
 }
 
-static inline int64_t now_ms(void)
+static inline int64_t now_ms()
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
@@ -86,7 +86,7 @@ static inline int64_t now_ms(void)
 static inline void pause_ms(long ms)
 {
     struct timespec span = {ms / 1000, ms % 1000 * 1000000};
-    nanosleep(&span, NULL);
+    nanosleep(&span, nullptr);
 }
 
 /* Entries of a folder such as /proc/self/fd, or -1. */
@@ -95,9 +95,9 @@ static inline int count_entries(const char *path)
     DIR *folder = opendir(path);
     int count = 0;
 
-    if (folder == NULL)
+    if (folder == nullptr)
         return -1;
-    while (readdir(folder) != NULL)
+    while (readdir(folder) != nullptr)
         count++;
     closedir(folder);
     return count;
@@ -113,12 +113,12 @@ enum { SANITIZER = 0 };
 /* Whether this is the only thread, apart from an emulator's and `others`. */
 static inline int is_single_threaded(int others)
 {
-    const int dots = 2, emulator = getenv("GOSSIP_TEST_EMULATOR") != NULL;
+    const int dots = 2, emulator = getenv("GOSSIP_TEST_EMULATOR") != nullptr;
     return count_entries("/proc/self/task") <= dots + 1 + emulator + others;
 }
 
 /* The number by which the kernel knows this thread. */
-static inline long thread_id(void)
+static inline long thread_id()
 {
     return syscall(SYS_gettid);
 }
@@ -131,13 +131,13 @@ static inline int is_asleep(long thread)
 
     snprintf(path, sizeof path, "/proc/self/task/%ld/stat", thread);
     file = fopen(path, "r");
-    if (file == NULL)
+    if (file == nullptr)
         return 0;
-    if (fgets(line, sizeof line, file) == NULL)
+    if (fgets(line, sizeof line, file) == nullptr)
         line[0] = '\0';
     fclose(file);
     const char *state = strrchr(line, ')'); /* 12 (name) S ... */
-    return state != NULL && strlen(state) > 2 && state[2] == 'S';
+    return state != nullptr && strlen(state) > 2 && state[2] == 'S';
 }
 
 /* A node on loopback with a free port. */
@@ -191,7 +191,7 @@ static inline const char *addr_of(const gossip_t *node)
 
     turn = !turn;
     EXPECT(GOSSIP_OK, gossip_local_addr(node, &addr));
-    EXPECT(GOSSIP_OK, gossip_addr_format(&addr, texts[turn], sizeof texts[turn], NULL));
+    EXPECT(GOSSIP_OK, gossip_addr_format(&addr, texts[turn], sizeof texts[turn], nullptr));
     return texts[turn];
 }
 
@@ -213,7 +213,7 @@ static inline unsigned bind_free_port(int sockets[2])
 }
 
 /* An address that refuses connections and ignores datagrams. This program holds its port. */
-static inline const char *closed_addr(void)
+static inline const char *closed_addr()
 {
     static char text[32];
     int sockets[2];
@@ -261,13 +261,13 @@ static inline void go_silent(gossip_t *node)
 }
 
 /* Called first: nothing here may hang the build. */
-static inline void start_watchdog(void)
+static inline void start_watchdog()
 {
     alarm(LIFETIME_S);
 }
 
 /* The limit of a listener whose backlog isn't set. */
-static inline size_t default_backlog(void)
+static inline size_t default_backlog()
 {
     struct rlimit files;
 

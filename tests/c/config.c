@@ -3,10 +3,10 @@
 
 static int contains(const char *text, const char *part)
 {
-    return strstr(text, part) != NULL;
+    return strstr(text, part) != nullptr;
 }
 
-static void a_refused_value_names_field_value_and_limit(void)
+static void a_refused_value_names_field_value_and_limit()
 {
     gossip_config_t *config;
     gossip_error_t *err;
@@ -22,7 +22,7 @@ static void a_refused_value_names_field_value_and_limit(void)
     gossip_config_free(config);
 }
 
-static void an_unknown_key_is_named(void)
+static void an_unknown_key_is_named()
 {
     gossip_config_t *config;
     gossip_error_t *err;
@@ -34,17 +34,17 @@ static void an_unknown_key_is_named(void)
     gossip_config_free(config);
 }
 
-static void values_that_do_not_fit_together_are_refused_at_registration(void)
+static void values_that_do_not_fit_together_are_refused_at_registration()
 {
     gossip_t *node = open_node("alone");
     gossip_pool_config_t *config;
-    gossip_pool_t *pool = NULL;
+    gossip_pool_t *pool = nullptr;
     gossip_error_t *err;
 
     OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &config, &err));
     OK(gossip_pool_config_set(config, "probe_timeout_ms", "2000", &err));
-    EXPECT(GOSSIP_ERR_CONFIG, gossip_register_pool(node, config, NULL, &pool, &err));
-    CHECK(pool == NULL);
+    EXPECT(GOSSIP_ERR_CONFIG, gossip_register_pool(node, config, nullptr, &pool, &err));
+    CHECK(pool == nullptr);
     CHECK(strcmp(gossip_error_field(err), "probe_timeout") == 0);
     CHECK(contains(gossip_error_message(err), "2s"));
     CHECK(contains(gossip_error_message(err), "1s"));
@@ -53,7 +53,7 @@ static void values_that_do_not_fit_together_are_refused_at_registration(void)
     gossip_free(node);
 }
 
-static void presets_and_ids_are_checked(void)
+static void presets_and_ids_are_checked()
 {
     gossip_pool_config_t *config;
     gossip_error_t *err;
@@ -65,11 +65,11 @@ static void presets_and_ids_are_checked(void)
         CHECK(strcmp(gossip_error_field(err), "id") == 0);
         gossip_error_free(err);
     }
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_config_new(1, 4, &config, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_config_new(1, -1, &config, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_config_new(1, 4, &config, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_config_new(1, -1, &config, nullptr));
 }
 
-static void every_key_can_be_listed_read_and_written_back(void)
+static void every_key_can_be_listed_read_and_written_back()
 {
     gossip_config_t *config;
     gossip_pool_config_t *pool;
@@ -83,23 +83,23 @@ static void every_key_can_be_listed_read_and_written_back(void)
         int32_t kind;
         EXPECT(GOSSIP_OK, gossip_config_key_at(i, &name, &kind, &range, &about));
         CHECK(*name != '\0' && *range != '\0' && *about != '\0');
-        EXPECT(GOSSIP_OK, gossip_config_get(config, name, value, sizeof value, NULL));
+        EXPECT(GOSSIP_OK, gossip_config_get(config, name, value, sizeof value, nullptr));
         OK(gossip_config_set(config, name, value, &err));
     }
     for (size_t i = 0; i < gossip_pool_config_key_count(); i++) {
         const char *name;
         int32_t kind;
-        EXPECT(GOSSIP_OK, gossip_pool_config_key_at(i, &name, &kind, NULL, NULL));
-        EXPECT(GOSSIP_OK, gossip_pool_config_get(pool, name, value, sizeof value, NULL));
+        EXPECT(GOSSIP_OK, gossip_pool_config_key_at(i, &name, &kind, nullptr, nullptr));
+        EXPECT(GOSSIP_OK, gossip_pool_config_get(pool, name, value, sizeof value, nullptr));
         OK(gossip_pool_config_set(pool, name, value, &err));
         CHECK((kind == GOSSIP_KEY_DURATION) == (strlen(name) > 3 && strcmp(name + strlen(name) - 3, "_ms") == 0));
     }
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_config_key_at(gossip_config_key_count(), NULL, NULL, NULL, NULL));
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_config_key_at(gossip_config_key_count(), nullptr, nullptr, nullptr, nullptr));
     gossip_pool_config_free(pool);
     gossip_config_free(config);
 }
 
-static void a_buffer_that_is_too_small_says_what_is_needed(void)
+static void a_buffer_that_is_too_small_says_what_is_needed()
 {
     gossip_config_t *config;
     char text[8] = "xxxxxxx";
@@ -107,7 +107,7 @@ static void a_buffer_that_is_too_small_says_what_is_needed(void)
 
     EXPECT(GOSSIP_OK, gossip_config_new(&config));
     OK(gossip_config_set(config, "name", "node-a", &err));
-    EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_config_get(config, "name", NULL, 0, &len));
+    EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_config_get(config, "name", nullptr, 0, &len));
     CHECK(len == 6);
     EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_config_get(config, "name", text, 6, &len));
     CHECK(len == 6 && strcmp(text, "node-") == 0);
@@ -116,7 +116,7 @@ static void a_buffer_that_is_too_small_says_what_is_needed(void)
     gossip_config_free(config);
 }
 
-static void keys_of_other_lengths_are_refused(void)
+static void keys_of_other_lengths_are_refused()
 {
     gossip_pool_config_t *config;
     gossip_error_t *err;
@@ -130,7 +130,7 @@ static void keys_of_other_lengths_are_refused(void)
     gossip_pool_config_free(config);
 }
 
-static void a_configuration_stays_the_callers(void)
+static void a_configuration_stays_the_callers()
 {
     gossip_t *first, *second;
     gossip_config_t *config;
@@ -145,15 +145,15 @@ static void a_configuration_stays_the_callers(void)
     gossip_config_free(config);
 
     char name[16];
-    EXPECT(GOSSIP_OK, gossip_node_name(first, name, sizeof name, NULL));
+    EXPECT(GOSSIP_OK, gossip_node_name(first, name, sizeof name, nullptr));
     CHECK(strcmp(name, "first") == 0);
     gossip_free(first);
     gossip_free(second);
 }
 
-static void a_busy_port_is_told_with_its_errno(void)
+static void a_busy_port_is_told_with_its_errno()
 {
-    gossip_t *node = open_node("first"), *other = NULL;
+    gossip_t *node = open_node("first"), *other = nullptr;
     gossip_config_t *config;
     gossip_error_t *err;
     gossip_addr_t addr;
@@ -165,14 +165,14 @@ static void a_busy_port_is_told_with_its_errno(void)
     OK(gossip_config_set(config, "bind_addr", "127.0.0.1", &err));
     OK(gossip_config_set(config, "bind_port", port, &err));
     EXPECT(GOSSIP_ERR_ADDR_IN_USE, gossip_new(config, &other, &err));
-    CHECK(other == NULL && gossip_error_os_errno(err) != 0);
+    CHECK(other == nullptr && gossip_error_os_errno(err) != 0);
     CHECK(contains(gossip_error_message(err), port));
     gossip_error_free(err);
     gossip_config_free(config);
     gossip_free(node);
 }
 
-static void versions_agree(void)
+static void versions_agree()
 {
     char text[32];
 
@@ -184,7 +184,7 @@ static void versions_agree(void)
     EXPECT(GOSSIP_ERR_ABI_MISMATCH, gossip_abi_check(GOSSIP_ABI_VERSION + 1));
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     versions_agree();

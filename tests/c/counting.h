@@ -36,7 +36,7 @@ int posix_memalign(void **memory, size_t alignment, size_t size)
 {
     allocations++;
     *memory = __libc_memalign(alignment, size);
-    return *memory == NULL ? ENOMEM : 0;
+    return *memory == nullptr ? ENOMEM : 0;
 }
 
 #endif

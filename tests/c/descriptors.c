@@ -57,7 +57,7 @@ struct port {
     gossip_listener_t *muxed, *native;
 };
 
-static struct port open_port(void)
+static struct port open_port()
 {
     struct port port = {.node = open_node("port")};
 
@@ -84,7 +84,7 @@ static gossip_fd_t dial(const struct port *port, int32_t id)
 static gossip_fd_t take(const gossip_listener_t *listener, uint32_t flags)
 {
     gossip_fd_t fd;
-    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, flags, &fd, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, flags, &fd, nullptr));
     return fd;
 }
 
@@ -177,7 +177,7 @@ static void *write_much(void *argument)
         }
     }
     CHECK(shutdown(fd, SHUT_WR) == 0);
-    return NULL;
+    return nullptr;
 }
 
 static void read_much(int fd)
@@ -197,13 +197,13 @@ static void bytes_are_intact_in_both_directions(const struct port *port)
     gossip_fd_t there = dial(port, ID), here;
     pthread_t writer;
 
-    CHECK(pthread_create(&writer, NULL, write_much, &there) == 0); /* right behind the id */
+    CHECK(pthread_create(&writer, nullptr, write_much, &there) == 0); /* right behind the id */
     here = take(port->muxed, GOSSIP_FD_BLOCKING);
     read_much(here);
-    CHECK(pthread_join(writer, NULL) == 0);
-    CHECK(pthread_create(&writer, NULL, write_much, &here) == 0);
+    CHECK(pthread_join(writer, nullptr) == 0);
+    CHECK(pthread_create(&writer, nullptr, write_much, &here) == 0);
     read_much(there);
-    CHECK(pthread_join(writer, NULL) == 0);
+    CHECK(pthread_join(writer, nullptr) == 0);
     close(here);
     close(there);
 }
@@ -284,7 +284,7 @@ static uint64_t counter(const gossip_t *node, const char *name)
     return value;
 }
 
-static void without_an_owner_it_is_closed_and_counted(void)
+static void without_an_owner_it_is_closed_and_counted()
 {
     gossip_t *node = open_node("bare");
     gossip_fd_t there;
@@ -297,7 +297,7 @@ static void without_an_owner_it_is_closed_and_counted(void)
     gossip_free(node);
 }
 
-static void a_number_that_was_closed_is_never_touched_again(void)
+static void a_number_that_was_closed_is_never_touched_again()
 {
     struct port port = open_port();
     gossip_fd_t there = dial(&port, ID), here = take(port.muxed, GOSSIP_FD_BLOCKING);
@@ -328,7 +328,7 @@ static void what_nobody_accepts_is_closed(enum ending ending)
     gossip_fd_t there = dial(&port, ID);
     uint64_t pending = 0;
 
-    EVENTUALLY(gossip_listener_stats(port.muxed, NULL, NULL, &pending, NULL) == GOSSIP_OK && pending == 1);
+    EVENTUALLY(gossip_listener_stats(port.muxed, nullptr, nullptr, &pending, nullptr) == GOSSIP_OK && pending == 1);
     CHECK(!is_readable(there, 0));
     if (ending == BY_CLOSE)
         EXPECT(GOSSIP_OK, gossip_listener_close(port.muxed));
@@ -336,14 +336,14 @@ static void what_nobody_accepts_is_closed(enum ending ending)
         OK(gossip_shutdown(port.node, PATIENCE_MS, &err));
     else {
         gossip_listener_free(port.muxed);
-        port.muxed = NULL;
+        port.muxed = nullptr;
     }
     CHECK(has_ended(there));
     close(there);
     close_port(&port);
 }
 
-static void a_connection_outlives_its_node(void)
+static void a_connection_outlives_its_node()
 {
     struct port port = open_port();
     gossip_fd_t there = dial(&port, ID), here = take(port.muxed, GOSSIP_FD_BLOCKING);
@@ -365,9 +365,9 @@ static void a_child_can_use_an_accepted_descriptor(const struct port *port)
 
     CHECK(child >= 0);
     if (child == 0) {
-        EXPECT(GOSSIP_ERR_FORKED, gossip_listener_accept(port->muxed, 0, 0, &none, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_listener_accept(port->muxed, 0, 0, &none, nullptr));
         EXPECT(GOSSIP_ERR_FORKED, gossip_listener_fd(port->muxed, &none));
-        EXPECT(GOSSIP_ERR_FORKED, gossip_listener_set_backlog(port->muxed, 1, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_listener_set_backlog(port->muxed, 1, nullptr));
         CHECK(gossip_listener_kind(port->muxed) == -1);
         CHECK(send(here, "mine", 4, MSG_NOSIGNAL) == 4);
         _exit(0);
@@ -393,7 +393,7 @@ static void nothing_of_the_library_survives_exec(const struct port *port, const 
     child = fork();
     CHECK(child >= 0);
     if (child == 0) {
-        execl(self, self, "descriptors", (char *)NULL);
+        execl(self, self, "descriptors", (char *)nullptr);
         _exit(127);
     }
     CHECK(waitpid(child, &result, 0) == child && WIFEXITED(result));
@@ -404,7 +404,7 @@ static void nothing_of_the_library_survives_exec(const struct port *port, const 
 }
 
 /* What the other program finds open that only the library can have opened. */
-static int count_sockets(void)
+static int count_sockets()
 {
     int found = 0;
 
@@ -420,7 +420,7 @@ static int count_sockets(void)
     return found;
 }
 
-static void without_descriptors_calls_say_so_and_the_node_recovers(void)
+static void without_descriptors_calls_say_so_and_the_node_recovers()
 {
     struct port port = open_port();
     struct rlimit before, few;

@@ -19,7 +19,7 @@ static gossip_pool_t *patient_pool(gossip_t *node)
 
     OK(gossip_pool_config_set(config, "probe_interval_ms", "2000", &err));
     OK(gossip_pool_config_set(config, "probe_timeout_ms", "1800", &err));
-    OK(gossip_register_pool(node, config, NULL, &pool, &err));
+    OK(gossip_register_pool(node, config, nullptr, &pool, &err));
     gossip_pool_config_free(config);
     return pool;
 }
@@ -54,22 +54,22 @@ static void a_member_that_answers_is_explained(struct scene *scene)
 
     EVENTUALLY(path_to(scene->pool, "there") == GOSSIP_PATH_DIRECT);
     OK(gossip_pool_explain(scene->pool, "there", 5, &why, &err));
-    CHECK(strcmp(gossip_member_name(gossip_explanation_member(why), NULL), "there") == 0);
+    CHECK(strcmp(gossip_member_name(gossip_explanation_member(why), nullptr), "there") == 0);
     CHECK(gossip_member_state(gossip_explanation_member(why)) == GOSSIP_STATE_ALIVE);
     EXPECT(GOSSIP_OK, gossip_explanation_times(why, &since_ns, &heard_ns, &acked_ns, &rtt_ns, &dead_in_ns));
     CHECK(since_ns >= 0 && heard_ns >= 0 && acked_ns >= heard_ns && rtt_ns > 0 && dead_in_ns == -1);
-    EXPECT(GOSSIP_OK, gossip_explanation_times(why, NULL, NULL, NULL, NULL, NULL));
+    EXPECT(GOSSIP_OK, gossip_explanation_times(why, nullptr, nullptr, nullptr, nullptr, nullptr));
     CHECK(gossip_explanation_accuser_count(why) == 0);
     EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_explanation_accuser_at(why, 0, &name));
-    CHECK(strstr(gossip_explanation_text(why), "conclusion: ") != NULL);
+    CHECK(strstr(gossip_explanation_text(why), "conclusion: ") != nullptr);
     gossip_explanation_free(why);
 
     gossip_error_t *err;
     EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_pool_explain(scene->pool, "absent", 6, &why, &err));
-    CHECK(strstr(gossip_error_message(err), "absent") != NULL);
+    CHECK(strstr(gossip_error_message(err), "absent") != nullptr);
     gossip_error_free(err);
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_explain(scene->pool, NULL, 1, &why, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_explain(scene->pool, "there", 5, NULL, NULL));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_explain(scene->pool, nullptr, 1, &why, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_explain(scene->pool, "there", 5, nullptr, nullptr));
 }
 
 static void a_peer_that_is_well_is_found_healthy(struct scene *scene)
@@ -85,7 +85,7 @@ static void a_peer_that_is_well_is_found_healthy(struct scene *scene)
     CHECK(gossip_diagnosis_is_healthy(diagnosis) && gossip_diagnosis_finding_count(diagnosis) == 1);
     EXPECT(GOSSIP_OK, gossip_diagnosis_finding_at(diagnosis, 0, &number, &name, &text));
     CHECK(number == GOSSIP_FINDING_HEALTHY && strcmp(name, "healthy") == 0 && *text != '\0');
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_diagnosis_finding_at(diagnosis, 1, NULL, NULL, NULL));
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_diagnosis_finding_at(diagnosis, 1, nullptr, nullptr, nullptr));
     int passed = 0;
     for (size_t i = 0; i < gossip_diagnosis_check_count(diagnosis); i++) {
         EXPECT(GOSSIP_OK, gossip_diagnosis_check_at(diagnosis, i, &name, &number, &took_ns, &text));
@@ -94,14 +94,14 @@ static void a_peer_that_is_well_is_found_healthy(struct scene *scene)
             passed += number == GOSSIP_CHECK_OK && took_ns > 0;
     }
     CHECK(passed == 2);
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_diagnosis_check_at(diagnosis, 99, NULL, NULL, NULL, NULL));
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_diagnosis_check_at(diagnosis, 99, nullptr, nullptr, nullptr, nullptr));
     gossip_diagnosis_free(diagnosis);
 
     /* Without time nothing is asked, so nothing is concluded. */
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_doctor(scene->pool, "there", 0, &diagnosis, NULL));
-    EXPECT(GOSSIP_ERR_ADDR_INVALID, gossip_pool_doctor(scene->pool, "127.0.0.1:x", 0, &diagnosis, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_doctor(scene->pool, NULL, 0, &diagnosis, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_UTF8, gossip_pool_doctor(scene->pool, "\xff:1", 0, &diagnosis, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_doctor(scene->pool, "there", 0, &diagnosis, nullptr));
+    EXPECT(GOSSIP_ERR_ADDR_INVALID, gossip_pool_doctor(scene->pool, "127.0.0.1:x", 0, &diagnosis, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_doctor(scene->pool, nullptr, 0, &diagnosis, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_UTF8, gossip_pool_doctor(scene->pool, "\xff:1", 0, &diagnosis, nullptr));
 }
 
 struct visit {
@@ -116,7 +116,7 @@ static void *examine(void *argument)
 
     OK(gossip_pool_doctor(visit->pool, visit->target, 2000, &diagnosis, &err));
     gossip_diagnosis_free(diagnosis);
-    return NULL;
+    return nullptr;
 }
 
 /* Connections stand, and nothing ever answers on them. Meanwhile a second doctor does not wait for the first. */
@@ -134,13 +134,13 @@ static void a_port_that_says_nothing_is_found_silent(struct scene *scene)
     snprintf(target, sizeof target, "127.0.0.1:%u", ntohs(addr.sin_port));
     struct visit visit = {scene->pool, target};
     pthread_t thread;
-    CHECK(pthread_create(&thread, NULL, examine, &visit) == 0);
-    const int visitor = accept(fd, NULL, NULL);
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_doctor(scene->pool, "here", -1, &diagnosis, NULL));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_doctor(scene->pool, "here", 5000, &diagnosis, NULL));
-    CHECK(pthread_join(thread, NULL) == 0 && close(visitor) == 0);
+    CHECK(pthread_create(&thread, nullptr, examine, &visit) == 0);
+    const int visitor = accept(fd, nullptr, nullptr);
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_doctor(scene->pool, "here", -1, &diagnosis, nullptr));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_doctor(scene->pool, "here", 5000, &diagnosis, nullptr));
+    CHECK(pthread_join(thread, nullptr) == 0 && close(visitor) == 0);
     OK(gossip_pool_doctor(scene->pool, target, 2000, &diagnosis, &err));
-    EXPECT(GOSSIP_OK, gossip_diagnosis_finding_at(diagnosis, 0, &number, NULL, NULL));
+    EXPECT(GOSSIP_OK, gossip_diagnosis_finding_at(diagnosis, 0, &number, nullptr, nullptr));
     CHECK(number == GOSSIP_FINDING_TCP_SILENT && !gossip_diagnosis_is_healthy(diagnosis));
     gossip_diagnosis_free(diagnosis);
     close(fd);
@@ -148,28 +148,28 @@ static void a_port_that_says_nothing_is_found_silent(struct scene *scene)
 
 static void a_member_that_is_gone_is_explained(struct scene *scene)
 {
-    gossip_explanation_t *why = NULL;
+    gossip_explanation_t *why = nullptr;
     gossip_diagnosis_t *diagnosis;
-    const char *name = NULL;
+    const char *name = nullptr;
     int32_t number;
 
     go_silent(scene->there);
     gossip_free(scene->there);
     EVENTUALLY(path_to(scene->pool, "there") == GOSSIP_PATH_CUT);
     OK(gossip_pool_explain(scene->pool, "there", 5, &why, &err));
-    CHECK(strstr(gossip_explanation_text(why), "a ping over tcp failed") != NULL);
+    CHECK(strstr(gossip_explanation_text(why), "a ping over tcp failed") != nullptr);
     CHECK(gossip_explanation_accuser_count(why) >= 1);
     EXPECT(GOSSIP_OK, gossip_explanation_accuser_at(why, 0, &name));
     CHECK(strcmp(name, "here") == 0);
     gossip_explanation_free(why);
 
     OK(gossip_pool_doctor(scene->pool, "there", 2000, &diagnosis, &err));
-    EXPECT(GOSSIP_OK, gossip_diagnosis_finding_at(diagnosis, 0, &number, NULL, NULL));
+    EXPECT(GOSSIP_OK, gossip_diagnosis_finding_at(diagnosis, 0, &number, nullptr, nullptr));
     CHECK(number == GOSSIP_FINDING_NOT_LISTENING);
     gossip_diagnosis_free(diagnosis);
 }
 
-int main(void)
+int main()
 {
     static struct scene scene;
 

@@ -7,28 +7,24 @@
 
 static atomic_int restarts, suspicions, rooms, states;
 
-static void on_restart(void *user_data, const gossip_member_t *member)
+static void on_restart(void *, const gossip_member_t *member)
 {
-    (void)user_data;
     restarts += is_member(member, "bob");
 }
 
-static void on_suspect(void *user_data, const gossip_member_t *member)
+static void on_suspect(void *, const gossip_member_t *member)
 {
-    (void)user_data;
     suspicions += is_member(member, "bob");
 }
 
-static void on_room(void *user_data)
+static void on_room(void *)
 {
-    (void)user_data;
     rooms++;
 }
 
-static void on_state(void *user_data, const uint8_t *data, size_t len, int32_t join, const char *name, size_t name_len,
+static void on_state(void *, const uint8_t *data, size_t len, int32_t join, const char *name, size_t name_len,
                      const gossip_addr_t *addr)
 {
-    (void)user_data;
     CHECK(len == 5 && memcmp(data, "cache", 5) == 0 && addr->ip[0] == 127);
     pause_ms(20); /* the join must wait for it */
     states += join && name_len == 3 && strcmp(name, "bob") == 0;
@@ -51,7 +47,7 @@ static void expect_bob(gossip_queue_t *queue, int32_t type)
 }
 
 /* A push/pull that this pool began could overtake a join, and would come from another port. */
-static gossip_pool_config_t *without_push_pull(void)
+static gossip_pool_config_t *without_push_pull()
 {
     gossip_pool_config_t *config = patient_pool();
 
@@ -62,14 +58,14 @@ static gossip_pool_config_t *without_push_pull(void)
 static void a_state_names_its_sender(const gossip_delegate_t *delegate)
 {
     struct peer ada = start_peer(open_node("ada"), patient_pool(), delegate);
-    struct peer bob = start_peer(open_node("bob"), without_push_pull(), NULL);
+    struct peer bob = start_peer(open_node("bob"), without_push_pull(), nullptr);
     const char *seed = addr_of(bob.node), *name;
     gossip_addr_t addr, bound;
     size_t len;
 
     OK(gossip_pool_set_local_state(bob.pool, "cache", 5, &err));
-    OK(gossip_pool_join(ada.pool, &seed, 1, PATIENCE_MS, NULL, &err));
-    if (delegate != NULL) {
+    OK(gossip_pool_join(ada.pool, &seed, 1, PATIENCE_MS, nullptr, &err));
+    if (delegate != nullptr) {
         CHECK(states == 1);
     } else {
         gossip_event_t *event = await(ada.queue, GOSSIP_EVENT_REMOTE_STATE);
@@ -93,7 +89,7 @@ static struct peer start_bob_on(const int sockets[2])
     OK(gossip_config_set(config, "name", "bob", &err));
     OK(gossip_new_with_sockets(config, copies, 2, &node, &err));
     gossip_config_free(config);
-    return start_peer(node, patient_pool(), NULL);
+    return start_peer(node, patient_pool(), nullptr);
 }
 
 static void a_restart_is_reported(const gossip_delegate_t *delegate)
@@ -109,7 +105,7 @@ static void a_restart_is_reported(const gossip_delegate_t *delegate)
     free_peer(bob);
     bob = start_bob_on(sockets);
     join_two(bob.pool, ada.pool, ada.node);
-    if (delegate != NULL)
+    if (delegate != nullptr)
         EVENTUALLY(restarts > 0);
     else
         expect_bob(ada.queue, GOSSIP_EVENT_RESTART);
@@ -128,7 +124,7 @@ static int suspect_events(int is_selected, const gossip_delegate_t *delegate)
     OK(gossip_pool_config_set(config, "suspicion_mult", "2", &err));
     if (is_selected)
         OK(gossip_pool_config_set_queue_events(config, UINT64_MAX, &err));
-    struct peer ada = start_peer(open_node("ada"), config, delegate), bob = start_peer(open_node("bob"), fast_pool(1), NULL);
+    struct peer ada = start_peer(open_node("ada"), config, delegate), bob = start_peer(open_node("bob"), fast_pool(1), nullptr);
     join_two(ada.pool, bob.pool, bob.node);
     go_silent(bob.node);
     free_peer(bob);
@@ -150,13 +146,13 @@ static void room_follows_a_refused_broadcast(const gossip_delegate_t *delegate)
 
     OK(gossip_pool_config_set(config, "broadcast_queue_depth", "1", &err));
     OK(gossip_pool_config_set(config, "broadcast_mode", "plain", &err));
-    struct peer ada = start_peer(open_node("ada"), config, delegate), bob = start_peer(open_node("bob"), patient_pool(), NULL);
+    struct peer ada = start_peer(open_node("ada"), config, delegate), bob = start_peer(open_node("bob"), patient_pool(), nullptr);
     join_two(ada.pool, bob.pool, bob.node);
     do
-        status = gossip_pool_broadcast(ada.pool, "x", 1, 0, NULL);
+        status = gossip_pool_broadcast(ada.pool, "x", 1, 0, nullptr);
     while (status == GOSSIP_OK && now_ms() < deadline);
     EXPECT(GOSSIP_ERR_AGAIN, status);
-    if (delegate != NULL)
+    if (delegate != nullptr)
         EVENTUALLY(rooms == 1);
     else
         gossip_event_free(await(ada.queue, GOSSIP_EVENT_BROADCAST_ROOM));
@@ -165,21 +161,21 @@ static void room_follows_a_refused_broadcast(const gossip_delegate_t *delegate)
     free_peer(bob);
 }
 
-static void freeing_a_queue_closes_its_descriptor_while_the_pool_runs(void)
+static void freeing_a_queue_closes_its_descriptor_while_the_pool_runs()
 {
-    struct peer ada = start_peer(open_node("ada"), patient_pool(), NULL);
+    struct peer ada = start_peer(open_node("ada"), patient_pool(), nullptr);
     gossip_fd_t fd;
 
     OK(gossip_queue_fd(ada.queue, &fd));
     gossip_queue_free(ada.queue);
-    ada.queue = NULL;
+    ada.queue = nullptr;
     EVENTUALLY(fcntl(fd, F_GETFD) == -1);
     free_peer(ada);
 }
 
-static void an_eventfd_can_be_the_wake_descriptor(void)
+static void an_eventfd_can_be_the_wake_descriptor()
 {
-    struct peer ada = start_peer(open_node("ada"), patient_pool(), NULL);
+    struct peer ada = start_peer(open_node("ada"), patient_pool(), nullptr);
     const int fd = eventfd(0, EFD_NONBLOCK);
     eventfd_t count;
 
@@ -189,15 +185,15 @@ static void an_eventfd_can_be_the_wake_descriptor(void)
     free_peer(ada);
 }
 
-static void a_join_with_a_duplicate_name_fails(void)
+static void a_join_with_a_duplicate_name_fails()
 {
-    struct peer first = start_peer(open_node("ada"), patient_pool(), NULL);
-    struct peer second = start_peer(open_node("ada"), patient_pool(), NULL);
+    struct peer first = start_peer(open_node("ada"), patient_pool(), nullptr);
+    struct peer second = start_peer(open_node("ada"), patient_pool(), nullptr);
     const char *seed = addr_of(first.node);
     gossip_error_t *why;
 
-    EXPECT(GOSSIP_ERR_REJECTED, gossip_pool_join(second.pool, &seed, 1, PATIENCE_MS, NULL, &why));
-    CHECK(strstr(gossip_error_message(why), "name") != NULL);
+    EXPECT(GOSSIP_ERR_REJECTED, gossip_pool_join(second.pool, &seed, 1, PATIENCE_MS, nullptr, &why));
+    CHECK(strstr(gossip_error_message(why), "name") != nullptr);
     gossip_error_free(why);
     free_peer(first);
     free_peer(second);
@@ -211,40 +207,39 @@ static int is_pointer(const void *data)
 
 static atomic_int pings;
 
-static void on_ping(void *user_data, const gossip_member_t *member, int64_t rtt_ns, const uint8_t *payload, size_t len)
+static void on_ping(void *, const gossip_member_t *, int64_t, const uint8_t *payload, size_t len)
 {
-    (void)user_data, (void)member, (void)rtt_ns;
     CHECK(len == 0 && is_pointer(payload));
     pings++;
 }
 
-static void empty_data_has_a_real_address(void)
+static void empty_data_has_a_real_address()
 {
     const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_ping_complete = on_ping};
     struct peer ada = start_peer(open_node("ada"), fast_pool(1), &delegate);
-    struct peer bob = start_peer(open_node("bob"), patient_pool(), NULL);
+    struct peer bob = start_peer(open_node("bob"), patient_pool(), nullptr);
     gossip_event_t *event = await(bob.queue, GOSSIP_EVENT_JOIN);
     const char *seed = addr_of(bob.node);
 
-    CHECK(is_pointer(gossip_event_data(event, NULL)) && is_pointer(gossip_event_data(NULL, NULL)));
+    CHECK(is_pointer(gossip_event_data(event, nullptr)) && is_pointer(gossip_event_data(nullptr, nullptr)));
     gossip_event_free(event);
-    OK(gossip_pool_join(ada.pool, &seed, 1, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_join(ada.pool, &seed, 1, PATIENCE_MS, nullptr, &err));
     EVENTUALLY(pings > 0);
     free_peer(ada);
     free_peer(bob);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     for (int with_callbacks = 0; with_callbacks < 2; with_callbacks++) {
-        const gossip_delegate_t *delegate = with_callbacks ? &callbacks : NULL;
+        const gossip_delegate_t *delegate = with_callbacks ? &callbacks : nullptr;
         a_state_names_its_sender(delegate);
         a_restart_is_reported(delegate);
         room_follows_a_refused_broadcast(delegate);
     }
-    CHECK(suspect_events(0, NULL) == 0);
-    CHECK(suspect_events(1, NULL) > 0);
+    CHECK(suspect_events(0, nullptr) == 0);
+    CHECK(suspect_events(1, nullptr) > 0);
     CHECK(suspect_events(0, &callbacks) == 0 && suspicions > 0);
     freeing_a_queue_closes_its_descriptor_while_the_pool_runs();
     an_eventfd_can_be_the_wake_descriptor();

@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
-#define SETTINGS(...) ((const char *[]){__VA_ARGS__, NULL})
+#define SETTINGS(...) ((const char *[]){__VA_ARGS__, nullptr})
 
 static const char APP[] = "every-node-in-c";
 
@@ -24,14 +24,14 @@ static member_t start(way_t way, const char *name, const char *key, const char *
                                            "map_size", "64MiB", "map_save_interval_ms", "60000", key, value);
     gossip_config_t *config;
     gossip_pool_config_t *pool_config;
-    member_t member = {NULL, NULL};
+    member_t member = {nullptr, nullptr};
 
     if (way == CONNECT) {
-        OK(gossip_connect(APP, settings, NULL, 0, &member.pool, &err));
+        OK(gossip_connect(APP, settings, nullptr, 0, &member.pool, &err));
         return member;
     }
     if (way == OPEN) {
-        OK(gossip_open(settings, NULL, &member.node, &member.pool, &err));
+        OK(gossip_open(settings, nullptr, &member.node, &member.pool, &err));
         return member;
     }
     if (way == CONNECT_CONFIG) {
@@ -41,10 +41,10 @@ static member_t start(way_t way, const char *name, const char *key, const char *
     } else {
         member.node = open_node(name);
         OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &pool_config, &err));
-        for (const char *const *of_pool = settings + 6; *of_pool != NULL; of_pool += 2)
+        for (const char *const *of_pool = settings + 6; *of_pool != nullptr; of_pool += 2)
             OK(gossip_pool_config_set(pool_config, of_pool[0], of_pool[1], &err));
     }
-    OK(gossip_register_pool(member.node, pool_config, NULL, &member.pool, &err));
+    OK(gossip_register_pool(member.node, pool_config, nullptr, &member.pool, &err));
     gossip_pool_config_free(pool_config);
     OK(gossip_start(member.node, &err));
     return member;
@@ -55,8 +55,8 @@ static int stop(member_t member)
 {
     int32_t is_kept;
 
-    if (member.node == NULL) {
-        const gossip_status_t status = gossip_disconnect(member.pool, PATIENCE_MS, NULL, NULL);
+    if (member.node == nullptr) {
+        const gossip_status_t status = gossip_disconnect(member.pool, PATIENCE_MS, nullptr, nullptr);
         CHECK(status == GOSSIP_OK || status == GOSSIP_ERR_WRITES_LOST);
         return status == GOSSIP_ERR_WRITES_LOST;
     }
@@ -69,12 +69,12 @@ static int stop(member_t member)
 
 static const char *address(member_t member)
 {
-    return addr_of(member.node != NULL ? member.node : gossip_pool_node(member.pool));
+    return addr_of(member.node != nullptr ? member.node : gossip_pool_node(member.pool));
 }
 
 static gossip_status_t put(member_t member, const char *value)
 {
-    return gossip_pool_put(member.pool, "token", value, strlen(value), GOSSIP_PUT_SHARED, 0, NULL);
+    return gossip_pool_put(member.pool, "token", value, strlen(value), GOSSIP_PUT_SHARED, 0, nullptr);
 }
 
 static int has(member_t member, const char *value)
@@ -82,7 +82,7 @@ static int has(member_t member, const char *value)
     char found[16];
     size_t len;
 
-    return gossip_pool_get(member.pool, "token", found, sizeof found, &len, NULL) == GOSSIP_OK &&
+    return gossip_pool_get(member.pool, "token", found, sizeof found, &len, nullptr) == GOSSIP_OK &&
            len == strlen(value) && memcmp(found, value, len) == 0;
 }
 
@@ -90,19 +90,19 @@ static void the_map_is_withheld_until_it_has_been_loaded(way_t way)
 {
     gossip_t *node = open_node("seed"); /* silent until it starts */
     gossip_pool_config_t *config = fast_pool(1);
-    member_t seed = {node, NULL};
+    member_t seed = {node, nullptr};
     char found[16];
     size_t len;
 
     OK(gossip_pool_config_set(config, "label", APP, &err));
     OK(gossip_pool_config_set(config, "map_size", "64MiB", &err));
-    OK(gossip_register_pool(node, config, NULL, &seed.pool, &err));
+    OK(gossip_register_pool(node, config, nullptr, &seed.pool, &err));
     gossip_pool_config_free(config);
     const member_t member = start(way, "ada", "seeds", address(seed));
 
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_get(member.pool, "token", found, sizeof found, &len, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_get(member.pool, "token", found, sizeof found, &len, nullptr));
     EXPECT(GOSSIP_ERR_AGAIN, put(member, "default"));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_publish(member.pool, "news", "", 0, 0, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_pool_publish(member.pool, "news", "", 0, 0, nullptr));
 
     OK(gossip_start(node, &err));
     EXPECT(GOSSIP_OK, put(seed, "valid"));
@@ -116,7 +116,7 @@ static void a_write_survives_a_kill(way_t way)
     char folder[] = "/tmp/gossip-every-node-XXXXXX", file[64], command[64];
     int status;
 
-    CHECK(mkdtemp(folder) != NULL);
+    CHECK(mkdtemp(folder) != nullptr);
     snprintf(file, sizeof file, "%s/map", folder);
     EVENTUALLY(is_single_threaded(SANITIZER));
     const pid_t child = fork();
@@ -138,31 +138,31 @@ static void a_write_survives_a_kill(way_t way)
 
 static void without_a_key_only_nodes_with_the_key_of_this_user_can_join(way_t way)
 {
-    const member_t member = start(way, "ada", NULL, NULL), friend = start(NEW, "bob", NULL, NULL);
+    const member_t member = start(way, "ada", nullptr, nullptr), friend = start(NEW, "bob", nullptr, nullptr);
     const member_t stranger = start(NEW, "go", "allow_unencrypted", "true");
     const char *seed = address(member);
     gossip_error_t *error;
 
-    CHECK(gossip_pool_join(stranger.pool, &seed, 1, PATIENCE_MS, NULL, NULL) != GOSSIP_OK);
-    OK(gossip_pool_join(friend.pool, &seed, 1, PATIENCE_MS, NULL, &err));
+    CHECK(gossip_pool_join(stranger.pool, &seed, 1, PATIENCE_MS, nullptr, nullptr) != GOSSIP_OK);
+    OK(gossip_pool_join(friend.pool, &seed, 1, PATIENCE_MS, nullptr, &err));
     seed = address(stranger);
-    CHECK(gossip_pool_join(member.pool, &seed, 1, PATIENCE_MS, NULL, &error) != GOSSIP_OK);
-    CHECK(strstr(gossip_error_message(error), ": set allow_unencrypted") != NULL);
+    CHECK(gossip_pool_join(member.pool, &seed, 1, PATIENCE_MS, nullptr, &error) != GOSSIP_OK);
+    CHECK(strstr(gossip_error_message(error), ": set allow_unencrypted") != nullptr);
     gossip_error_free(error);
     CHECK(!stop(stranger) && !stop(friend) && !stop(member));
 }
 
 static void the_stop_reports_lost_writes(way_t way)
 {
-    const member_t seed = start(NEW, "seed", NULL, NULL), member = start(way, "ada", "seeds", address(seed));
+    const member_t seed = start(NEW, "seed", nullptr, nullptr), member = start(way, "ada", "seeds", address(seed));
 
-    OK(gossip_pool_wait_ready(member.pool, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_wait_ready(member.pool, PATIENCE_MS, nullptr, &err));
     CHECK(!stop(seed));
     EXPECT(GOSSIP_OK, put(member, "valid"));
     CHECK(stop(member));
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     for (way_t way = CONNECT; way < WAYS; way++) {

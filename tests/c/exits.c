@@ -14,83 +14,75 @@ enum { STATUS = 7 };
 static gossip_t *node;
 static gossip_pool_t *pool;
 
-static void at_exit(void)
+static void at_exit()
 {
-    (void)gossip_shutdown(node, PATIENCE_MS, NULL);
+    (void)gossip_shutdown(node, PATIENCE_MS, nullptr);
     gossip_pool_free(pool);
     gossip_free(node);
 }
 
-static void at_exit_free_only(void)
+static void at_exit_free_only()
 {
     gossip_free(node);
 }
 
-static void on_join(void *user_data, const gossip_member_t *member)
+static void on_join(void *, const gossip_member_t *)
 {
-    (void)user_data;
-    (void)member;
     exit(STATUS);
 }
 
-static int32_t on_alive(void *user_data, const gossip_member_t *member, gossip_buffer_t *reason)
+static int32_t on_alive(void *, const gossip_member_t *, gossip_buffer_t *)
 {
-    (void)user_data;
-    (void)member;
-    (void)reason;
     exit(STATUS);
 }
 
-static void on_destroy(void *user_data)
+static void on_destroy(void *)
 {
-    (void)user_data;
     exit(STATUS);
 }
 
-static void on_record(void *user_data, const gossip_record_t *record)
+static void on_record(void *, const gossip_record_t *)
 {
-    (void)user_data;
-    (void)record;
     exit(STATUS);
 }
 
-static void in_join(void)
+static void in_join()
 {
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_join = on_join};
     pool = open_pool(node, 1, &delegate);
     OK(gossip_start(node, &err));
 }
 
-static void in_question(void)
+static void in_question()
 {
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_alive = on_alive};
     gossip_t *other = open_node("other");
-    gossip_pool_t *other_pool = open_pool(other, 1, NULL);
+    gossip_pool_t *other_pool = open_pool(other, 1, nullptr);
     const char *seed;
 
     pool = open_pool(node, 1, &delegate);
     OK(gossip_start(node, &err));
     OK(gossip_start(other, &err));
     seed = addr_of(node);
-    (void)gossip_pool_join(other_pool, &seed, 1, PATIENCE_MS, NULL, NULL);
+    (void)gossip_pool_join(other_pool, &seed, 1, PATIENCE_MS, nullptr, nullptr);
 }
 
-static void in_destroy(void)
+static void in_destroy()
 {
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .destroy = on_destroy};
     pool = open_pool(node, 1, &delegate);
     OK(gossip_start(node, &err));
-    (void)gossip_pool_shutdown(pool, PATIENCE_MS, NULL);
+    (void)gossip_pool_shutdown(pool, PATIENCE_MS, nullptr);
 }
 
-static void in_log(void)
+static void in_log()
 {
-    OK(gossip_set_log(node, GOSSIP_LOG_INFO, on_record, NULL, NULL, &err));
+    OK(gossip_set_log(node, GOSSIP_LOG_INFO, on_record, nullptr, nullptr, &err));
     OK(gossip_start(node, &err));
 }
 
 /* A process of its own for each: it must end by itself, long before the watchdog. */
-static void ends(const char *name, void (*begin)(void), void (*handler)(void), int register_first)
+static void ends(const char *name, void (*begin)(), void (*handler)(), int register_first)
 {
     const pid_t child = fork();
     int status = 0;
@@ -114,9 +106,9 @@ static void ends(const char *name, void (*begin)(void), void (*handler)(void), i
 }
 
 /* The child of a server ends by exit(3) too, and runs the handlers of its parent. */
-static void in_a_forked_child(void)
+static void in_a_forked_child()
 {
-    pool = open_pool(node, 1, NULL);
+    pool = open_pool(node, 1, nullptr);
     OK(gossip_start(node, &err));
     const pid_t child = fork();
     int status = 0;
@@ -129,7 +121,7 @@ static void in_a_forked_child(void)
 }
 
 /* As a daemon is started by some: the first sockets would get the numbers of the standard streams. */
-static void closed_streams_stay_free(void)
+static void closed_streams_stay_free()
 {
     const pid_t child = fork();
     int status = -1;
@@ -140,7 +132,7 @@ static void closed_streams_stay_free(void)
         close(1);
         close(2);
         gossip_t *first = open_node("first"), *second = open_node("second");
-        gossip_pool_t *first_pool = open_pool(first, 1, NULL), *second_pool = open_pool(second, 1, NULL);
+        gossip_pool_t *first_pool = open_pool(first, 1, nullptr), *second_pool = open_pool(second, 1, nullptr);
         gossip_listener_t *listener;
         gossip_queue_t *queue;
         gossip_fd_t dialled, accepted, watched;
@@ -152,7 +144,7 @@ static void closed_streams_stay_free(void)
         EXPECT(GOSSIP_OK, gossip_queue_fd(queue, &watched));
         /* Nor do those that the program gets. */
         OK(gossip_dial(addr_of(first), 1, PATIENCE_MS, 0, &dialled, &err));
-        EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, 0, &accepted, NULL));
+        EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, 0, &accepted, nullptr));
         /* A socket that a thread of the library opens has the lowest number for a moment. */
         for (int stream = 0; stream < 3; stream++)
             EVENTUALLY(fcntl(stream, F_GETFD) == -1);
@@ -166,7 +158,7 @@ static void closed_streams_stay_free(void)
     }
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     for (int first = 0; first < 2; first++) {

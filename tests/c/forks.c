@@ -53,7 +53,7 @@ static gossip_status_t open_at(uint16_t port, gossip_t **node)
     EXPECT(GOSSIP_OK, gossip_config_new(&config));
     OK(gossip_config_set(config, "bind_addr", "127.0.0.1", &err));
     OK(gossip_config_set(config, "bind_port", text, &err));
-    status = gossip_new(config, node, NULL);
+    status = gossip_new(config, node, nullptr);
     gossip_config_free(config);
     return status;
 }
@@ -67,11 +67,11 @@ static uint64_t pending(const gossip_listener_t *listener)
 {
     uint64_t waiting;
 
-    EXPECT(GOSSIP_OK, gossip_listener_stats(listener, NULL, NULL, &waiting, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_stats(listener, nullptr, nullptr, &waiting, nullptr));
     return waiting;
 }
 
-static void a_child_holds_nothing_of_the_library(void)
+static void a_child_holds_nothing_of_the_library()
 {
     char before[MOST], after[MOST], child_has[MOST];
     gossip_queue_t *queue;
@@ -84,7 +84,7 @@ static void a_child_holds_nothing_of_the_library(void)
     CHECK(pipe(own) == 0 && pipe(go) == 0);
     const int host = look(before);
     gossip_t *node = open_node("node"), *other = open_node("other");
-    gossip_pool_t *pool = open_pool(node, 1, NULL), *other_pool = open_pool(other, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr), *other_pool = open_pool(other, 1, nullptr);
     const uint16_t port = port_of(node);
     OK(gossip_listen(node, 1, &listener, &err));
     OK(gossip_packets(node, &packets, &err));
@@ -97,7 +97,7 @@ static void a_child_holds_nothing_of_the_library(void)
     EXPECT(GOSSIP_OK, gossip_packets_fd(packets, &watched));
     /* Two connections that the program has, and one that it has not accepted yet. */
     OK(gossip_dial(addr_of(node), 1, PATIENCE_MS, 0, &dialled, &err));
-    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, 0, &accepted, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, 0, &accepted, nullptr));
     OK(gossip_dial(addr_of(node), 1, PATIENCE_MS, 0, &waiting, &err));
     EVENTUALLY(pending(listener) == 1);
 
@@ -131,7 +131,7 @@ static void a_child_holds_nothing_of_the_library(void)
     CHECK(look(after) > host);
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     /* The child still runs, and the port is free. */
-    CHECK(gossip_dial(addr_of(node), GOSSIP_DIAL_NATIVE, PATIENCE_MS, 0, &watched, NULL) != GOSSIP_OK);
+    CHECK(gossip_dial(addr_of(node), GOSSIP_DIAL_NATIVE, PATIENCE_MS, 0, &watched, nullptr) != GOSSIP_OK);
     EXPECT(GOSSIP_OK, open_at(port, &again));
     gossip_free(again);
     close(go[1]);
@@ -155,13 +155,13 @@ static void a_child_holds_nothing_of_the_library(void)
 static int children_are_slow;
 
 /* Runs before the library's handler, and stands for a busy scheduler. */
-static void delay_child(void)
+static void delay_child()
 {
     if (children_are_slow)
         usleep(100 * 1000);
 }
 
-static void a_shutdown_waits_until_a_slow_child_has_closed_the_port(void)
+static void a_shutdown_waits_until_a_slow_child_has_closed_the_port()
 {
     gossip_t *node = open_node("node"), *again;
     const uint16_t port = port_of(node);
@@ -181,15 +181,13 @@ static void a_shutdown_waits_until_a_slow_child_has_closed_the_port(void)
 
 static atomic_int forked_in_callback;
 
-static void fork_here(void *user_data, const gossip_member_t *member)
+static void fork_here(void *, const gossip_member_t *)
 {
-    (void)user_data;
-    (void)member;
     pid_t child = fork();
     if (child == 0) {
         start_watchdog();
         gossip_t *node = open_node("child"), *other = open_node("other child");
-        gossip_pool_t *pool = open_pool(node, 1, NULL), *other_pool = open_pool(other, 1, NULL);
+        gossip_pool_t *pool = open_pool(node, 1, nullptr), *other_pool = open_pool(other, 1, nullptr);
         OK(gossip_start(node, &err));
         OK(gossip_start(other, &err));
         join_two(pool, other_pool, other);
@@ -201,7 +199,7 @@ static void fork_here(void *user_data, const gossip_member_t *member)
     forked_in_callback = 1;
 }
 
-static void a_child_of_a_callback_has_a_node_of_its_own(void)
+static void a_child_of_a_callback_has_a_node_of_its_own()
 {
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_join = fork_here};
     gossip_t *node = open_node("node");
@@ -229,7 +227,7 @@ static void visit(uint16_t port)
 }
 
 /* Whatever the library does at that moment, such as accepting a connection. */
-static void children_of_a_busy_node_hold_nothing_either(void)
+static void children_of_a_busy_node_hold_nothing_either()
 {
     char open[MOST];
     const int host = look(open);
@@ -240,39 +238,39 @@ static void children_of_a_busy_node_hold_nothing_either(void)
 
     if (visitor == 0)
         visit(port);
-    gossip_pool_t *pool = open_pool(node, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr);
     OK(gossip_listen(node, 0x0101, &listener, &err));
     OK(gossip_start(node, &err));
     for (int i = 0; i < 100; i++) {
         uint64_t before, accepted;
-        EXPECT(GOSSIP_OK, gossip_listener_stats(listener, &before, NULL, NULL, NULL));
+        EXPECT(GOSSIP_OK, gossip_listener_stats(listener, &before, nullptr, nullptr, nullptr));
         do { /* until others have come */
             gossip_fd_t fd;
-            if (gossip_listener_accept(listener, 1, 0, &fd, NULL) == GOSSIP_OK)
+            if (gossip_listener_accept(listener, 1, 0, &fd, nullptr) == GOSSIP_OK)
                 close(fd);
-            EXPECT(GOSSIP_OK, gossip_listener_stats(listener, &accepted, NULL, NULL, NULL));
+            EXPECT(GOSSIP_OK, gossip_listener_stats(listener, &accepted, nullptr, nullptr, nullptr));
         } while (accepted == before);
         const pid_t child = fork();
         if (child == 0)
             _exit(look(open) == host ? 0 : 1);
         ends_well(child);
     }
-    CHECK(kill(visitor, SIGKILL) == 0 && waitpid(visitor, NULL, 0) == visitor);
+    CHECK(kill(visitor, SIGKILL) == 0 && waitpid(visitor, nullptr, 0) == visitor);
     gossip_listener_free(listener);
     gossip_free(node);
     gossip_pool_free(pool);
 }
 
-static void programs_are_started_as_ever(void)
+static void programs_are_started_as_ever()
 {
     extern char **environ;
-    char *arguments[] = {"true", NULL};
+    char *arguments[] = {"true", nullptr};
     gossip_t *node = open_node("node"), *other = open_node("other");
-    gossip_pool_t *pool = open_pool(node, 1, NULL), *other_pool = open_pool(other, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr), *other_pool = open_pool(other, 1, nullptr);
     pid_t child;
 
     OK(gossip_start(node, &err));
-    CHECK(posix_spawnp(&child, "true", NULL, NULL, arguments, environ) == 0);
+    CHECK(posix_spawnp(&child, "true", nullptr, nullptr, arguments, environ) == 0);
     ends_well(child);
     CHECK(system("exit 0") == 0);
     child = vfork();
@@ -291,7 +289,7 @@ static void programs_are_started_as_ever(void)
 }
 
 /* daemon(3) after the port was bound: the parent is still ending when the child begins anew. */
-static void a_child_takes_the_port_over(void)
+static void a_child_takes_the_port_over()
 {
     int told[2];
     char result = 0;
@@ -320,9 +318,9 @@ static void a_child_takes_the_port_over(void)
     close(told[0]);
 }
 
-int main(void)
+int main()
 {
-    CHECK(pthread_atfork(NULL, NULL, delay_child) == 0);
+    CHECK(pthread_atfork(nullptr, nullptr, delay_child) == 0);
     start_watchdog();
     a_child_holds_nothing_of_the_library();
     a_shutdown_waits_until_a_slow_child_has_closed_the_port();

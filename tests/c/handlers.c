@@ -8,10 +8,10 @@
 static struct peer ada;
 static atomic_int begun, running, destroyed, may_return;
 
-static void reset(void)
+static void reset()
 {
     begun = running = destroyed = may_return = 0;
-    ada = start_peer(open_node("ada"), patient_pool(), NULL);
+    ada = start_peer(open_node("ada"), patient_pool(), nullptr);
 }
 
 static void destroy(void *user_data)
@@ -22,18 +22,18 @@ static void destroy(void *user_data)
 
 static gossip_status_t serve(const char *topic, size_t threads, gossip_handler_cb_t handler)
 {
-    return gossip_pool_serve_with(ada.pool, topic, threads, handler, &ada, destroy, NULL);
+    return gossip_pool_serve_with(ada.pool, topic, threads, handler, &ada, destroy, nullptr);
 }
 
-static void start_request(void)
+static void start_request()
 {
-    OK(gossip_pool_request_async(ada.pool, "ada", "work", NULL, 0, PATIENCE_MS, ada.queue, 0, &err));
+    OK(gossip_pool_request_async(ada.pool, "ada", "work", nullptr, 0, PATIENCE_MS, ada.queue, 0, &err));
 }
 
-static gossip_status_t next_result(void)
+static gossip_status_t next_result()
 {
     gossip_event_t *event = await(ada.queue, GOSSIP_EVENT_RESULT);
-    const gossip_status_t status = gossip_event_result(event, NULL);
+    const gossip_status_t status = gossip_event_result(event, nullptr);
 
     gossip_event_free(event);
     return status;
@@ -55,22 +55,22 @@ static void reply_when_allowed(void *user_data, const gossip_event_t *request)
 }
 
 /* Starts three requests, of which two threads begin two. */
-static void fill_two_threads(void)
+static void fill_two_threads()
 {
     EXPECT(GOSSIP_OK, serve("work", 2, reply_when_allowed));
     for (int i = 0; i < 3; i++)
         start_request();
     /* Requests arrive in order, so the third has been queued when this one is refused. */
-    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_request(ada.pool, "ada", "other", NULL, 0, PATIENCE_MS, NULL, NULL));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_request(ada.pool, "ada", "other", nullptr, 0, PATIENCE_MS, nullptr, nullptr));
     EVENTUALLY(running == 2);
 }
 
-static void stopping_lets_the_queued_requests_finish(void)
+static void stopping_lets_the_queued_requests_finish()
 {
     reset();
     fill_two_threads();
 
-    OK(gossip_pool_serve(ada.pool, "work", 0, NULL, 0, &err));
+    OK(gossip_pool_serve(ada.pool, "work", 0, nullptr, 0, &err));
     start_request();
     EXPECT(GOSSIP_ERR_NOT_TAKEN, next_result());
     CHECK(destroyed == 0);
@@ -86,12 +86,12 @@ static void stopping_lets_the_queued_requests_finish(void)
     CHECK(destroyed == 2);
 }
 
-static void a_shutdown_waits_for_running_handlers_and_begins_no_more(void)
+static void a_shutdown_waits_for_running_handlers_and_begins_no_more()
 {
     reset();
     fill_two_threads();
 
-    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_pool_shutdown(ada.pool, 1, NULL));
+    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_pool_shutdown(ada.pool, 1, nullptr));
     CHECK(destroyed == 0);
     may_return = 1;
     OK(gossip_pool_shutdown(ada.pool, PATIENCE_MS, &err));
@@ -102,7 +102,7 @@ static void a_shutdown_waits_for_running_handlers_and_begins_no_more(void)
     free_peer(ada);
 }
 
-static void a_failed_call_destroys_before_it_returns(void)
+static void a_failed_call_destroys_before_it_returns()
 {
     reset();
     EXPECT(GOSSIP_OK, serve("work", 1, reply));
@@ -111,9 +111,9 @@ static void a_failed_call_destroys_before_it_returns(void)
     EXPECT(GOSSIP_ERR_INVALID_ARG, serve("", 1, reply));
     EXPECT(GOSSIP_ERR_INVALID_ARG, serve("other", 0, reply));
     EXPECT(GOSSIP_ERR_INVALID_ARG, serve("other", SIZE_MAX, reply));
-    EXPECT(GOSSIP_ERR_NULL_ARG, serve(NULL, 1, reply));
-    EXPECT(GOSSIP_ERR_NULL_ARG, serve("other", 1, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_serve_with(NULL, "other", 1, reply, &ada, destroy, NULL));
+    EXPECT(GOSSIP_ERR_NULL_ARG, serve(nullptr, 1, reply));
+    EXPECT(GOSSIP_ERR_NULL_ARG, serve("other", 1, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_serve_with(nullptr, "other", 1, reply, &ada, destroy, nullptr));
 
     CHECK(destroyed == 7);
     start_request();
@@ -121,14 +121,13 @@ static void a_failed_call_destroys_before_it_returns(void)
     free_peer(ada);
 }
 
-static void give_up(void *user_data, const gossip_event_t *request)
+static void give_up(void *, const gossip_event_t *)
 {
-    (void)user_data, (void)request;
     if (begun++ == 0)
         EXPECT(GOSSIP_OK, gossip_callback_failed("as a test"));
 }
 
-static void a_handler_that_does_not_respond_fails_the_request(void)
+static void a_handler_that_does_not_respond_fails_the_request()
 {
     reset();
     EXPECT(GOSSIP_OK, serve("work", 1, give_up));
@@ -147,17 +146,17 @@ static void end_everything(void *user_data, const gossip_event_t *request)
     sigset_t blocked;
 
     running++;
-    CHECK(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0 && sigismember(&blocked, SIGPIPE));
-    EXPECT(GOSSIP_ERR_DEADLOCK, gossip_pool_shutdown(ada.pool, PATIENCE_MS, NULL));
-    EXPECT(GOSSIP_ERR_DEADLOCK, gossip_shutdown(ada.node, PATIENCE_MS, NULL));
-    OK(gossip_pool_serve(ada.pool, "work", 0, NULL, 0, &err));
+    CHECK(pthread_sigmask(SIG_BLOCK, nullptr, &blocked) == 0 && sigismember(&blocked, SIGPIPE));
+    EXPECT(GOSSIP_ERR_DEADLOCK, gossip_pool_shutdown(ada.pool, PATIENCE_MS, nullptr));
+    EXPECT(GOSSIP_ERR_DEADLOCK, gossip_shutdown(ada.node, PATIENCE_MS, nullptr));
+    OK(gossip_pool_serve(ada.pool, "work", 0, nullptr, 0, &err));
     reply(user_data, request);
     OK(gossip_leave(ada.node, PATIENCE_MS, &err));
     gossip_free(ada.node);
     running--;
 }
 
-static void a_handler_may_stop_leave_and_free_its_node(void)
+static void a_handler_may_stop_leave_and_free_its_node()
 {
     reset();
     EXPECT(GOSSIP_OK, serve("work", 2, end_everything));
@@ -170,11 +169,11 @@ static void a_handler_may_stop_leave_and_free_its_node(void)
     gossip_queue_free(ada.queue);
 }
 
-static void a_node_that_never_starts_destroys_its_handler(void)
+static void a_node_that_never_starts_destroys_its_handler()
 {
     destroyed = 0;
     ada = (struct peer){.node = open_node("ada")};
-    ada.pool = open_pool(ada.node, 1, NULL);
+    ada.pool = open_pool(ada.node, 1, nullptr);
     EXPECT(GOSSIP_OK, serve("work", 2, reply));
 
     free_peer(ada);
@@ -182,7 +181,7 @@ static void a_node_that_never_starts_destroys_its_handler(void)
     CHECK(destroyed == 1);
 }
 
-static void a_forked_child_has_no_handler(void)
+static void a_forked_child_has_no_handler()
 {
     int status;
 
@@ -191,10 +190,10 @@ static void a_forked_child_has_no_handler(void)
 
     const pid_t child = fork();
     if (child == 0) {
-        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_serve_with(ada.pool, "other", 1, reply, NULL, NULL, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_serve_with(ada.pool, "other", 1, reply, nullptr, nullptr, nullptr));
         free_peer(ada);
         CHECK(destroyed == 0);
-        execlp("true", "true", (char *)NULL);
+        execlp("true", "true", (char *)nullptr);
         _exit(1);
     }
 
@@ -204,7 +203,7 @@ static void a_forked_child_has_no_handler(void)
     free_peer(ada);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     stopping_lets_the_queued_requests_finish();

@@ -16,9 +16,9 @@ static struct peer open_peer(const char *name, const char *key, const char *labe
     struct peer peer = {.node = open_node(name)};
 
     OK(gossip_pool_config_set(config, "allow_unencrypted", "true", &err));
-    if (key != NULL)
+    if (key != nullptr)
         OK(gossip_pool_config_set_label(config, key, label, len, &err));
-    OK(gossip_register_pool(peer.node, config, NULL, &peer.pool, &err));
+    OK(gossip_register_pool(peer.node, config, nullptr, &peer.pool, &err));
     OK(gossip_start(peer.node, &err));
     gossip_pool_config_free(config);
     return peer;
@@ -35,17 +35,17 @@ static void they_understand_each_other(struct peer *here, struct peer *there)
     char target[100];
 
     snprintf(target, sizeof target, "%s", addr_of(there->node));
-    OK(gossip_pool_ping_to(here->pool, target, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_ping_to(here->pool, target, PATIENCE_MS, nullptr, &err));
     snprintf(target, sizeof target, "%s", addr_of(here->node));
-    OK(gossip_pool_ping_to(there->pool, target, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_ping_to(there->pool, target, PATIENCE_MS, nullptr, &err));
 }
 
 static void they_do_not(struct peer *here, struct peer *there)
 {
     const char *seed = addr_of(there->node);
-    gossip_status_t status = gossip_pool_join(here->pool, &seed, 1, PATIENCE_MS, NULL, NULL);
+    gossip_status_t status = gossip_pool_join(here->pool, &seed, 1, PATIENCE_MS, nullptr, nullptr);
     CHECK(status == GOSSIP_ERR_JOIN_FAILED || status == GOSSIP_ERR_CRYPTO);
-    EXPECT(GOSSIP_ERR_NO_RESPONSE, gossip_pool_ping_to(here->pool, seed, 50, NULL, NULL));
+    EXPECT(GOSSIP_ERR_NO_RESPONSE, gossip_pool_ping_to(here->pool, seed, 50, nullptr, nullptr));
 }
 
 static void labels_are_any_bytes(const char *key)
@@ -61,38 +61,38 @@ static void labels_are_any_bytes(const char *key)
     close_peer(&other);
 }
 
-static void wrong_labels_are_refused_where_they_are_set(void)
+static void wrong_labels_are_refused_where_they_are_set()
 {
     gossip_pool_config_t *config = fast_pool(1);
-    char label[GOSSIP_LABEL_MAX + 1] = {0}, value[16];
+    char label[GOSSIP_LABEL_MAX + 1] = {}, value[16];
     gossip_error_t *err;
     static const char *const keys[] = {"label", "framing", "next_label", "former_label"};
 
     for (int i = 0; i < 4; i++) {
         EXPECT(GOSSIP_ERR_CONFIG, gossip_pool_config_set_label(config, keys[i], label, sizeof label, &err));
         CHECK(strcmp(gossip_error_field(err), keys[i]) == 0);
-        CHECK(strstr(gossip_error_message(err), "255") != NULL);
+        CHECK(strstr(gossip_error_message(err), "255") != nullptr);
         gossip_error_free(err);
-        EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_config_set_label(config, keys[i], NULL, 1, NULL));
-        EXPECT(i == 1 ? GOSSIP_ERR_CONFIG : GOSSIP_OK, gossip_pool_config_set_label(config, keys[i], NULL, 0, NULL));
+        EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_config_set_label(config, keys[i], nullptr, 1, nullptr));
+        EXPECT(i == 1 ? GOSSIP_ERR_CONFIG : GOSSIP_OK, gossip_pool_config_set_label(config, keys[i], nullptr, 0, nullptr));
     }
     EXPECT(GOSSIP_ERR_CONFIG, gossip_pool_config_set_label(config, "meta", "x", 1, &err));
-    CHECK(strstr(gossip_error_message(err), "meta") != NULL);
+    CHECK(strstr(gossip_error_message(err), "meta") != nullptr);
     gossip_error_free(err);
-    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "framing", value, sizeof value, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "framing", value, sizeof value, nullptr));
     CHECK(strcmp(value, "prefix") == 0);
     OK(gossip_pool_config_set_label(config, "framing", "blue", 4, &err));
-    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "framing", value, sizeof value, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "framing", value, sizeof value, nullptr));
     CHECK(strcmp(value, "label:blue") == 0);
     gossip_pool_config_free(config);
 }
 
-static void a_cluster_moves_to_another_label_in_three_steps(void)
+static void a_cluster_moves_to_another_label_in_three_steps()
 {
     struct peer here = open_peer("here", "label", one, sizeof one), there = open_peer("there", "label", one, sizeof one);
     typedef gossip_status_t step(const gossip_pool_t *, const void *, size_t, gossip_error_t **);
     static step *const steps[] = {gossip_pool_accept_label, gossip_pool_speak_label, gossip_pool_require_label};
-    char label[GOSSIP_LABEL_MAX + 1] = {0};
+    char label[GOSSIP_LABEL_MAX + 1] = {};
 
     join_two(here.pool, there.pool, there.node);
     for (int i = 0; i < 3; i++) {
@@ -100,22 +100,22 @@ static void a_cluster_moves_to_another_label_in_three_steps(void)
         they_understand_each_other(&here, &there); /* one step apart */
         OK(steps[i](there.pool, two, sizeof two, &err));
         they_understand_each_other(&here, &there);
-        EXPECT(GOSSIP_ERR_CONFIG, steps[i](here.pool, label, sizeof label, NULL));
-        EXPECT(GOSSIP_ERR_NULL_ARG, steps[i](NULL, label, 1, NULL));
-        EXPECT(GOSSIP_ERR_NULL_ARG, steps[i](here.pool, NULL, 1, NULL));
+        EXPECT(GOSSIP_ERR_CONFIG, steps[i](here.pool, label, sizeof label, nullptr));
+        EXPECT(GOSSIP_ERR_NULL_ARG, steps[i](nullptr, label, 1, nullptr));
+        EXPECT(GOSSIP_ERR_NULL_ARG, steps[i](here.pool, nullptr, 1, nullptr));
     }
     struct peer late = open_peer("late", "label", one, sizeof one), new = open_peer("new", "label", two, sizeof two);
     they_do_not(&late, &here);
     they_understand_each_other(&new, &here);
     gossip_free(here.node);
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_require_label(here.pool, one, sizeof one, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_require_label(here.pool, one, sizeof one, nullptr));
     gossip_pool_free(here.pool);
     close_peer(&there);
     close_peer(&late);
     close_peer(&new);
 }
 
-static void the_label_of_another_pool_is_taken(void)
+static void the_label_of_another_pool_is_taken()
 {
     struct peer peer = open_peer("here", "framing", one, sizeof one);
     gossip_pool_config_t *config = fast_pool(2);
@@ -123,8 +123,8 @@ static void the_label_of_another_pool_is_taken(void)
 
     OK(gossip_pool_config_set(config, "allow_unencrypted", "true", &err));
     OK(gossip_pool_config_set_label(config, "framing", two, sizeof two, &err));
-    OK(gossip_register_pool(peer.node, config, NULL, &other, &err));
-    EXPECT(GOSSIP_ERR_EXISTS, gossip_pool_accept_label(other, one, sizeof one, NULL));
+    OK(gossip_register_pool(peer.node, config, nullptr, &other, &err));
+    EXPECT(GOSSIP_ERR_EXISTS, gossip_pool_accept_label(other, one, sizeof one, nullptr));
     gossip_pool_free(other);
     gossip_pool_config_free(config);
     close_peer(&peer);
@@ -134,13 +134,13 @@ static void the_label_of_another_pool_is_taken(void)
 
 static const char aes128[] = "sixteen bytes...", aes256[] = "a key of thirty-two bytes.......";
 
-static void the_keys_come_in_the_callers_memory(void)
+static void the_keys_come_in_the_callers_memory()
 {
-    struct peer peer = open_peer("here", NULL, NULL, 0);
+    struct peer peer = open_peer("here", nullptr, nullptr, 0);
     uint8_t keys[2][GOSSIP_KEY_MAX];
     size_t lens[2] = {99, 99}, count = 99;
 
-    EXPECT(GOSSIP_OK, gossip_pool_keyring_list(peer.pool, NULL, NULL, 0, &count));
+    EXPECT(GOSSIP_OK, gossip_pool_keyring_list(peer.pool, nullptr, nullptr, 0, &count));
     CHECK(count == 0);
     OK(gossip_pool_keyring_add(peer.pool, aes128, strlen(aes128), &err));
     OK(gossip_pool_keyring_add(peer.pool, aes256, strlen(aes256), &err));
@@ -148,24 +148,24 @@ static void the_keys_come_in_the_callers_memory(void)
 
     EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_pool_keyring_list(peer.pool, keys[0], lens, 1, &count));
     CHECK(count == 2 && lens[0] == 99);
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_keyring_list(peer.pool, NULL, lens, 2, &count));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_keyring_list(peer.pool, keys[0], NULL, 2, &count));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_keyring_list(peer.pool, nullptr, lens, 2, &count));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_keyring_list(peer.pool, keys[0], nullptr, 2, &count));
     EXPECT(GOSSIP_OK, gossip_pool_keyring_list(peer.pool, keys[0], lens, 2, &count));
     CHECK(count == 2 && lens[0] == 32 && lens[1] == 16);
     CHECK(memcmp(keys[0], aes256, 32) == 0 && memcmp(keys[1], aes128, 16) == 0);
 
     OK(gossip_pool_keyring_remove(peer.pool, aes128, strlen(aes128), &err));
-    EXPECT(GOSSIP_OK, gossip_pool_keyring_list(peer.pool, keys[0], lens, 2, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_keyring_list(peer.pool, keys[0], lens, 2, nullptr));
     CHECK(memcmp(keys[0], aes256, 32) == 0);
     gossip_free(peer.node);
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_keyring_list(peer.pool, keys[0], lens, 2, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_keyring_list(peer.pool, keys[0], lens, 2, nullptr));
     gossip_pool_free(peer.pool);
 }
 
-static void a_cluster_becomes_encrypted_without_a_gap(void)
+static void a_cluster_becomes_encrypted_without_a_gap()
 {
-    struct peer peers[2] = {open_peer("here", NULL, NULL, 0), open_peer("there", NULL, NULL, 0)};
-    struct peer plain = open_peer("plain", NULL, NULL, 0);
+    struct peer peers[2] = {open_peer("here", nullptr, nullptr, 0), open_peer("there", nullptr, nullptr, 0)};
+    struct peer plain = open_peer("plain", nullptr, nullptr, 0);
 
     join_two(peers[0].pool, peers[1].pool, peers[1].node);
     for (int step = 0; step < 3; step++)
@@ -181,7 +181,7 @@ static void a_cluster_becomes_encrypted_without_a_gap(void)
     close_peer(&plain);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     labels_are_any_bytes("label");

@@ -9,19 +9,19 @@ static int32_t is_confirmed(const gossip_pool_t *pool)
     return confirmed;
 }
 
-int main(void)
+int main()
 {
     int32_t confirmed;
 
     start_watchdog();
-    const struct peer ada = start_peer(open_node("ada"), patient_pool(), NULL);
+    const struct peer ada = start_peer(open_node("ada"), patient_pool(), nullptr);
     CHECK(is_confirmed(ada.pool) == 0);
     OK(gossip_leave(ada.node, PATIENCE_MS, &err));
     CHECK(is_confirmed(ada.pool) == 1);
     OK(gossip_shutdown(ada.node, PATIENCE_MS, &err));
     CHECK(is_confirmed(ada.pool) == 1);
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_leave_confirmed(NULL, &confirmed));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_leave_confirmed(ada.pool, NULL));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_leave_confirmed(nullptr, &confirmed));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_leave_confirmed(ada.pool, nullptr));
     free_peer(ada);
     return 0;
 }

@@ -21,33 +21,33 @@ static gossip_delegate_t counting(atomic_int *destroyed)
     return delegate;
 }
 
-static void a_failed_registration_destroys(void)
+static void a_failed_registration_destroys()
 {
     gossip_t *node = open_node("node");
     gossip_pool_config_t *config = fast_pool(1);
-    gossip_pool_t *pool = open_pool(node, 1, NULL), *none = NULL;
+    gossip_pool_t *pool = open_pool(node, 1, nullptr), *none = nullptr;
     atomic_int destroyed = 0;
     gossip_delegate_t delegate = counting(&destroyed);
 
-    EXPECT(GOSSIP_ERR_EXISTS, gossip_register_pool(node, config, &delegate, &none, NULL));
+    EXPECT(GOSSIP_ERR_EXISTS, gossip_register_pool(node, config, &delegate, &none, nullptr));
     CHECK(destroyed == 1);
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_register_pool(NULL, config, &delegate, &none, NULL));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_register_pool(nullptr, config, &delegate, &none, nullptr));
     CHECK(destroyed == 2);
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_register_pool(node, NULL, &delegate, &none, NULL));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_register_pool(node, nullptr, &delegate, &none, nullptr));
     CHECK(destroyed == 3);
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     OK(gossip_pool_config_set(config, "framing", "label:x", &err));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_register_pool(node, config, &delegate, &none, NULL));
-    CHECK(destroyed == 4 && none == NULL);
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_register_pool(node, config, &delegate, &none, nullptr));
+    CHECK(destroyed == 4 && none == nullptr);
     delegate.struct_size = 0;
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_register_pool(node, config, &delegate, &none, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_register_pool(node, config, &delegate, &none, nullptr));
     CHECK(destroyed == 4); /* nothing was read that could be called */
     gossip_pool_free(pool);
     gossip_pool_config_free(config);
     gossip_free(node);
 }
 
-static void every_registration_owes_one_destroy(void)
+static void every_registration_owes_one_destroy()
 {
     atomic_int destroyed = 0;
     gossip_delegate_t delegate = counting(&destroyed);
@@ -58,7 +58,7 @@ static void every_registration_owes_one_destroy(void)
     CHECK(destroyed == 0);
     OK(gossip_pool_shutdown(first, PATIENCE_MS, &err));
     CHECK(destroyed == 1);
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_broadcast(first, "late", 4, 0, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_broadcast(first, "late", 4, 0, nullptr));
     gossip_pool_free(first);
     first = open_pool(node, 1, &delegate); /* the id is free again */
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
@@ -69,7 +69,7 @@ static void every_registration_owes_one_destroy(void)
     CHECK(destroyed == 3);
 }
 
-static void a_node_that_never_started_destroys(void)
+static void a_node_that_never_started_destroys()
 {
     atomic_int destroyed = 0;
     gossip_delegate_t delegate = counting(&destroyed);
@@ -90,18 +90,17 @@ struct inside {
     atomic_int shutdown, pool_shutdown, broadcast, members; /* statuses, 1 before the call */
 };
 
-static void call_everything(void *user_data, const gossip_member_t *member)
+static void call_everything(void *user_data, const gossip_member_t *)
 {
     struct inside *inside = user_data;
-    gossip_members_t *members = NULL;
+    gossip_members_t *members = nullptr;
 
-    (void)member;
-    EVENTUALLY(inside->pool != NULL);
-    inside->broadcast = gossip_pool_broadcast(inside->pool, "hello", 5, 0, NULL);
+    EVENTUALLY(inside->pool != nullptr);
+    inside->broadcast = gossip_pool_broadcast(inside->pool, "hello", 5, 0, nullptr);
     inside->members = gossip_pool_members(inside->pool, &members);
     gossip_members_free(members);
-    inside->pool_shutdown = gossip_pool_shutdown(inside->pool, -1, NULL);
-    inside->shutdown = gossip_shutdown(inside->node, -1, NULL);
+    inside->pool_shutdown = gossip_pool_shutdown(inside->pool, -1, nullptr);
+    inside->shutdown = gossip_shutdown(inside->node, -1, nullptr);
     inside->calls++;
 }
 
@@ -110,7 +109,7 @@ static void count_inside(void *user_data)
     ((struct inside *)user_data)->destroyed++;
 }
 
-static void a_shutdown_from_a_callback_is_refused(void)
+static void a_shutdown_from_a_callback_is_refused()
 {
     struct inside inside = {.node = open_node("node"), .shutdown = 1, .pool_shutdown = 1, .broadcast = 1};
     gossip_delegate_t delegate = {
@@ -132,18 +131,17 @@ static void a_shutdown_from_a_callback_is_refused(void)
     gossip_pool_free(inside.pool);
 }
 
-static void free_the_node(void *user_data, const gossip_member_t *member)
+static void free_the_node(void *user_data, const gossip_member_t *)
 {
     struct inside *inside = user_data;
 
-    (void)member;
-    EVENTUALLY(inside->pool != NULL);
+    EVENTUALLY(inside->pool != nullptr);
     gossip_pool_free(inside->pool);
     gossip_free(inside->node);
     inside->calls++;
 }
 
-static void a_callback_can_free_its_own_node(void)
+static void a_callback_can_free_its_own_node()
 {
     struct inside inside = {.node = open_node("node")};
     gossip_delegate_t delegate = {
@@ -156,7 +154,7 @@ static void a_callback_can_free_its_own_node(void)
     inside.pool = open_pool(inside.node, 1, &delegate);
     /* The callback may free the node while this call is still in it: free it only after. */
     gossip_pool_t *pool = inside.pool;
-    inside.pool = NULL;
+    inside.pool = nullptr;
     OK(gossip_start(inside.node, &err));
     inside.pool = pool;
     EVENTUALLY(inside.calls == 1 && inside.destroyed == 1);
@@ -166,15 +164,14 @@ static void a_callback_can_free_its_own_node(void)
 
 static pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
 
-static void wait_at_the_gate(void *user_data, const gossip_member_t *member)
+static void wait_at_the_gate(void *user_data, const gossip_member_t *)
 {
-    (void)member;
     ++*(atomic_int *)user_data;
     pthread_mutex_lock(&gate);
     pthread_mutex_unlock(&gate);
 }
 
-static void a_stuck_callback_makes_shutdown_time_out_and_try_again(void)
+static void a_stuck_callback_makes_shutdown_time_out_and_try_again()
 {
     atomic_int entered = 0;
     gossip_delegate_t delegate = {
@@ -185,9 +182,9 @@ static void a_stuck_callback_makes_shutdown_time_out_and_try_again(void)
     pthread_mutex_lock(&gate);
     OK(gossip_start(node, &err));
     EVENTUALLY(entered == 1);
-    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_shutdown(node, 20, NULL));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_shutdown(node, 0, NULL));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_broadcast(pool, "late", 4, 0, NULL));
+    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_shutdown(node, 20, nullptr));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_shutdown(node, 0, nullptr));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_broadcast(pool, "late", 4, 0, nullptr));
     pthread_mutex_unlock(&gate);
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     gossip_pool_free(pool);
@@ -199,17 +196,15 @@ struct slow {
     _Atomic uint64_t dropped;
 };
 
-static void hold(void *user_data, const gossip_member_t *member)
+static void hold(void *user_data, const gossip_member_t *)
 {
     struct slow *slow = user_data;
-    (void)member;
     slow->joins++;
     EVENTUALLY(slow->may_go);
 }
 
-static void on_message(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void on_message(void *user_data, const uint8_t *, size_t, const gossip_message_t *)
 {
-    (void)data, (void)len, (void)message;
     ((struct slow *)user_data)->messages++;
 }
 
@@ -230,10 +225,10 @@ static void on_destroy(void *user_data)
     ((struct slow *)user_data)->destroyed++;
 }
 
-static void a_delegate_hears_of_what_was_dropped_and_of_the_end(void)
+static void a_delegate_hears_of_what_was_dropped_and_of_the_end()
 {
     enum { ROOM = 5, SENT = 30 };
-    struct slow slow = {0};
+    struct slow slow = {};
     gossip_delegate_t delegate = {.struct_size = sizeof delegate,
                                   .user_data = &slow,
                                   .destroy = on_destroy,
@@ -242,7 +237,7 @@ static void a_delegate_hears_of_what_was_dropped_and_of_the_end(void)
                                   .notify_overflow = on_overflow,
                                   .notify_shutdown = on_shutdown};
     gossip_t *sender = open_node("sender"), *receiver = open_node("receiver");
-    gossip_pool_t *from = open_pool(sender, 1, NULL), *pool;
+    gossip_pool_t *from = open_pool(sender, 1, nullptr), *pool;
     gossip_pool_config_t *config = fast_pool(1);
     gossip_addr_t addr;
 
@@ -277,15 +272,15 @@ static void on_healed(void *user_data, size_t returned, size_t missing)
     ((struct slow *)user_data)->messages++;
 }
 
-static void a_delegate_hears_of_the_company_of_its_node(void)
+static void a_delegate_hears_of_the_company_of_its_node()
 {
-    struct slow slow = {0};
+    struct slow slow = {};
     gossip_delegate_t delegate = {.struct_size = sizeof delegate,
                                   .user_data = &slow,
                                   .notify_isolated = on_isolated,
                                   .notify_healed = on_healed};
     gossip_t *seed = open_node("seed"), *node = open_node("node");
-    gossip_pool_t *seeds = open_pool(seed, 1, NULL), *pool;
+    gossip_pool_t *seeds = open_pool(seed, 1, nullptr), *pool;
     gossip_pool_config_t *config = fast_pool(1);
 
     OK(gossip_pool_config_set(config, "seeds", addr_of(seed), &err));
@@ -306,17 +301,17 @@ static void a_delegate_hears_of_the_company_of_its_node(void)
 
 /* ---- after the end ----------------------------------------------------------------- */
 
-static void handles_outlive_what_they_stand_for(void)
+static void handles_outlive_what_they_stand_for()
 {
-    gossip_t *node = open_node("node"), *again = NULL;
-    gossip_pool_t *pool = open_pool(node, 1, NULL);
+    gossip_t *node = open_node("node"), *again = nullptr;
+    gossip_pool_t *pool = open_pool(node, 1, nullptr);
     gossip_listener_t *listener;
     gossip_packets_t *packets;
     gossip_members_t *members;
     gossip_fd_t fd;
     const char *seed = addr_of(node);
 
-    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_pool_join(pool, &seed, 1, 0, NULL, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_pool_join(pool, &seed, 1, 0, nullptr, nullptr));
     OK(gossip_listen(node, 1, &listener, &err));
     OK(gossip_packets(node, &packets, &err));
     OK(gossip_start(node, &err));
@@ -325,14 +320,14 @@ static void handles_outlive_what_they_stand_for(void)
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     OK(gossip_shutdown(node, PATIENCE_MS, &err)); /* neither */
 
-    CHECK(strcmp(gossip_member_name(gossip_members_get(members, 0), NULL), "node") == 0);
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_start(node, NULL));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_join(pool, &seed, 1, 0, NULL, NULL));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_leave(pool, 0, NULL));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_listener_accept(listener, -1, 0, &fd, NULL));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_listen(node, 2, &listener, NULL));
+    CHECK(strcmp(gossip_member_name(gossip_members_get(members, 0), nullptr), "node") == 0);
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_start(node, nullptr));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_join(pool, &seed, 1, 0, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_leave(pool, 0, nullptr));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_listener_accept(listener, -1, 0, &fd, nullptr));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_listen(node, 2, &listener, nullptr));
     gossip_free(node);
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_broadcast(pool, "late", 4, 0, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_broadcast(pool, "late", 4, 0, nullptr));
     gossip_packets_free(packets);
     gossip_pool_free(pool);
     gossip_listener_free(listener);
@@ -344,10 +339,10 @@ static void handles_outlive_what_they_stand_for(void)
 
 /* ---- nothing stays ----------------------------------------------------------------- */
 
-static void cycle(void)
+static void cycle()
 {
     gossip_t *node = open_node("node");
-    gossip_pool_t *pool = open_pool(node, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr);
     gossip_listener_t *listener;
     gossip_packets_t *packets;
 
@@ -361,7 +356,7 @@ static void cycle(void)
     gossip_pool_free(pool);
 }
 
-static void cycles_leave_neither_descriptors_nor_threads(void)
+static void cycles_leave_neither_descriptors_nor_threads()
 {
     int fds, threads;
 
@@ -375,7 +370,7 @@ static void cycles_leave_neither_descriptors_nor_threads(void)
     EVENTUALLY(count_entries("/proc/self/fd") == fds);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     a_failed_registration_destroys();

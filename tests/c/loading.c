@@ -12,7 +12,7 @@ struct state {
     stack_t stack;
 };
 
-static struct state look(void)
+static struct state look()
 {
     struct state state;
 
@@ -20,8 +20,8 @@ static struct state look(void)
     state.threads = count_entries("/proc/self/task");
     state.fds = count_entries("/proc/self/fd");
     for (int signal = 1; signal < 32; signal++)
-        CHECK(signal == SIGKILL || signal == SIGSTOP || sigaction(signal, NULL, &state.actions[signal]) == 0);
-    CHECK(sigaltstack(NULL, &state.stack) == 0);
+        CHECK(signal == SIGKILL || signal == SIGSTOP || sigaction(signal, nullptr, &state.actions[signal]) == 0);
+    CHECK(sigaltstack(nullptr, &state.stack) == 0);
     return state;
 }
 
@@ -38,13 +38,13 @@ static void is_as_before(const struct state *before)
 static void *symbol(void *library, const char *name)
 {
     void *found = dlsym(library, name);
-    CHECK(found != NULL);
+    CHECK(found != nullptr);
     return found;
 }
 
 int main(int argc, char **argv)
 {
-    const char *(*version)(void);
+    const char *(*version)();
     gossip_status_t (*new_config)(gossip_config_t **), (*set)(gossip_config_t *, const char *, const char *,
                                                               gossip_error_t **);
     gossip_status_t (*new_node)(const gossip_config_t *, gossip_t **, gossip_error_t **);
@@ -58,7 +58,7 @@ int main(int argc, char **argv)
     CHECK(argc == 2);
     before = look();
     void *library = dlopen(argv[1], RTLD_NOW | RTLD_LOCAL);
-    CHECK(library != NULL);
+    CHECK(library != nullptr);
     is_as_before(&before);
 
     *(void **)&version = symbol(library, "gossip_version_string");
@@ -70,12 +70,12 @@ int main(int argc, char **argv)
     *(void **)&free_node = symbol(library, "gossip_free");
     CHECK(version()[0] != '\0');
     CHECK(new_config(&config) == GOSSIP_OK);
-    CHECK(set(config, "bind_addr", "127.0.0.1", NULL) == GOSSIP_OK);
-    CHECK(set(config, "bind_port", "0", NULL) == GOSSIP_OK);
+    CHECK(set(config, "bind_addr", "127.0.0.1", nullptr) == GOSSIP_OK);
+    CHECK(set(config, "bind_port", "0", nullptr) == GOSSIP_OK);
     is_as_before(&before); /* a configuration is only memory */
 
-    CHECK(new_node(config, &node, NULL) == GOSSIP_OK);
-    CHECK(start(node, NULL) == GOSSIP_OK);
+    CHECK(new_node(config, &node, nullptr) == GOSSIP_OK);
+    CHECK(start(node, nullptr) == GOSSIP_OK);
     CHECK(count_entries("/proc/self/task") > before.threads);
     free_node(node);
     free_config(config);

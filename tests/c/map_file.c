@@ -8,12 +8,12 @@ static gossip_pool_t *pool;
 
 static gossip_status_t open_with(const char *map_file, gossip_error_t **err)
 {
-    const char *settings[] = {"bind_addr", "127.0.0.1", "bind_port", "0", "map_size", "1MiB", "map_file", map_file, NULL};
+    const char *settings[] = {"bind_addr", "127.0.0.1", "bind_port", "0", "map_size", "1MiB", "map_file", map_file, nullptr};
 
-    return gossip_open(settings, NULL, &node, &pool, err);
+    return gossip_open(settings, nullptr, &node, &pool, err);
 }
 
-static void close_node(void)
+static void close_node()
 {
     gossip_free(node);
     gossip_pool_free(pool);
@@ -24,26 +24,26 @@ static void is_refused(const char *map_file, const char *cause)
     gossip_error_t *err;
 
     EXPECT(GOSSIP_ERR_CONFIG, open_with(map_file, &err));
-    CHECK(strcmp(gossip_error_field(err), "map_file") == 0 && strstr(gossip_error_message(err), cause) != NULL);
+    CHECK(strcmp(gossip_error_field(err), "map_file") == 0 && strstr(gossip_error_message(err), cause) != nullptr);
     gossip_error_free(err);
 }
 
-int main(void)
+int main()
 {
     const char *temporary = getenv("TMPDIR");
     char folder[] = "gossip-map-XXXXXX", value[8];
     size_t len;
 
     start_watchdog();
-    CHECK(chdir(temporary != NULL && *temporary != 0 ? temporary : "/tmp") == 0);
-    CHECK(mkdtemp(folder) != NULL && chdir(folder) == 0);
+    CHECK(chdir(temporary != nullptr && *temporary != 0 ? temporary : "/tmp") == 0);
+    CHECK(mkdtemp(folder) != nullptr && chdir(folder) == 0);
     OK(open_with("flags.map", &err));
     OK(gossip_pool_put(pool, "first", "1", 1, GOSSIP_PUT_SHARED, 0, &err));
     OK(gossip_pool_put(pool, "flag", "on", 2, GOSSIP_PUT_SHARED, 0, &err));
     close_node();
 
     OK(open_with(" flags.map\r\n", &err));
-    EXPECT(GOSSIP_OK, gossip_pool_get(pool, "flag", value, sizeof value, &len, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_get(pool, "flag", value, sizeof value, &len, nullptr));
     CHECK(len == 2 && memcmp(value, "on", 2) == 0);
     close_node();
 

@@ -26,7 +26,7 @@ static void open_pair(struct pair *pair, int32_t id, const char *key)
     pair->blue = open_node("blue");
     pair->green = open_node("green");
     pair->queue = open_queue(ROOMY);
-    OK(gossip_register_pool(pair->blue, configs[0], NULL, &pair->from, &err));
+    OK(gossip_register_pool(pair->blue, configs[0], nullptr, &pair->from, &err));
     gossip_pool_config_free(configs[0]);
     pair->to = queue_pool(pair->green, configs[1], pair->queue, 7, 0);
     OK(gossip_start(pair->blue, &err));
@@ -50,7 +50,7 @@ static void is_from_blue(const struct pair *pair, const gossip_event_t *event, i
     size_t len = 0;
     int64_t unix_ns = 0;
 
-    CHECK(message != NULL);
+    CHECK(message != nullptr);
     CHECK(strcmp(gossip_message_sender_name(message, &len), "blue") == 0 && len == 4);
     CHECK(gossip_message_pool_id(message) == id);
     CHECK(gossip_message_is_reliable(message) == reliable);
@@ -60,7 +60,7 @@ static void is_from_blue(const struct pair *pair, const gossip_event_t *event, i
     CHECK(gossip_message_received_ns(message) > 0);
     EXPECT(GOSSIP_OK, gossip_pool_wall_clock(pair->to, gossip_message_received_ns(message), &unix_ns));
     /* It came within the last minutes. */
-    const int64_t since = (int64_t)time(NULL) - unix_ns / 1000000000;
+    const int64_t since = (int64_t)time(nullptr) - unix_ns / 1000000000;
     CHECK(since >= -5 && since <= LIFETIME_S);
 }
 
@@ -81,7 +81,7 @@ static void messages_say_where_they_come_from(int32_t id, const char *key)
     CHECK(delivery == GOSSIP_DELIVERY_ACKNOWLEDGED);
     event = await(pair.queue, GOSSIP_EVENT_MESSAGE);
     CHECK(is_text(event, "a letter"));
-    is_from_blue(&pair, event, id, 1, key != NULL);
+    is_from_blue(&pair, event, id, 1, key != nullptr);
     CHECK(strcmp(gossip_message_origin_name(gossip_event_message(event), &len), "") == 0 && len == 0);
     EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_message_origin(gossip_event_message(event), &instance, &sequence));
     gossip_event_free(event);
@@ -89,7 +89,7 @@ static void messages_say_where_they_come_from(int32_t id, const char *key)
     OK(gossip_pool_broadcast(pair.from, "to all", 6, 0, &err));
     event = await(pair.queue, GOSSIP_EVENT_MESSAGE);
     CHECK(is_text(event, "to all"));
-    is_from_blue(&pair, event, id, 0, key != NULL);
+    is_from_blue(&pair, event, id, 0, key != nullptr);
     CHECK(strcmp(gossip_message_origin_name(gossip_event_message(event), &len), "blue") == 0 && len == 4);
     EXPECT(GOSSIP_OK, gossip_message_origin(gossip_event_message(event), &instance, &sequence));
     CHECK(sequence == 1);
@@ -103,22 +103,22 @@ static void messages_say_where_they_come_from(int32_t id, const char *key)
     gossip_event_free(event);
 
     /* Blue takes no messages. */
-    OK(gossip_pool_send_reliable_to(pair.from, addr_of(pair.green), "again", 5, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_send_reliable_to(pair.from, addr_of(pair.green), "again", 5, PATIENCE_MS, nullptr, &err));
     delivery = 0;
-    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_send_reliable_to(pair.to, addr_of(pair.blue), "back", 4, PATIENCE_MS, &delivery, NULL));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_send_reliable_to(pair.to, addr_of(pair.blue), "back", 4, PATIENCE_MS, &delivery, nullptr));
     CHECK(delivery == 0);
     gossip_members_free(members);
     close_pair(&pair);
 }
 
 /* A child of the process holds every connection; that one of them ends is seen all the same. */
-static void a_child_that_lives_on_holds_up_no_message(void)
+static void a_child_that_lives_on_holds_up_no_message()
 {
     struct pair pair;
     int result;
 
-    open_pair(&pair, 1, NULL);
-    OK(gossip_pool_send_reliable_to(pair.from, addr_of(pair.green), "one", 3, PATIENCE_MS, NULL, &err));
+    open_pair(&pair, 1, nullptr);
+    OK(gossip_pool_send_reliable_to(pair.from, addr_of(pair.green), "one", 3, PATIENCE_MS, nullptr, &err));
     CHECK(counted(pair.from, "streams_resting") == 1);
     pid_t child = fork();
     CHECK(child >= 0);
@@ -130,26 +130,20 @@ static void a_child_that_lives_on_holds_up_no_message(void)
 
     /* Closes what rests. */
     OK(gossip_pool_accept_label(pair.to, "next", 4, &err));
-    OK(gossip_pool_send_reliable_to(pair.from, addr_of(pair.green), "two", 3, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_send_reliable_to(pair.from, addr_of(pair.green), "two", 3, PATIENCE_MS, nullptr, &err));
     CHECK(kill(child, SIGKILL) == 0 && waitpid(child, &result, 0) == child);
     close_pair(&pair);
 }
 
-static void fail(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void fail(void *, const uint8_t *, size_t, const gossip_message_t *)
 {
-    (void)user_data;
-    (void)data;
-    (void)len;
-    (void)message;
     EXPECT(GOSSIP_OK, gossip_callback_failed("disk full"));
 }
 
-static int32_t have_no_state(void *user_data, int32_t join, gossip_buffer_t *out)
+static int32_t have_no_state(void *, int32_t, gossip_buffer_t *out)
 {
-    (void)user_data;
-    (void)join;
     EXPECT(GOSSIP_OK, gossip_buffer_append(out, "half", 4));
-    EXPECT(GOSSIP_OK, gossip_callback_failed(NULL));
+    EXPECT(GOSSIP_OK, gossip_callback_failed(nullptr));
     return GOSSIP_CB_DONE;
 }
 
@@ -160,19 +154,19 @@ static void look_for_reason(void *user_data, const gossip_record_t *record)
 }
 
 /* The log has the reason, and it is counted. */
-static void a_callback_can_say_that_it_failed(void)
+static void a_callback_can_say_that_it_failed()
 {
     const gossip_delegate_t delegate = {
         .struct_size = sizeof delegate, .notify_msg = fail, .local_state = have_no_state};
     atomic_int logged = 0;
     gossip_t *blue = open_node("blue"), *green = open_node("green");
-    gossip_pool_t *from = open_pool(blue, 1, NULL), *to = open_pool(green, 1, &delegate);
+    gossip_pool_t *from = open_pool(blue, 1, nullptr), *to = open_pool(green, 1, &delegate);
 
     EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_callback_failed("in no callback"));
-    OK(gossip_set_log(green, GOSSIP_LOG_ERROR, look_for_reason, &logged, NULL, &err));
+    OK(gossip_set_log(green, GOSSIP_LOG_ERROR, look_for_reason, &logged, nullptr, &err));
     OK(gossip_start(blue, &err));
     OK(gossip_start(green, &err));
-    OK(gossip_pool_send_reliable_to(from, addr_of(green), "x", 1, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_send_reliable_to(from, addr_of(green), "x", 1, PATIENCE_MS, nullptr, &err));
     EVENTUALLY(logged);
     CHECK(counted(to, "callback_panics") == 1);
     join_two(from, to, green); /* with the state that was published instead */
@@ -183,14 +177,14 @@ static void a_callback_can_say_that_it_failed(void)
     gossip_pool_free(to);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     a_callback_can_say_that_it_failed();
-    CHECK(gossip_event_message(NULL) == NULL && gossip_message_pool_id(NULL) == -1);
-    CHECK(strcmp(gossip_message_sender_name(NULL, NULL), "") == 0);
-    CHECK(gossip_message_received_ns(NULL) == 0 && gossip_message_is_encrypted(NULL) == 0);
-    messages_say_where_they_come_from(1, NULL);
+    CHECK(gossip_event_message(nullptr) == nullptr && gossip_message_pool_id(nullptr) == -1);
+    CHECK(strcmp(gossip_message_sender_name(nullptr, nullptr), "") == 0);
+    CHECK(gossip_message_received_ns(nullptr) == 0 && gossip_message_is_encrypted(nullptr) == 0);
+    messages_say_where_they_come_from(1, nullptr);
     messages_say_where_they_come_from(2, "sixteen bytes of");
     a_child_that_lives_on_holds_up_no_message();
     return 0;

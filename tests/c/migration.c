@@ -56,7 +56,7 @@ static void enter(const gossip_pool_t *pool, const gossip_t *seed)
 {
     const char *addr = addr_of(seed);
 
-    OK(gossip_pool_join(pool, &addr, 1, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_join(pool, &addr, 1, PATIENCE_MS, nullptr, &err));
 }
 
 static void open_scene(struct scene *scene)
@@ -65,10 +65,10 @@ static void open_scene(struct scene *scene)
     gossip_delegate_t delegate = {
         .struct_size = sizeof delegate, .user_data = &scene->told, .notify_migrated = on_migrated};
 
-    pthread_mutex_init(&scene->told.lock, NULL);
+    pthread_mutex_init(&scene->told.lock, nullptr);
     for (int i = 0; i < NODES; i++) {
         scene->nodes[i] = open_node(names[i]);
-        scene->pools[i] = secret_pool(scene->nodes[i], old_key, i == 1 ? &delegate : NULL, "encrypted");
+        scene->pools[i] = secret_pool(scene->nodes[i], old_key, i == 1 ? &delegate : nullptr, "encrypted");
         if (i > 0)
             enter(scene->pools[i], scene->nodes[0]);
     }
@@ -95,7 +95,7 @@ static void on_progress(void *user_data, int32_t step, const char *member, const
     struct progress *progress = user_data;
 
     CHECK(strlen(member) > 0 && done <= total);
-    *progress = (struct progress){done, total, step, progress->calls + 1, progress->troubles + (trouble != NULL)};
+    *progress = (struct progress){done, total, step, progress->calls + 1, progress->troubles + (trouble != nullptr)};
 }
 
 static void a_key_is_rotated(struct scene *scene)
@@ -113,7 +113,7 @@ static void a_key_is_rotated(struct scene *scene)
 
 static void a_label_is_taken_with_news_and_a_report(struct scene *scene)
 {
-    struct progress progress = {0};
+    struct progress progress = {};
     gossip_migration_t *report;
     const char *name;
 
@@ -131,14 +131,14 @@ static void a_label_is_taken_with_news_and_a_report(struct scene *scene)
     EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_migration_at(report, GOSSIP_MIGRATION_MANUAL, 0, &name));
     gossip_migration_free(report);
     /* Back, without a report. */
-    OK(gossip_pool_migrate(scene->pools[2], GOSSIP_MIGRATION_LABEL, NULL, 0, GOSSIP_STEP_REQUIRE, 0, PATIENCE_MS, NULL,
-                           NULL, NULL, &err));
+    OK(gossip_pool_migrate(scene->pools[2], GOSSIP_MIGRATION_LABEL, nullptr, 0, GOSSIP_STEP_REQUIRE, 0, PATIENCE_MS, nullptr,
+                           nullptr, nullptr, &err));
 }
 
 static void who_is_in_the_way_is_named_or_passed_over(struct scene *scene)
 {
     gossip_t *node = open_node("mule");
-    gossip_pool_t *pool = secret_pool(node, new_key, NULL, "never");
+    gossip_pool_t *pool = secret_pool(node, new_key, nullptr, "never");
     gossip_error_t *err;
     gossip_migration_t *report;
     const char *field, *name, *why;
@@ -151,12 +151,12 @@ static void who_is_in_the_way_is_named_or_passed_over(struct scene *scene)
     CHECK(gossip_error_problem_count(err) == 1);
     EXPECT(GOSSIP_OK, gossip_error_problem_at(err, 0, &field, &name, &why));
     CHECK(strcmp(field, "members") == 0 && strcmp(name, "mule") == 0);
-    CHECK(strstr(why, "remote_migration") != NULL);
+    CHECK(strstr(why, "remote_migration") != nullptr);
     gossip_error_free(err);
     CHECK(holds(scene->pools[1], new_key));
 
     OK(gossip_pool_migrate(scene->pools[0], GOSSIP_MIGRATION_KEY, old_key, 32, GOSSIP_STEP_ACCEPT,
-                           GOSSIP_MIGRATION_BY_HAND | GOSSIP_MIGRATION_WITHOUT_LOST, PATIENCE_MS, NULL, NULL, &report,
+                           GOSSIP_MIGRATION_BY_HAND | GOSSIP_MIGRATION_WITHOUT_LOST, PATIENCE_MS, nullptr, nullptr, &report,
                            &err));
     EXPECT(GOSSIP_OK, gossip_migration_at(report, GOSSIP_MIGRATION_MANUAL, 0, &name));
     CHECK(strcmp(name, "mule") == 0);
@@ -173,9 +173,9 @@ static void a_key_that_is_never_sent_reaches_no_member(struct scene *scene)
 
     EXPECT(GOSSIP_ERR_NOT_MIGRATED,
            gossip_pool_migrate(scene->pools[0], GOSSIP_MIGRATION_KEY, third, 32, GOSSIP_STEP_REQUIRE,
-                               GOSSIP_MIGRATION_NEVER_SEND, PATIENCE_MS, NULL, NULL, NULL, &err));
+                               GOSSIP_MIGRATION_NEVER_SEND, PATIENCE_MS, nullptr, nullptr, nullptr, &err));
     CHECK(gossip_error_problem_count(err) == NODES - 1);
-    EXPECT(GOSSIP_OK, gossip_error_problem_at(err, 0, NULL, &name, NULL));
+    EXPECT(GOSSIP_OK, gossip_error_problem_at(err, 0, nullptr, &name, nullptr));
     CHECK(strlen(name) > 0);
     gossip_error_free(err);
     for (int i = 0; i < NODES; i++)
@@ -186,17 +186,17 @@ static void what_cannot_be_is_refused(struct scene *scene)
 {
     gossip_pool_t *pool = scene->pools[0];
 
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_rotate_key(pool, "short", 5, 0, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_rotate_key(pool, NULL, 32, 0, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 9, "x", 1, 3, 0, 0, NULL, NULL, NULL, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 3, "x", 1, 4, 0, 0, NULL, NULL, NULL, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 3, "x", 1, 3, 4, 0, NULL, NULL, NULL, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_rotate_key(pool, "short", 5, 0, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_rotate_key(pool, nullptr, 32, 0, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 9, "x", 1, 3, 0, 0, nullptr, nullptr, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 3, "x", 1, 4, 0, 0, nullptr, nullptr, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 3, "x", 1, 3, 4, 0, nullptr, nullptr, nullptr, nullptr));
     EXPECT(GOSSIP_ERR_INVALID_ARG,
-           gossip_pool_migrate(pool, 3, "x", 1, 3, GOSSIP_MIGRATION_WITHOUT_CRASHED, 0, NULL, NULL, NULL, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 2, old_key, 32, 3, 0, 0, NULL, NULL, NULL, NULL));
+           gossip_pool_migrate(pool, 3, "x", 1, 3, GOSSIP_MIGRATION_WITHOUT_CRASHED, 0, nullptr, nullptr, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 2, old_key, 32, 3, 0, 0, nullptr, nullptr, nullptr, nullptr));
 }
 
-int main(void)
+int main()
 {
     static struct scene scene;
 

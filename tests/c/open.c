@@ -2,7 +2,7 @@
 #include "queue.h"
 
 #define LOOPBACK "bind_addr", "127.0.0.1", "bind_port", "0"
-#define SETTINGS(...) ((const char *[]){__VA_ARGS__, NULL})
+#define SETTINGS(...) ((const char *[]){__VA_ARGS__, nullptr})
 
 static int has_setting(const gossip_pool_t *pool, const char *key, const char *expected)
 {
@@ -10,12 +10,12 @@ static int has_setting(const gossip_pool_t *pool, const char *key, const char *e
     char value[64];
 
     EXPECT(GOSSIP_OK, gossip_pool_get_config(pool, &config));
-    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, key, value, sizeof value, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, key, value, sizeof value, nullptr));
     gossip_pool_config_free(config);
     return strcmp(value, expected) == 0;
 }
 
-static void it_starts_pool_1_and_reports_servers(void)
+static void it_starts_pool_1_and_reports_servers()
 {
     gossip_queue_t *queue = open_queue(ROOMY);
     gossip_t *node;
@@ -35,7 +35,7 @@ static void it_starts_pool_1_and_reports_servers(void)
     gossip_queue_free(queue);
 }
 
-static void white_space_and_the_order_do_not_matter(void)
+static void white_space_and_the_order_do_not_matter()
 {
     gossip_t *node;
     gossip_pool_t *pool;
@@ -44,9 +44,9 @@ static void white_space_and_the_order_do_not_matter(void)
 
     OK(gossip_open(SETTINGS("\xef\xbb\xbfname", " ada\r\n", "probe_timeout_ms ", " 250", "preset", "WAN\n", "id", " 7", "log_level",
                             "Off ", "enable_compression", "false\n", "meta", " m ", "ready_timeout_ms", "0", LOOPBACK),
-                   NULL, &node, &pool, &err));
+                   nullptr, &node, &pool, &err));
 
-    EXPECT(GOSSIP_OK, gossip_node_name(node, name, sizeof name, NULL));
+    EXPECT(GOSSIP_OK, gossip_node_name(node, name, sizeof name, nullptr));
     EXPECT(GOSSIP_OK, gossip_pool_id(pool, &id));
     CHECK(strcmp(name, "ada") == 0 && id == 7);
     CHECK(has_setting(pool, "probe_timeout_ms", "250") && has_setting(pool, "probe_interval_ms", "5000"));
@@ -56,7 +56,7 @@ static void white_space_and_the_order_do_not_matter(void)
     gossip_pool_free(pool);
 }
 
-static void a_first_node_serves_after_its_ready_timeout(void)
+static void a_first_node_serves_after_its_ready_timeout()
 {
     gossip_queue_t *queue = open_queue(ROOMY);
     gossip_t *node;
@@ -74,26 +74,26 @@ static void a_first_node_serves_after_its_ready_timeout(void)
 static void is_refused(const char *const *settings, gossip_status_t status, const char *field, const char *text)
 {
     const int open_before = count_entries("/proc/self/fd");
-    gossip_t *node = NULL;
-    gossip_pool_t *pool = NULL;
+    gossip_t *node = nullptr;
+    gossip_pool_t *pool = nullptr;
     gossip_error_t *err;
 
-    const gossip_status_t got = gossip_open(settings, NULL, &node, &pool, &err);
+    const gossip_status_t got = gossip_open(settings, nullptr, &node, &pool, &err);
 
     fprintf(stderr, "%s\n", gossip_error_message(err));
     EXPECT(status, got);
-    CHECK(strcmp(gossip_error_field(err), field) == 0 && strstr(gossip_error_message(err), text) != NULL);
-    CHECK(strstr(gossip_error_message(err), "c2VjcmV0") == NULL);
-    CHECK(node == NULL && pool == NULL && count_entries("/proc/self/fd") == open_before);
+    CHECK(strcmp(gossip_error_field(err), field) == 0 && strstr(gossip_error_message(err), text) != nullptr);
+    CHECK(strstr(gossip_error_message(err), "c2VjcmV0") == nullptr);
+    CHECK(node == nullptr && pool == nullptr && count_entries("/proc/self/fd") == open_before);
     gossip_error_free(err);
 }
 
-static void a_bad_setting_is_named(void)
+static void a_bad_setting_is_named()
 {
     const char *const secret = "c2VjcmV0IG9mIHNpeHRlZW4=";
 
-    is_refused(NULL, GOSSIP_ERR_NULL_ARG, "settings", "settings");
-    is_refused(SETTINGS(LOOPBACK, "key_file", NULL, "seeds", ""), GOSSIP_ERR_CONFIG, "key_file", "key_file is NULL");
+    is_refused(nullptr, GOSSIP_ERR_NULL_ARG, "settings", "settings");
+    is_refused(SETTINGS(LOOPBACK, "key_file", nullptr, "seeds", ""), GOSSIP_ERR_CONFIG, "key_file", "key_file is NULL");
     is_refused(SETTINGS(LOOPBACK, "seeds"), GOSSIP_ERR_CONFIG, "seeds", "must have a value");
     is_refused(SETTINGS(LOOPBACK, "sedes", secret), GOSSIP_ERR_CONFIG, "key", "unknown setting \"sedes\"");
     is_refused(SETTINGS(LOOPBACK, "meta", "name", secret), GOSSIP_ERR_CONFIG, "key",
@@ -111,20 +111,20 @@ static void a_bad_setting_is_named(void)
     is_refused(SETTINGS(LOOPBACK, "cidrs_allowed", "192.0.2.0/24"), GOSSIP_ERR_REJECTED, "cidrs_allowed", "cidrs_allowed");
 }
 
-static void bad_arguments_are_refused(void)
+static void bad_arguments_are_refused()
 {
     gossip_queue_t *closed = open_queue(1);
     gossip_t *node;
     gossip_pool_t *pool;
 
     EXPECT(GOSSIP_OK, gossip_queue_close(closed));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_open(SETTINGS(LOOPBACK), closed, &node, &pool, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_open(SETTINGS(LOOPBACK), NULL, NULL, &pool, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_open(SETTINGS(LOOPBACK), NULL, &node, NULL, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_open(SETTINGS(LOOPBACK), closed, &node, &pool, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_open(SETTINGS(LOOPBACK), nullptr, nullptr, &pool, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_open(SETTINGS(LOOPBACK), nullptr, &node, nullptr, nullptr));
     gossip_queue_free(closed);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     it_starts_pool_1_and_reports_servers();

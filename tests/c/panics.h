@@ -14,11 +14,11 @@ struct world {
     gossip_queue_t *queue;
 };
 
-static inline struct world open_world(void)
+static inline struct world open_world()
 {
     struct world world = {.node = open_node("panics")};
 
-    world.pool = open_pool(world.node, 1, NULL);
+    world.pool = open_pool(world.node, 1, nullptr);
     OK(gossip_listen_tcp(world.node, &world.listener, &err));
     OK(gossip_packets(world.node, &world.packets, &err));
     EXPECT(GOSSIP_OK, gossip_queue_new(10, 1000, &world.queue));
@@ -33,7 +33,7 @@ static inline void panic_in(const char *function)
     CHECK(setenv("GOSSIP_PANIC", "1", 1) == 0);
 }
 
-static inline void calm(void)
+static inline void calm()
 {
     CHECK(unsetenv("GOSSIP_PANIC") == 0);
 }
@@ -45,22 +45,22 @@ static inline void expect_fatal_node(const struct world *world)
     int32_t id;
 
     CHECK(gossip_is_running(world->node) == 0);
-    EXPECT(GOSSIP_ERR_FATAL, gossip_node_name(world->node, NULL, 0, NULL));
+    EXPECT(GOSSIP_ERR_FATAL, gossip_node_name(world->node, nullptr, 0, nullptr));
     EXPECT(GOSSIP_ERR_FATAL, gossip_pool_id(world->pool, &id));
-    EXPECT(GOSSIP_ERR_FATAL, gossip_pool_broadcast(world->pool, "x", 1, 0, NULL));
-    EXPECT(GOSSIP_ERR_FATAL, gossip_listener_stats(world->listener, NULL, NULL, NULL, NULL));
-    EXPECT(GOSSIP_ERR_FATAL, gossip_packets_stats(world->packets, NULL, NULL, NULL, NULL));
+    EXPECT(GOSSIP_ERR_FATAL, gossip_pool_broadcast(world->pool, "x", 1, 0, nullptr));
+    EXPECT(GOSSIP_ERR_FATAL, gossip_listener_stats(world->listener, nullptr, nullptr, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_FATAL, gossip_packets_stats(world->packets, nullptr, nullptr, nullptr, nullptr));
     EXPECT(GOSSIP_OK, gossip_listener_close(world->listener));
     EXPECT(GOSSIP_OK, gossip_packets_close(world->packets));
-    status = gossip_leave(world->node, PATIENCE_MS, NULL);
+    status = gossip_leave(world->node, PATIENCE_MS, nullptr);
     CHECK(status == GOSSIP_OK || status == GOSSIP_ERR_CLOSED);
-    EXPECT(GOSSIP_OK, gossip_pool_shutdown(world->pool, PATIENCE_MS, NULL));
-    EXPECT(GOSSIP_OK, gossip_shutdown(world->node, PATIENCE_MS, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_shutdown(world->pool, PATIENCE_MS, nullptr));
+    EXPECT(GOSSIP_OK, gossip_shutdown(world->node, PATIENCE_MS, nullptr));
 }
 
 static inline void expect_fatal_queue(const struct world *world)
 {
-    EXPECT(GOSSIP_ERR_FATAL, gossip_queue_stats(world->queue, NULL, NULL, NULL, NULL));
+    EXPECT(GOSSIP_ERR_FATAL, gossip_queue_stats(world->queue, nullptr, nullptr, nullptr, nullptr));
     EXPECT(GOSSIP_OK, gossip_queue_close(world->queue));
 }
 
@@ -70,7 +70,7 @@ static inline void expect_unharmed(const struct world *world)
     CHECK(gossip_is_running(world->node) == 1);
     CHECK(num_members(world->pool) == 1);
     OK(gossip_pool_broadcast(world->pool, "x", 1, PATIENCE_MS, &err));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_queue_poll(world->queue, 0, &(gossip_event_t *){NULL}));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_queue_poll(world->queue, 0, &(gossip_event_t *){nullptr}));
 }
 
 static inline void close_world(struct world *world)

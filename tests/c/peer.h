@@ -11,7 +11,7 @@ struct peer {
 };
 
 /* A configuration in which a busy machine makes no member fail. */
-static inline gossip_pool_config_t *patient_pool(void)
+static inline gossip_pool_config_t *patient_pool()
 {
     gossip_pool_config_t *config = fast_pool(1);
 
@@ -25,7 +25,7 @@ static inline struct peer start_peer(gossip_t *node, gossip_pool_config_t *confi
 {
     struct peer peer = {.node = node, .queue = open_queue(ROOMY)};
 
-    OK(gossip_pool_config_set_queue(config, delegate == NULL ? peer.queue : NULL, 0, GOSSIP_ASK_NOTHING, &err));
+    OK(gossip_pool_config_set_queue(config, delegate == nullptr ? peer.queue : nullptr, 0, GOSSIP_ASK_NOTHING, &err));
     OK(gossip_register_pool(node, config, delegate, &peer.pool, &err));
     gossip_pool_config_free(config);
     OK(gossip_start(node, &err));

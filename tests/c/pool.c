@@ -79,10 +79,9 @@ static void on_message(void *user_data, const uint8_t *data, size_t len, const g
     pthread_mutex_unlock(&seen->lock);
 }
 
-static void on_state(void *user_data, const uint8_t *data, size_t len, int32_t join)
+static void on_state(void *user_data, const uint8_t *data, size_t len, int32_t)
 {
     struct seen *seen = user_data;
-    (void)join;
     pthread_mutex_lock(&seen->lock);
     if (len > 0) {
         keep(seen->state, sizeof seen->state, data, len);
@@ -94,7 +93,7 @@ static void on_state(void *user_data, const uint8_t *data, size_t len, int32_t j
 static void on_ping(void *user_data, const gossip_member_t *member, int64_t rtt_ns, const uint8_t *payload, size_t len)
 {
     struct seen *seen = user_data;
-    CHECK(gossip_member_name(member, NULL)[0] != '\0' && rtt_ns > 0);
+    CHECK(gossip_member_name(member, nullptr)[0] != '\0' && rtt_ns > 0);
     pthread_mutex_lock(&seen->lock);
     if (len > 0) {
         keep(seen->payload, sizeof seen->payload, payload, len);
@@ -198,10 +197,10 @@ static void both_see_both(struct pair *pair)
     EVENTUALLY(read_count(&pair->blue_seen, &pair->blue_seen.joins) == 2);
     EXPECT(GOSSIP_OK, gossip_pool_members(pair->blue_pool, &members));
     CHECK(gossip_members_len(members) == 2);
-    CHECK(strcmp(gossip_member_name(gossip_members_get(members, 0), NULL), "blue") == 0);
+    CHECK(strcmp(gossip_member_name(gossip_members_get(members, 0), nullptr), "blue") == 0);
     CHECK(strcmp(gossip_member_name(gossip_members_get(members, 1), &len), "green") == 0 && len == 5);
-    CHECK(gossip_members_get(members, 2) == NULL);
-    CHECK(gossip_members_find(members, "gre", 3) == NULL);
+    CHECK(gossip_members_get(members, 2) == nullptr);
+    CHECK(gossip_members_find(members, "gre", 3) == nullptr);
 
     const gossip_member_t *green = gossip_members_find(members, "green", 5);
     CHECK(green == gossip_members_get(members, 1));
@@ -217,7 +216,7 @@ static void both_see_both(struct pair *pair)
 
     EXPECT(GOSSIP_OK, gossip_member_clone(green, &kept));
     gossip_members_free(members);
-    CHECK(strcmp(gossip_member_name(gossip_members_get(kept, 0), NULL), "green") == 0);
+    CHECK(strcmp(gossip_member_name(gossip_members_get(kept, 0), nullptr), "green") == 0);
     gossip_members_free(kept);
 }
 
@@ -245,11 +244,11 @@ static void a_broadcast_reaches_the_other(struct pair *pair)
     EXPECT(GOSSIP_OK, gossip_pool_max_broadcast_size(pair->blue_pool, &limit));
     CHECK(limit > 512);
     large = calloc(limit + 1, 1);
-    CHECK(large != NULL);
+    CHECK(large != nullptr);
     EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_broadcast(pair->blue_pool, large, limit + 1, 0, &err));
     char number[32];
     snprintf(number, sizeof number, "%zu", limit);
-    CHECK(strstr(gossip_error_message(err), number) != NULL);
+    CHECK(strstr(gossip_error_message(err), number) != nullptr);
     gossip_error_free(err);
     free(large);
 }
@@ -275,7 +274,7 @@ static void messages_reach_one_member(struct pair *pair)
           read_count(&pair->green_seen, &pair->green_seen.reliable) == 1);
 
     EXPECT(GOSSIP_OK, gossip_member_addr(green, &addr));
-    OK(gossip_pool_send_to_address(pair->blue_pool, &addr, NULL, 0, &err));
+    OK(gossip_pool_send_to_address(pair->blue_pool, &addr, nullptr, 0, &err));
     EVENTUALLY(read_count(&pair->green_seen, &pair->green_seen.messages) == 5);
     CHECK(has_text(&pair->green_seen, pair->green_seen.message, ""));
     gossip_members_free(members);
@@ -298,7 +297,7 @@ static void new_metadata_is_announced(struct pair *pair)
 {
     gossip_members_t *self;
     size_t len = 0;
-    char long_meta[GOSSIP_META_MAX + 1] = {0};
+    char long_meta[GOSSIP_META_MAX + 1] = {};
 
     OK(gossip_pool_update_node(pair->blue_pool, "role=db", 7, PATIENCE_MS, &err));
     EVENTUALLY(read_count(&pair->green_seen, &pair->green_seen.updates) == 1);
@@ -307,7 +306,7 @@ static void new_metadata_is_announced(struct pair *pair)
     CHECK(gossip_members_len(self) == 1);
     CHECK(memcmp(gossip_member_meta(gossip_members_get(self, 0), &len), "role=db", 8) == 0 && len == 7);
     gossip_members_free(self);
-    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_update_node(pair->blue_pool, long_meta, sizeof long_meta, 0, NULL));
+    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_update_node(pair->blue_pool, long_meta, sizeof long_meta, 0, nullptr));
 }
 
 static void counters_count(struct pair *pair)
@@ -339,7 +338,7 @@ static void counters_count(struct pair *pair)
 
 static void pools_are_found_by_id(struct pair *pair)
 {
-    gossip_pool_t *again = NULL;
+    gossip_pool_t *again = nullptr;
     int32_t ids[2] = {-1, -1}, id = -1;
     size_t count = 0;
 
@@ -350,7 +349,7 @@ static void pools_are_found_by_id(struct pair *pair)
     EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_get_pool(pair->blue, 8, &again));
     EXPECT(GOSSIP_OK, gossip_list_pools(pair->blue, ids, 2, &count));
     CHECK(count == 1 && ids[0] == 7 && ids[1] == -1);
-    EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_list_pools(pair->blue, NULL, 0, &count));
+    EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_list_pools(pair->blue, nullptr, 0, &count));
     CHECK(count == 1);
 }
 
@@ -364,7 +363,7 @@ static void a_leave_is_no_death(struct pair *pair)
     EVENTUALLY(read_count(&pair->blue_seen, &pair->blue_seen.joins) == 3);
 }
 
-static void keys_rotate_while_running(void)
+static void keys_rotate_while_running()
 {
     static const char old_key[] = "sixteen bytes...", new_key[] = "another sixteen.";
     gossip_t *nodes[2];
@@ -374,7 +373,7 @@ static void keys_rotate_while_running(void)
         gossip_pool_config_t *config = fast_pool(0);
         OK(gossip_pool_config_add_key(config, old_key, strlen(old_key), &err));
         nodes[i] = open_node(i ? "one" : "two");
-        OK(gossip_register_pool(nodes[i], config, NULL, &pools[i], &err));
+        OK(gossip_register_pool(nodes[i], config, nullptr, &pools[i], &err));
         OK(gossip_start(nodes[i], &err));
         gossip_pool_config_free(config);
     }
@@ -383,14 +382,14 @@ static void keys_rotate_while_running(void)
         OK(gossip_pool_keyring_add(pools[i], new_key, strlen(new_key), &err));
     for (int i = 0; i < 2; i++)
         OK(gossip_pool_keyring_use(pools[i], new_key, strlen(new_key), &err));
-    EXPECT(GOSSIP_ERR_IN_USE, gossip_pool_keyring_remove(pools[0], new_key, strlen(new_key), NULL));
+    EXPECT(GOSSIP_ERR_IN_USE, gossip_pool_keyring_remove(pools[0], new_key, strlen(new_key), nullptr));
     for (int i = 0; i < 2; i++)
         OK(gossip_pool_keyring_remove(pools[i], old_key, strlen(old_key), &err));
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_pool_keyring_use(pools[0], old_key, strlen(old_key), NULL));
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_pool_keyring_use(pools[0], old_key, strlen(old_key), nullptr));
 
     gossip_members_t *members;
     EXPECT(GOSSIP_OK, gossip_pool_members(pools[0], &members));
-    OK(gossip_pool_ping(pools[0], gossip_members_find(members, "one", 3), PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_ping(pools[0], gossip_members_find(members, "one", 3), PATIENCE_MS, nullptr, &err));
     gossip_members_free(members);
     for (int i = 0; i < 2; i++) {
         gossip_free(nodes[i]);
@@ -406,12 +405,12 @@ static void a_join_that_reaches_nobody_says_why(struct pair *pair)
     gossip_error_t *err;
 
     gossip_free(gone);
-    EXPECT(GOSSIP_ERR_JOIN_FAILED, gossip_pool_join(pair->blue_pool, &seed, 1, PATIENCE_MS, NULL, &err));
-    CHECK(strstr(gossip_error_message(err), seed) != NULL);
+    EXPECT(GOSSIP_ERR_JOIN_FAILED, gossip_pool_join(pair->blue_pool, &seed, 1, PATIENCE_MS, nullptr, &err));
+    CHECK(strstr(gossip_error_message(err), seed) != nullptr);
     gossip_error_free(err);
 }
 
-int main(void)
+int main()
 {
     struct pair pair;
 

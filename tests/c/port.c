@@ -49,7 +49,7 @@ static void a_dialed_connection_reaches_its_listener(gossip_t *node)
     uint64_t accepted = 0, dropped = 1, pending = 1;
 
     OK(gossip_listen(node, 0x0101, &listener, &err));
-    EXPECT(GOSSIP_ERR_EXISTS, gossip_listen(node, 0x0101, &second, NULL));
+    EXPECT(GOSSIP_ERR_EXISTS, gossip_listen(node, 0x0101, &second, nullptr));
     OK(gossip_dial(addr_of(node), 0x0101, PATIENCE_MS, GOSSIP_FD_BLOCKING, &there, &err));
     EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, &peer));
     the_descriptor_is_as_promised(here);
@@ -64,7 +64,7 @@ static void a_dialed_connection_reaches_its_listener(gossip_t *node)
     close(there);
 
     OK(gossip_dial(addr_of(node), 0x0101, PATIENCE_MS, GOSSIP_FD_NONBLOCK, &there, &err));
-    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, -1, GOSSIP_FD_NONBLOCK, &here, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, -1, GOSSIP_FD_NONBLOCK, &here, nullptr));
     CHECK(!is_blocking(here) && !is_blocking(there));
     close(here);
     close(there);
@@ -74,20 +74,20 @@ static void a_dialed_connection_reaches_its_listener(gossip_t *node)
     EXPECT(GOSSIP_OK, gossip_local_addr(node, &bound));
     snprintf(name, sizeof name, "localhost:%u", bound.port);
     OK(gossip_dial(name, 0x0101, PATIENCE_MS, GOSSIP_FD_BLOCKING, &there, &err));
-    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, nullptr));
     close(here);
     close(there);
 
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_listener_accept(listener, 0, GOSSIP_FD_BLOCKING, &here, NULL));
-    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_listener_accept(listener, 1, GOSSIP_FD_BLOCKING, &here, NULL));
-    EXPECT(GOSSIP_OK, gossip_listener_stats(listener, &accepted, &dropped, &pending, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_listener_accept(listener, 0, GOSSIP_FD_BLOCKING, &here, nullptr));
+    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_listener_accept(listener, 1, GOSSIP_FD_BLOCKING, &here, nullptr));
+    EXPECT(GOSSIP_OK, gossip_listener_stats(listener, &accepted, &dropped, &pending, nullptr));
     CHECK(accepted == 3 && dropped == 0 && pending == 0);
 
     /* Each is counted before it is handed out. */
     for (uint64_t count = 4; count <= 100; count++) {
         OK(gossip_dial(addr_of(node), 0x0101, PATIENCE_MS, GOSSIP_FD_BLOCKING, &there, &err));
-        EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, NULL));
-        EXPECT(GOSSIP_OK, gossip_listener_stats(listener, &accepted, NULL, &pending, NULL));
+        EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, nullptr));
+        EXPECT(GOSSIP_OK, gossip_listener_stats(listener, &accepted, nullptr, &pending, nullptr));
         CHECK(accepted == count && pending == 0);
         close(here);
         close(there);
@@ -106,7 +106,7 @@ static void everything_else_is_native_and_untouched(gossip_t *node)
     OK(gossip_listen_tcp(node, &listener, &err));
     OK(gossip_dial(addr_of(node), GOSSIP_DIAL_NATIVE, PATIENCE_MS, GOSSIP_FD_BLOCKING, &there, &err));
     say(there, "GET / HTTP/1.1");
-    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, nullptr));
     the_descriptor_is_as_promised(here);
     hear(here, "GET / HTTP/1.1");
     close(here);
@@ -125,7 +125,7 @@ static void datagrams_go_both_ways_from_the_shared_port(gossip_t *node)
     OK(gossip_start(other, &err));
     OK(gossip_packets(node, &here, &err));
     OK(gossip_packets(other, &there, &err));
-    EXPECT(GOSSIP_ERR_EXISTS, gossip_packets(node, &second, NULL));
+    EXPECT(GOSSIP_ERR_EXISTS, gossip_packets(node, &second, nullptr));
     EXPECT(GOSSIP_OK, gossip_local_addr(node, &to));
     EXPECT(GOSSIP_OK, gossip_local_addr(other, &other_addr));
 
@@ -136,17 +136,17 @@ static void datagrams_go_both_ways_from_the_shared_port(gossip_t *node)
     CHECK(len == 8 && memcmp(data, "question", 8) == 0);
     CHECK(memcmp(&from, &other_addr, sizeof from) == 0);
     OK(gossip_packets_send(here, &from, "answer", 6, &err));
-    EXPECT(GOSSIP_OK, gossip_packets_recv(there, data, sizeof data, &len, NULL, PATIENCE_MS));
+    EXPECT(GOSSIP_OK, gossip_packets_recv(there, data, sizeof data, &len, nullptr, PATIENCE_MS));
     CHECK(len == 6 && memcmp(data, "answer", 6) == 0);
 
-    EXPECT(GOSSIP_ERR_RESERVED, gossip_packets_send(here, &from, "\xfe\x01", 2, NULL));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_packets_recv(here, data, sizeof data, &len, NULL, 0));
+    EXPECT(GOSSIP_ERR_RESERVED, gossip_packets_send(here, &from, "\xfe\x01", 2, nullptr));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_packets_recv(here, data, sizeof data, &len, nullptr, 0));
     uint64_t dropped = 1;
-    EXPECT(GOSSIP_OK, gossip_packets_stats(here, NULL, &dropped, NULL, NULL));
+    EXPECT(GOSSIP_OK, gossip_packets_stats(here, nullptr, &dropped, nullptr, nullptr));
     CHECK(dropped == 0);
     EXPECT(GOSSIP_OK, gossip_packets_close(here));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_packets_recv(here, data, sizeof data, &len, NULL, -1));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_packets_send(here, &from, "late", 4, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_packets_recv(here, data, sizeof data, &len, nullptr, -1));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_packets_send(here, &from, "late", 4, nullptr));
     gossip_packets_free(here);
     gossip_free(other);
     gossip_packets_free(there);
@@ -162,13 +162,13 @@ static void prefixes_share_the_port(gossip_t *node)
 
     OK(gossip_listen_prefix(node, "SSH-", 4, &ssh, &err));
     OK(gossip_listen_prefix(node, tls, sizeof tls, &secure, &err));
-    EXPECT(GOSSIP_ERR_EXISTS, gossip_listen_prefix(node, "SSH-", 4, &none, NULL));
-    EXPECT(GOSSIP_ERR_RESERVED, gossip_listen_prefix(node, "\xfe\x01", 2, &none, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_listen_prefix(node, "", 0, &none, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_listen_prefix(node, NULL, 4, &none, NULL));
+    EXPECT(GOSSIP_ERR_EXISTS, gossip_listen_prefix(node, "SSH-", 4, &none, nullptr));
+    EXPECT(GOSSIP_ERR_RESERVED, gossip_listen_prefix(node, "\xfe\x01", 2, &none, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_listen_prefix(node, "", 0, &none, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_listen_prefix(node, nullptr, 4, &none, nullptr));
     OK(gossip_dial(addr_of(node), GOSSIP_DIAL_NATIVE, PATIENCE_MS, GOSSIP_FD_BLOCKING, &there, &err));
     say(there, "SSH-2.0-test");
-    EXPECT(GOSSIP_OK, gossip_listener_accept(ssh, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(ssh, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, nullptr));
     the_descriptor_is_as_promised(here);
     hear(here, "SSH-2.0-test");
     close(here);
@@ -177,7 +177,7 @@ static void prefixes_share_the_port(gossip_t *node)
     CHECK(gossip_listener_kind(ssh) == GOSSIP_LISTENER_PREFIX);
     EXPECT(GOSSIP_OK, gossip_listener_name(ssh, name, sizeof name, &len));
     CHECK(strcmp(name, "prefix SSH-") == 0 && len == strlen(name));
-    EXPECT(GOSSIP_OK, gossip_listener_name(secure, name, sizeof name, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_name(secure, name, sizeof name, nullptr));
     CHECK(strcmp(name, "prefix \\x16\\x03") == 0);
     EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_listener_name(ssh, name, 4, &len));
     CHECK(strcmp(name, "pre") == 0 && len == 11);
@@ -215,8 +215,8 @@ static void a_port_tells_of_its_listeners(gossip_t *node)
         CHECK(limit == (i == 1 ? 2 : default_backlog()));
         gossip_listener_free(open[i]);
     }
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_listeners_at(listeners, 3, &name, NULL, NULL, NULL, NULL));
-    EXPECT(GOSSIP_OK, gossip_listeners_at(listeners, 1, NULL, NULL, NULL, NULL, NULL));
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_listeners_at(listeners, 3, &name, nullptr, nullptr, nullptr, nullptr));
+    EXPECT(GOSSIP_OK, gossip_listeners_at(listeners, 1, nullptr, nullptr, nullptr, nullptr, nullptr));
     gossip_listeners_free(listeners);
     EXPECT(GOSSIP_OK, gossip_listeners(node, &listeners));
     CHECK(gossip_listeners_len(listeners) == 0);
@@ -235,18 +235,18 @@ static void impossible_backlogs_are_refused(gossip_t *node)
     CHECK(strcmp(gossip_error_message(err), "backlog is 0, must be from 1 to 65536") == 0);
     CHECK(strcmp(gossip_error_field(err), "backlog") == 0);
     gossip_error_free(err);
-    EXPECT(GOSSIP_ERR_CONFIG, gossip_listener_set_backlog(listener, UINT32_MAX, NULL));
+    EXPECT(GOSSIP_ERR_CONFIG, gossip_listener_set_backlog(listener, UINT32_MAX, nullptr));
     gossip_listener_free(listener);
 }
 
-static void everyone_knows_the_addresses_of_the_port(void)
+static void everyone_knows_the_addresses_of_the_port()
 {
     gossip_config_t *config;
     gossip_t *node;
     gossip_listener_t *listener;
     gossip_packets_t *packets;
     gossip_addr_t addrs[3][2], first;
-    size_t count[3] = {0};
+    size_t count[3] = {};
 
     EXPECT(GOSSIP_OK, gossip_config_new(&config));
     OK(gossip_config_set(config, "bind_addr", "127.0.0.1,127.0.0.2", &err));
@@ -305,26 +305,26 @@ static void descriptors_tell_an_event_loop_when_to_take(gossip_t *node)
         OK(gossip_dial(addr_of(node), 7, PATIENCE_MS, 0, &there[i], &err));
     for (int i = 0; i < 2; i++) {
         CHECK(is_readable(accepting, PATIENCE_MS));
-        EXPECT(GOSSIP_OK, gossip_listener_accept(listener, 0, GOSSIP_FD_NONBLOCK, &here, NULL));
+        EXPECT(GOSSIP_OK, gossip_listener_accept(listener, 0, GOSSIP_FD_NONBLOCK, &here, nullptr));
         close(here);
         close(there[i]);
     }
     CHECK(!is_readable(accepting, 0));
-    EXPECT(GOSSIP_ERR_AGAIN, gossip_listener_accept(listener, 0, 0, &here, NULL));
+    EXPECT(GOSSIP_ERR_AGAIN, gossip_listener_accept(listener, 0, 0, &here, nullptr));
 
     EXPECT(GOSSIP_OK, gossip_local_addr(node, &to));
     OK(gossip_packets_send(packets, &to, "to myself", 9, &err));
     CHECK(is_readable(receiving, PATIENCE_MS));
-    EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_packets_recv(packets, data, 8, &len, NULL, 0));
+    EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_packets_recv(packets, data, 8, &len, nullptr, 0));
     CHECK(is_readable(receiving, 0)); /* it is still there */
-    EXPECT(GOSSIP_OK, gossip_packets_recv(packets, data, sizeof data, &len, NULL, 0));
+    EXPECT(GOSSIP_OK, gossip_packets_recv(packets, data, sizeof data, &len, nullptr, 0));
     CHECK(!is_readable(receiving, 0));
 
     EXPECT(GOSSIP_OK, gossip_listener_close(listener));
     EXPECT(GOSSIP_OK, gossip_packets_close(packets));
     CHECK(is_readable(accepting, 0) && is_readable(receiving, 0)); /* like the end of a file */
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_listener_accept(listener, 0, 0, &here, NULL));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_packets_recv(packets, data, sizeof data, &len, NULL, 0));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_listener_accept(listener, 0, 0, &here, nullptr));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_packets_recv(packets, data, sizeof data, &len, nullptr, 0));
     gossip_listener_free(listener);
     gossip_packets_free(packets);
 }
@@ -342,7 +342,7 @@ static void a_receiver_counts(gossip_t *node)
                && accepted != 0);
     CHECK(accepted == 1 && dropped == 0 && pending == 1 && limit == 4096);
     EXPECT(GOSSIP_OK, gossip_packets_close(packets));
-    EXPECT(GOSSIP_OK, gossip_packets_stats(packets, NULL, &dropped, &pending, NULL));
+    EXPECT(GOSSIP_OK, gossip_packets_stats(packets, nullptr, &dropped, &pending, nullptr));
     CHECK(dropped == 1 && pending == 0); /* it was never taken */
     gossip_packets_free(packets);
 }
@@ -358,8 +358,8 @@ static void *accept_until_closed(void *argument)
     gossip_fd_t fd;
 
     waiting->thread = thread_id();
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_listener_accept(waiting->listener, -1, GOSSIP_FD_BLOCKING, &fd, NULL));
-    return NULL;
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_listener_accept(waiting->listener, -1, GOSSIP_FD_BLOCKING, &fd, nullptr));
+    return nullptr;
 }
 
 /* How the end comes to a thread that is blocked in accept. */
@@ -368,14 +368,14 @@ enum ending { BY_CLOSE, BY_FREE, BY_SHUTDOWN };
 static void the_end_wakes_those_who_wait(enum ending ending)
 {
     gossip_t *node = open_node("waiting");
-    struct waiting waiting = {NULL, 0};
+    struct waiting waiting = {nullptr, 0};
     gossip_listener_t *listener;
     pthread_t thread;
 
     OK(gossip_start(node, &err));
     OK(gossip_listen(node, 5, &listener, &err));
     waiting.listener = listener;
-    CHECK(pthread_create(&thread, NULL, accept_until_closed, &waiting) == 0);
+    CHECK(pthread_create(&thread, nullptr, accept_until_closed, &waiting) == 0);
     EVENTUALLY(waiting.thread != 0 && is_asleep(waiting.thread));
     if (ending == BY_CLOSE)
         EXPECT(GOSSIP_OK, gossip_listener_close(listener));
@@ -383,7 +383,7 @@ static void the_end_wakes_those_who_wait(enum ending ending)
         gossip_listener_free(listener);
     else
         OK(gossip_shutdown(node, PATIENCE_MS, &err));
-    CHECK(pthread_join(thread, NULL) == 0);
+    CHECK(pthread_join(thread, nullptr) == 0);
     if (ending != BY_FREE)
         gossip_listener_free(listener);
     gossip_free(node);
@@ -396,28 +396,28 @@ static void impossible_ids_are_refused(gossip_t *node)
     gossip_fd_t fd;
 
     EXPECT(GOSSIP_ERR_RESERVED, gossip_listen(node, 0xfe07, &listener, &err));
-    CHECK(strstr(gossip_error_message(err), "0xfe07") != NULL);
+    CHECK(strstr(gossip_error_message(err), "0xfe07") != nullptr);
     gossip_error_free(err);
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_listen(node, 0x10000, &listener, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_listen(node, -1, &listener, NULL));
-    EXPECT(GOSSIP_ERR_RESERVED, gossip_dial(addr_of(node), 0xfeff, 0, 0, &fd, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_dial(addr_of(node), -2, 0, 0, &fd, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_dial(addr_of(node), 1, 0, 2, &fd, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_listen(node, 0x10000, &listener, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_listen(node, -1, &listener, nullptr));
+    EXPECT(GOSSIP_ERR_RESERVED, gossip_dial(addr_of(node), 0xfeff, 0, 0, &fd, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_dial(addr_of(node), -2, 0, 0, &fd, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_dial(addr_of(node), 1, 0, 2, &fd, nullptr));
 }
 
-static void a_dial_that_fails_says_why(void)
+static void a_dial_that_fails_says_why()
 {
     const char *addr = closed_addr();
     gossip_error_t *err;
     gossip_fd_t fd;
 
     EXPECT(GOSSIP_ERR_CONNECT, gossip_dial(addr, 1, PATIENCE_MS, 0, &fd, &err));
-    CHECK(strstr(gossip_error_message(err), addr) != NULL && gossip_error_os_errno(err) != 0);
+    CHECK(strstr(gossip_error_message(err), addr) != nullptr && gossip_error_os_errno(err) != 0);
     gossip_error_free(err);
-    EXPECT(GOSSIP_ERR_ADDR_INVALID, gossip_dial("127.0.0.1:port", 1, PATIENCE_MS, 0, &fd, NULL));
+    EXPECT(GOSSIP_ERR_ADDR_INVALID, gossip_dial("127.0.0.1:port", 1, PATIENCE_MS, 0, &fd, nullptr));
 }
 
-int main(void)
+int main()
 {
     gossip_t *node;
 

@@ -49,11 +49,11 @@ static int blocks_all_signals(const char *thread)
 
     snprintf(path, sizeof path, "/proc/self/task/%s/status", thread);
     file = fopen(path, "r");
-    if (file == NULL)
+    if (file == nullptr)
         return 1; /* it has ended */
-    while (fgets(line, sizeof line, file) != NULL)
+    while (fgets(line, sizeof line, file) != nullptr)
         if (strncmp(line, "SigBlk:", 7) == 0)
-            mask = strtoull(line + 7, NULL, 16);
+            mask = strtoull(line + 7, nullptr, 16);
     fclose(file);
     for (int signal = 1; signal < SIGRTMIN; signal++)
         if (signal != SIGKILL && signal != SIGSTOP && signal < 32 && (int)(mask >> (signal - 1) & 1) == is_fault(signal))
@@ -61,9 +61,8 @@ static int blocks_all_signals(const char *thread)
     return 1;
 }
 
-static void on_signal(int number)
+static void on_signal(int)
 {
-    (void)number;
 }
 
 /* Counts callbacks in which exactly the signals are open that do the same in every thread. */
@@ -75,7 +74,7 @@ static void look_at_mask(struct masks *masks)
 {
     sigset_t mask;
 
-    CHECK(pthread_sigmask(SIG_BLOCK, NULL, &mask) == 0);
+    CHECK(pthread_sigmask(SIG_BLOCK, nullptr, &mask) == 0);
     const int handled = !sigismember(&mask, SIGUSR1), blocked_by_main = !sigismember(&mask, SIGUSR2);
     if (sigismember(&mask, SIGTERM) || sigismember(&mask, SIGCHLD) || handled || blocked_by_main || !sigismember(&mask, SIGPIPE))
         masks->wrong++;
@@ -83,23 +82,20 @@ static void look_at_mask(struct masks *masks)
         masks->right++;
 }
 
-static void on_join(void *user_data, const gossip_member_t *member)
+static void on_join(void *user_data, const gossip_member_t *)
 {
-    (void)member;
     look_at_mask(user_data);
 }
 
-static int32_t on_local_state(void *user_data, int32_t join, gossip_buffer_t *out)
+static int32_t on_local_state(void *user_data, int32_t, gossip_buffer_t *)
 {
-    (void)join;
-    (void)out;
     look_at_mask(user_data);
     return GOSSIP_CB_DONE;
 }
 
-static void callbacks_take_no_signal_for_which_there_is_a_handler(void)
+static void callbacks_take_no_signal_for_which_there_is_a_handler()
 {
-    struct masks masks = {0};
+    struct masks masks = {};
     gossip_delegate_t delegate = {
         .struct_size = sizeof delegate,
         .user_data = &masks,
@@ -108,11 +104,11 @@ static void callbacks_take_no_signal_for_which_there_is_a_handler(void)
     };
     sigset_t second;
     gossip_t *node = open_node("node"), *other = open_node("other");
-    gossip_pool_t *pool = open_pool(node, 1, &delegate), *other_pool = open_pool(other, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, &delegate), *other_pool = open_pool(other, 1, nullptr);
 
     CHECK(signal(SIGUSR1, on_signal) != SIG_ERR);
     CHECK(sigemptyset(&second) == 0 && sigaddset(&second, SIGUSR2) == 0);
-    CHECK(pthread_sigmask(SIG_BLOCK, &second, NULL) == 0);
+    CHECK(pthread_sigmask(SIG_BLOCK, &second, nullptr) == 0);
     OK(gossip_start(node, &err));
     OK(gossip_start(other, &err));
     join_two(other_pool, pool, node);
@@ -123,7 +119,7 @@ static void callbacks_take_no_signal_for_which_there_is_a_handler(void)
     gossip_pool_free(pool);
     gossip_pool_free(other_pool);
     CHECK(signal(SIGUSR1, SIG_DFL) != SIG_ERR);
-    CHECK(pthread_sigmask(SIG_UNBLOCK, &second, NULL) == 0);
+    CHECK(pthread_sigmask(SIG_UNBLOCK, &second, nullptr) == 0);
 }
 
 static sigjmp_buf before_fault;
@@ -136,18 +132,15 @@ static void on_fault(int number)
 
 /* The fault is meant. */
 __attribute__((no_sanitize_undefined))
-static void touch_nothing(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void touch_nothing(void *user_data, const uint8_t *, size_t, const gossip_message_t *)
 {
-    (void)data;
-    (void)len;
-    (void)message;
     if (sigsetjmp(before_fault, 1) == 0)
         *nowhere = 1;
     (*(atomic_int *)user_data)++;
 }
 
 /* As the virtual machines of Java and Go need it, in each callback of a thread. */
-static void a_fault_in_a_callback_reaches_its_handler(void)
+static void a_fault_in_a_callback_reaches_its_handler()
 {
     atomic_int caught = 0;
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .user_data = &caught, .notify_msg = touch_nothing};
@@ -158,11 +151,11 @@ static void a_fault_in_a_callback_reaches_its_handler(void)
     CHECK(sigaction(SIGSEGV, &action, &before) == 0);
     OK(gossip_start(node, &err));
     for (int i = 0; i < 3; i++)
-        OK(gossip_pool_send_reliable_to(pool, addr_of(node), "x", 1, PATIENCE_MS, NULL, &err));
+        OK(gossip_pool_send_reliable_to(pool, addr_of(node), "x", 1, PATIENCE_MS, nullptr, &err));
     CHECK(caught == 3);
     gossip_free(node);
     gossip_pool_free(pool);
-    CHECK(sigaction(SIGSEGV, &before, NULL) == 0);
+    CHECK(sigaction(SIGSEGV, &before, nullptr) == 0);
 }
 
 /* Ends a program by SIGTERM: whether that was what ended it. */
@@ -178,16 +171,15 @@ static int can_be_ended(pid_t child)
 static atomic_int started;
 
 /* The program sleeps for longer than the tests wait. */
-static void start_programs(void *user_data, const gossip_member_t *member)
+static void start_programs(void *user_data, const gossip_member_t *)
 {
     extern char **environ;
-    char *arguments[] = {"sleep", "60", NULL};
+    char *arguments[] = {"sleep", "60", nullptr};
     const int has_handler = *(int *)user_data;
     pid_t child;
 
-    (void)member;
     if (!has_handler) {
-        CHECK(posix_spawnp(&child, "sleep", NULL, NULL, arguments, environ) == 0);
+        CHECK(posix_spawnp(&child, "sleep", nullptr, nullptr, arguments, environ) == 0);
         CHECK(can_be_ended(child));
         const int status = system("kill -TERM $$; sleep 60");
         CHECK(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
@@ -204,13 +196,13 @@ static void start_programs(void *user_data, const gossip_member_t *member)
     CHECK(sigemptyset(&none) == 0 && posix_spawnattr_init(&attributes) == 0);
     CHECK(posix_spawnattr_setsigmask(&attributes, &none) == 0);
     CHECK(posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0);
-    CHECK(posix_spawnp(&child, "sleep", NULL, &attributes, arguments, environ) == 0);
+    CHECK(posix_spawnp(&child, "sleep", nullptr, &attributes, arguments, environ) == 0);
     CHECK(can_be_ended(child));
     posix_spawnattr_destroy(&attributes);
     started++;
 }
 
-static void programs_that_a_callback_starts_can_be_ended(void)
+static void programs_that_a_callback_starts_can_be_ended()
 {
     char name[16];
 
@@ -231,7 +223,7 @@ static void programs_that_a_callback_starts_can_be_ended(void)
     CHECK(signal(SIGTERM, SIG_DFL) != SIG_ERR && prctl(PR_SET_NAME, name) == 0);
 }
 
-static void threads_of_the_library_block_all_signals(void)
+static void threads_of_the_library_block_all_signals()
 {
     gossip_t *node = open_node("node");
     gossip_delegate_t delegate = {.struct_size = sizeof delegate};
@@ -242,13 +234,13 @@ static void threads_of_the_library_block_all_signals(void)
     int seen = 0;
     DIR *folder;
 
-    CHECK(sigaction(SIGPIPE, NULL, &before) == 0);
+    CHECK(sigaction(SIGPIPE, nullptr, &before) == 0);
     OK(gossip_start(node, &err));
     gossip_pool_t *pool = open_pool(node, 1, &delegate);
     snprintf(own, sizeof own, "%ld", thread_id());
     folder = opendir("/proc/self/task");
-    CHECK(folder != NULL);
-    while ((entry = readdir(folder)) != NULL) {
+    CHECK(folder != nullptr);
+    while ((entry = readdir(folder)) != nullptr) {
         if (entry->d_name[0] == '.' || strcmp(entry->d_name, own) == 0)
             continue;
         EVENTUALLY(blocks_all_signals(entry->d_name)); /* a thread that begins still blocks faults, too */
@@ -256,9 +248,9 @@ static void threads_of_the_library_block_all_signals(void)
     }
     closedir(folder);
     CHECK(seen >= 2);
-    CHECK(pthread_sigmask(SIG_BLOCK, NULL, &mask) == 0);
+    CHECK(pthread_sigmask(SIG_BLOCK, nullptr, &mask) == 0);
     CHECK(!sigismember(&mask, SIGINT) && !sigismember(&mask, SIGTERM));
-    CHECK(sigaction(SIGPIPE, NULL, &after) == 0 && after.sa_handler == before.sa_handler);
+    CHECK(sigaction(SIGPIPE, nullptr, &after) == 0 && after.sa_handler == before.sa_handler);
     gossip_free(node);
     gossip_pool_free(pool);
 }
@@ -277,7 +269,7 @@ int pthread_create(pthread_t *thread, const pthread_attr_t *attr, void *(*start)
     if (gives_nothing)
         return EAGAIN;
     *(void **)&real = dlsym(RTLD_NEXT, "pthread_create");
-    if (pthread_sigmask(SIG_BLOCK, NULL, &mask) == 0 && !sigismember(&mask, SIGTERM))
+    if (pthread_sigmask(SIG_BLOCK, nullptr, &mask) == 0 && !sigismember(&mask, SIGTERM))
         open_to_signals++;
     return real(thread, attr, start, arg);
 }
@@ -297,17 +289,17 @@ int connect_or_not(int fd, const struct sockaddr *addr, socklen_t len)
     return real(fd, addr, len);
 }
 
-static void a_dial_without_a_thread_or_a_local_port_names_that(void)
+static void a_dial_without_a_thread_or_a_local_port_names_that()
 {
     gossip_fd_t fd;
 
     gives_nothing = 1;
-    EXPECT(GOSSIP_ERR_RESOURCE_LIMIT, gossip_dial("127.0.0.1:9", GOSSIP_DIAL_NATIVE, 5000, 0, &fd, NULL));
-    EXPECT(GOSSIP_ERR_RESOURCE_LIMIT, gossip_dial("localhost:9", GOSSIP_DIAL_NATIVE, 5000, 0, &fd, NULL));
+    EXPECT(GOSSIP_ERR_RESOURCE_LIMIT, gossip_dial("127.0.0.1:9", GOSSIP_DIAL_NATIVE, 5000, 0, &fd, nullptr));
+    EXPECT(GOSSIP_ERR_RESOURCE_LIMIT, gossip_dial("localhost:9", GOSSIP_DIAL_NATIVE, 5000, 0, &fd, nullptr));
     gives_nothing = 0;
 }
 
-static void so_do_the_short_lived_ones(void)
+static void so_do_the_short_lived_ones()
 {
     gossip_t *node = open_node("node");
     gossip_fd_t fd;
@@ -316,7 +308,7 @@ static void so_do_the_short_lived_ones(void)
     snprintf(by_name, sizeof by_name, "localhost%s", strrchr(closed_addr(), ':'));
     open_to_signals = 0;
     OK(gossip_start(node, &err));
-    CHECK(gossip_dial(by_name, GOSSIP_DIAL_NATIVE, 5000, 0, &fd, NULL) != GOSSIP_OK);
+    CHECK(gossip_dial(by_name, GOSSIP_DIAL_NATIVE, 5000, 0, &fd, nullptr) != GOSSIP_OK);
     CHECK(open_to_signals == 0);
     OK(gossip_shutdown(node, 5000, &err));
     CHECK(open_to_signals == 0);
@@ -335,17 +327,17 @@ static void reset_and_close(int fd)
 }
 
 /* The disposition is the default, so one signal would end this program. */
-static void peers_that_vanish_raise_no_sigpipe(void)
+static void peers_that_vanish_raise_no_sigpipe()
 {
     /* Beginnings of push/pull and of nothing, to which a pool answers if it can. */
     static const char *const openings[] = {"", "\xfe", "\xfe\x01", "\xfe\x01\x06\x83", "GET"};
     gossip_t *node = open_node("node"), *other;
-    gossip_pool_t *pool = open_pool(node, 1, NULL), *other_pool;
+    gossip_pool_t *pool = open_pool(node, 1, nullptr), *other_pool;
     gossip_listener_t *listener;
     struct sigaction action;
     gossip_fd_t fd;
 
-    CHECK(sigaction(SIGPIPE, NULL, &action) == 0 && action.sa_handler == SIG_DFL);
+    CHECK(sigaction(SIGPIPE, nullptr, &action) == 0 && action.sa_handler == SIG_DFL);
     OK(gossip_listen_tcp(node, &listener, &err));
     OK(gossip_start(node, &err));
     for (int round = 0; round < 20; round++)
@@ -356,14 +348,14 @@ static void peers_that_vanish_raise_no_sigpipe(void)
         }
     /* A member that dies in the middle of everything. */
     other = open_node("other");
-    other_pool = open_pool(other, 1, NULL);
+    other_pool = open_pool(other, 1, nullptr);
     OK(gossip_start(other, &err));
     join_two(pool, other_pool, other);
     go_silent(other);
     gossip_free(other);
     gossip_pool_free(other_pool);
     for (int i = 0; i < 20; i++)
-        gossip_pool_broadcast(pool, "hello", 5, 0, NULL);
+        gossip_pool_broadcast(pool, "hello", 5, 0, nullptr);
     EVENTUALLY(num_members(pool) == 1); /* probed in vain, over TCP as well */
     gossip_listener_free(listener);
     gossip_free(node);
@@ -378,14 +370,14 @@ static int has_thread(const char *prefix)
     struct dirent *entry;
     int found = 0;
 
-    CHECK(folder != NULL);
-    while ((entry = readdir(folder)) != NULL) {
+    CHECK(folder != nullptr);
+    while ((entry = readdir(folder)) != nullptr) {
         char path[300], name[32] = "";
         snprintf(path, sizeof path, "/proc/self/task/%s/comm", entry->d_name);
         FILE *file = fopen(path, "r");
-        if (file == NULL)
+        if (file == nullptr)
             continue;
-        if (fgets(name, sizeof name, file) != NULL && strncmp(name, prefix, strlen(prefix)) == 0)
+        if (fgets(name, sizeof name, file) != nullptr && strncmp(name, prefix, strlen(prefix)) == 0)
             found = 1;
         fclose(file);
     }
@@ -393,9 +385,9 @@ static int has_thread(const char *prefix)
     return found;
 }
 
-static void threads_of_the_library_have_names(void)
+static void threads_of_the_library_have_names()
 {
-    struct masks masks = {0};
+    struct masks masks = {};
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .user_data = &masks, .notify_join = on_join};
 
     /* The kernel still lists a thread for a moment after it has been joined. */
@@ -418,17 +410,17 @@ static void count(void *user_data)
     ++*(atomic_int *)user_data;
 }
 
-static void a_child_can_only_free(void)
+static void a_child_can_only_free()
 {
     atomic_int destroyed = 0;
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .user_data = &destroyed, .destroy = count};
     gossip_t *node = open_node("node");
-    gossip_pool_t *pool = open_pool(node, 1, &delegate), *again = NULL;
+    gossip_pool_t *pool = open_pool(node, 1, &delegate), *again = nullptr;
     gossip_listener_t *listener;
     gossip_packets_t *packets;
     gossip_queue_t *queue;
-    gossip_event_t *event, *question, *no_event = NULL;
-    gossip_members_t *members, *none = NULL;
+    gossip_event_t *event, *question, *no_event = nullptr;
+    gossip_members_t *members, *none = nullptr;
     int result = -1;
     pid_t child;
 
@@ -438,16 +430,16 @@ static void a_child_can_only_free(void)
     gossip_pool_config_t *config = fast_pool(2);
     OK(gossip_pool_config_set(config, "query_timeout_ms", "20000", &err));
     OK(gossip_pool_config_set_queue(config, queue, 0, GOSSIP_ASK_ALIVE, &err));
-    OK(gossip_register_pool(node, config, NULL, NULL, &err));
+    OK(gossip_register_pool(node, config, nullptr, nullptr, &err));
     OK(gossip_start(node, &err));
     EXPECT(GOSSIP_OK, gossip_pool_members(pool, &members));
     EXPECT(GOSSIP_OK, gossip_queue_poll(queue, PATIENCE_MS, &event));
     CHECK(gossip_event_type(event) == GOSSIP_EVENT_JOIN);
     const char *seed = addr_of(node);
     gossip_t *other = open_node("other");
-    gossip_pool_t *other_pool = open_pool(other, 2, NULL);
+    gossip_pool_t *other_pool = open_pool(other, 2, nullptr);
     OK(gossip_start(other, &err));
-    OK(gossip_pool_join(other_pool, &seed, 1, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_join(other_pool, &seed, 1, PATIENCE_MS, nullptr, &err));
     EXPECT(GOSSIP_OK, gossip_queue_poll(queue, PATIENCE_MS, &question));
     CHECK(gossip_event_type(question) == GOSSIP_EVENT_ASK_ALIVE);
 
@@ -461,24 +453,24 @@ static void a_child_can_only_free(void)
 
         start_watchdog();
         EXPECT(GOSSIP_ERR_FORKED, gossip_start(node, &err));
-        CHECK(strstr(gossip_error_message(err), "fork") != NULL);
+        CHECK(strstr(gossip_error_message(err), "fork") != nullptr);
         gossip_error_free(err);
-        EXPECT(GOSSIP_ERR_FORKED, gossip_shutdown(node, -1, NULL));
-        EXPECT(GOSSIP_ERR_FORKED, gossip_leave(node, -1, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_shutdown(node, -1, nullptr));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_leave(node, -1, nullptr));
         EXPECT(GOSSIP_ERR_FORKED, gossip_local_addr(node, &addr));
         EXPECT(GOSSIP_ERR_FORKED, gossip_get_pool(node, 1, &again));
-        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_join(pool, &seed, 1, -1, NULL, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_join(pool, &seed, 1, -1, nullptr, nullptr));
         EXPECT(GOSSIP_ERR_FORKED, gossip_pool_members(pool, &none));
         EXPECT(GOSSIP_ERR_FORKED, gossip_pool_num_members(pool, &n));
-        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_broadcast(pool, "x", 1, -1, NULL));
-        EXPECT(GOSSIP_ERR_FORKED, gossip_listener_accept(listener, -1, 0, &fd, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_broadcast(pool, "x", 1, -1, nullptr));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_listener_accept(listener, -1, 0, &fd, nullptr));
         EXPECT(GOSSIP_ERR_FORKED, gossip_packets_close(packets));
         EXPECT(GOSSIP_ERR_FORKED, gossip_listener_fd(listener, &fd));
         EXPECT(GOSSIP_ERR_FORKED, gossip_packets_fd(packets, &fd));
         EXPECT(GOSSIP_ERR_FORKED, gossip_queue_fd(queue, &fd));
         EXPECT(GOSSIP_ERR_FORKED, gossip_queue_poll(queue, -1, &no_event));
         EXPECT(GOSSIP_ERR_FORKED, gossip_queue_close(queue));
-        EXPECT(GOSSIP_ERR_FORKED, gossip_event_reply_verdict(question, GOSSIP_VERDICT_ACCEPT, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_event_reply_verdict(question, GOSSIP_VERDICT_ACCEPT, nullptr));
         CHECK(gossip_event_type(event) == GOSSIP_EVENT_JOIN); /* as a snapshot */
         gossip_event_free(event);
         gossip_event_free(question);
@@ -516,14 +508,12 @@ static void a_child_can_only_free(void)
     gossip_pool_free(pool);
 }
 
-static void on_record(void *user_data, const gossip_record_t *record)
+static void on_record(void *, const gossip_record_t *)
 {
-    (void)user_data;
-    (void)record;
 }
 
 /* The child has no thread that could call back, and owes only what it was given itself. */
-static void a_child_logs_nothing(void)
+static void a_child_logs_nothing()
 {
     atomic_int destroyed = 0, late = 0;
     gossip_t *node = open_node("node");
@@ -535,7 +525,7 @@ static void a_child_logs_nothing(void)
     if (child == 0) {
         gossip_stats_t *stats;
         start_watchdog();
-        EXPECT(GOSSIP_ERR_FORKED, gossip_set_log(node, GOSSIP_LOG_INFO, on_record, &late, count, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_set_log(node, GOSSIP_LOG_INFO, on_record, &late, count, nullptr));
         EXPECT(GOSSIP_ERR_FORKED, gossip_log_stats(node, &stats));
         gossip_free(node);
         _exit(late == 1 && destroyed == 0 ? 0 : 1);
@@ -552,13 +542,13 @@ static void open_crowd(gossip_t **nodes)
 {
     for (int number = 0; number < CROWD; number++) {
         nodes[number] = open_node("crowd");
-        OK(gossip_set_log(nodes[number], GOSSIP_LOG_ERROR, on_record, NULL, NULL, &err));
+        OK(gossip_set_log(nodes[number], GOSSIP_LOG_ERROR, on_record, nullptr, nullptr, &err));
     }
 }
 
 /* The child has the stacks of the parent's threads for its own, and with them whatever is kept under
  * their addresses of who waits for what. */
-static void the_threads_of_a_child_are_woken(void)
+static void the_threads_of_a_child_are_woken()
 {
     gossip_t *nodes[CROWD], *own[CROWD];
 
@@ -582,7 +572,7 @@ static void the_threads_of_a_child_are_woken(void)
         gossip_free(nodes[one]);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     threads_of_the_library_block_all_signals();

@@ -8,10 +8,10 @@ static struct peer start_with_seed(const char *name, const char *seed)
     gossip_pool_config_t *config = patient_pool();
 
     OK(gossip_pool_config_set(config, "seeds", seed, &err));
-    return start_peer(open_node(name), config, NULL);
+    return start_peer(open_node(name), config, nullptr);
 }
 
-static void a_stuck_reader_loses_only_its_own_publications(void)
+static void a_stuck_reader_loses_only_its_own_publications()
 {
     static char data[GOSSIP_PUBLICATION_MAX / 2];
     struct peer ada = start_with_seed("ada", ""), bob = start_with_seed("bob", "");
@@ -56,8 +56,8 @@ static int give_up_first_calls(gossip_pool_t *pool, gossip_queue_t *queue, gossi
 {
     const int64_t begun = now_ms();
 
-    EXPECT_IN_TIME(GOSSIP_ERR_AGAIN, gossip_pool_publish(pool, "s", "again", 5, 0, NULL));
-    EXPECT_IN_TIME(GOSSIP_ERR_TIMEOUT, gossip_pool_publish(pool, "s", "timeout", 7, 1, NULL));
+    EXPECT_IN_TIME(GOSSIP_ERR_AGAIN, gossip_pool_publish(pool, "s", "again", 5, 0, nullptr));
+    EXPECT_IN_TIME(GOSSIP_ERR_TIMEOUT, gossip_pool_publish(pool, "s", "timeout", 7, 1, nullptr));
     OK(gossip_pool_publish_async(pool, "s", "cancelled", 9, PATIENCE_MS, queue, 1, &err));
     EXPECT_IN_TIME(GOSSIP_OK, gossip_queue_cancel(queue, 1));
     expect_result(queue, 1, GOSSIP_ERR_CANCELLED);
@@ -70,13 +70,13 @@ static int give_up_first_calls(gossip_pool_t *pool, gossip_queue_t *queue, gossi
 
     EXPECT(GOSSIP_OK, gossip_interrupt_attach(interrupt));
     gossip_interrupt_raise(interrupt);
-    EXPECT_IN_TIME(GOSSIP_ERR_CANCELLED, gossip_pool_publish(pool, "s", "interrupted", 11, -1, NULL));
-    EXPECT_IN_TIME(GOSSIP_ERR_CANCELLED, gossip_pool_subscribe(pool, "s", EXACT, queue, 4, NULL));
+    EXPECT_IN_TIME(GOSSIP_ERR_CANCELLED, gossip_pool_publish(pool, "s", "interrupted", 11, -1, nullptr));
+    EXPECT_IN_TIME(GOSSIP_ERR_CANCELLED, gossip_pool_subscribe(pool, "s", EXACT, queue, 4, nullptr));
     return 1;
 }
 
 /* The seed accepts connections and never responds, so the first calls wait for the join. */
-static int first_calls_time_out_and_are_cancelled(void)
+static int first_calls_time_out_and_are_cancelled()
 {
     char seed[32];
     int sockets[2];
@@ -89,7 +89,7 @@ static int first_calls_time_out_and_are_cancelled(void)
 
     EXPECT(GOSSIP_OK, gossip_interrupt_new(&interrupt));
     const int was_in_time = give_up_first_calls(ada.pool, queue, interrupt);
-    EXPECT(GOSSIP_OK, gossip_interrupt_attach(NULL));
+    EXPECT(GOSSIP_OK, gossip_interrupt_attach(nullptr));
     gossip_interrupt_free(interrupt);
     close(sockets[0]);
     close(sockets[1]);
@@ -111,11 +111,11 @@ static int is_first_publication_rejected(gossip_pool_t *pool)
 {
     const int64_t begun = now_ms();
 
-    EXPECT_IN_TIME(GOSSIP_ERR_REJECTED, gossip_pool_publish(pool, "s", "", 0, PATIENCE_MS, NULL));
+    EXPECT_IN_TIME(GOSSIP_ERR_REJECTED, gossip_pool_publish(pool, "s", "", 0, PATIENCE_MS, nullptr));
     return 1;
 }
 
-static int the_first_publication_reports_why_a_seed_refuses(void)
+static int the_first_publication_reports_why_a_seed_refuses()
 {
     struct peer ada = start_with_seed("ada", "");
     struct peer twin = start_with_seed("ada", addr_of(ada.node));
@@ -126,7 +126,7 @@ static int the_first_publication_reports_why_a_seed_refuses(void)
     return was_in_time;
 }
 
-static void a_forked_child_can_only_free(void)
+static void a_forked_child_can_only_free()
 {
     struct peer ada = start_with_seed("ada", "");
     gossip_queue_t *queue = open_queue(ROOMY);
@@ -138,8 +138,8 @@ static void a_forked_child_can_only_free(void)
     gossip_event_t *event = next_event(queue, GOSSIP_EVENT_PUBLICATION, 0);
     const pid_t child = fork();
     if (child == 0) {
-        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_publish(ada.pool, "s", "", 0, -1, NULL));
-        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_subscribe(ada.pool, "s", EXACT, queue, 0, NULL));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_publish(ada.pool, "s", "", 0, -1, nullptr));
+        EXPECT(GOSSIP_ERR_FORKED, gossip_pool_subscribe(ada.pool, "s", EXACT, queue, 0, nullptr));
         EXPECT(GOSSIP_ERR_FORKED, gossip_pool_unsubscribe(ada.pool, queue, 0));
         CHECK(is_text(event, "before"));
         gossip_event_free(event);
@@ -155,7 +155,7 @@ static void a_forked_child_can_only_free(void)
     free_peer(ada);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     a_forked_child_can_only_free();

@@ -15,9 +15,9 @@ static int is_from(const gossip_event_t *event, const char *name)
     return strcmp(gossip_event_sender_name(event, &len), name) == 0 && len == strlen(name);
 }
 
-static void every_subscriber_gets_all_parts(void)
+static void every_subscriber_gets_all_parts()
 {
-    const char *headers[] = {"TraceParent", "00-1", "empty", "", NULL}, *name, *value;
+    const char *headers[] = {"TraceParent", "00-1", "empty", "", nullptr}, *name, *value;
     gossip_queue_t *queues[] = {open_queue(ROOMY), open_queue(ROOMY)};
     gossip_pool_t *traced;
     size_t len;
@@ -31,29 +31,29 @@ static void every_subscriber_gets_all_parts(void)
     OK(gossip_pool_publish_async(traced, "café", "a\0b", 3, PATIENCE_MS, ada.queue, 0, &err));
     gossip_pool_free(traced);
     gossip_event_free(await(ada.queue, GOSSIP_EVENT_RESULT));
-    OK(gossip_pool_publish(ada.pool, "café", NULL, 0, PATIENCE_MS, &err));
+    OK(gossip_pool_publish(ada.pool, "café", nullptr, 0, PATIENCE_MS, &err));
 
     for (int node = 0; node < 2; node++) {
         for (int call = 0; call < 3; call++) {
             gossip_event_t *event = next_event(queues[node], GOSSIP_EVENT_PUBLICATION, 7);
             CHECK(strcmp(gossip_event_subject(event), "café") == 0 && is_from(event, ADA));
             CHECK(memcmp(gossip_event_data(event, &len), "a\0b", 3) == 0 && len == 3);
-            CHECK(gossip_event_pool_id(event) == 1 && gossip_event_message(event) == NULL);
+            CHECK(gossip_event_pool_id(event) == 1 && gossip_event_message(event) == nullptr);
             CHECK(strcmp(gossip_event_header(event, "TRACEPARENT"), "00-1") == 0);
             EXPECT(GOSSIP_OK, gossip_event_header_at(event, 1, &name, &value));
             CHECK(strcmp(name, "empty") == 0 && strcmp(value, "") == 0);
-            EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_event_header_at(event, 2, NULL, NULL));
+            EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_event_header_at(event, 2, nullptr, nullptr));
             EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_reply_bytes(event, "x", 1));
             gossip_event_free(event);
         }
         gossip_event_t *plain = next_event(queues[node], GOSSIP_EVENT_PUBLICATION, 7);
         gossip_queue_free(queues[node]);
-        CHECK(is_text(plain, "") && gossip_event_header(plain, "traceparent") == NULL);
+        CHECK(is_text(plain, "") && gossip_event_header(plain, "traceparent") == nullptr);
         gossip_event_free(plain);
     }
 }
 
-static void subscriptions_share_a_queue_with_other_events(void)
+static void subscriptions_share_a_queue_with_other_events()
 {
     gossip_queue_t *queue = open_queue(ROOMY);
 
@@ -73,12 +73,12 @@ static void subscriptions_share_a_queue_with_other_events(void)
     CHECK(is_from(request, ADA) && strcmp(gossip_event_subject(request), "") == 0);
     gossip_event_free(request);
     gossip_event_t *result = await(ada.queue, GOSSIP_EVENT_RESULT);
-    CHECK(is_from(result, "") && is_from(NULL, "") && strcmp(gossip_event_subject(NULL), "") == 0);
+    CHECK(is_from(result, "") && is_from(nullptr, "") && strcmp(gossip_event_subject(nullptr), "") == 0);
     gossip_event_free(result);
     gossip_queue_free(queue);
 }
 
-static void a_burst_exceeds_the_limits_of_the_queue_and_keeps_its_order(void)
+static void a_burst_exceeds_the_limits_of_the_queue_and_keeps_its_order()
 {
     enum { BURST = 1000, BATCH = 300 };
     gossip_event_t *events[BATCH];
@@ -104,7 +104,7 @@ static void a_burst_exceeds_the_limits_of_the_queue_and_keeps_its_order(void)
     gossip_queue_free(queue);
 }
 
-static void unsubscribe_ends_those_with_its_queue_and_tag(void)
+static void unsubscribe_ends_those_with_its_queue_and_tag()
 {
     gossip_queue_t *queue = open_queue(ROOMY), *other = open_queue(ROOMY);
 
@@ -130,7 +130,7 @@ static void unsubscribe_ends_those_with_its_queue_and_tag(void)
     gossip_queue_free(other);
 }
 
-static void a_handle_ends_only_its_own_subscription(void)
+static void a_handle_ends_only_its_own_subscription()
 {
     const int descriptors = count_entries("/proc/self/fd");
     gossip_queue_t *queue = open_queue(ROOMY);
@@ -153,7 +153,7 @@ static void a_handle_ends_only_its_own_subscription(void)
     gossip_subscription_free(second);
 }
 
-static void asynchronous_calls_keep_their_order(void)
+static void asynchronous_calls_keep_their_order()
 {
     gossip_queue_t *queue = open_queue(ROOMY), *results = open_queue(ROOMY);
 
@@ -173,17 +173,17 @@ static void asynchronous_calls_keep_their_order(void)
     gossip_queue_free(results);
 }
 
-static void the_limits_are_exact(void)
+static void the_limits_are_exact()
 {
     static char subject[GOSSIP_SUBJECT_MAX + 2], data[GOSSIP_PUBLICATION_MAX + 2];
     gossip_queue_t *queue = open_queue(ROOMY);
 
     memset(subject, 's', GOSSIP_SUBJECT_MAX + 1);
     memset(data, 'd', GOSSIP_PUBLICATION_MAX + 1);
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_publish(ada.pool, subject, "", 0, 0, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_subscribe(bob.pool, subject, PREFIX, queue, 0, NULL));
-    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_publish(ada.pool, "s", data, strlen(data), 0, NULL));
-    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_publish_async(ada.pool, "s", data, SIZE_MAX, 1, queue, 0, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_publish(ada.pool, subject, "", 0, 0, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_subscribe(bob.pool, subject, PREFIX, queue, 0, nullptr));
+    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_publish(ada.pool, "s", data, strlen(data), 0, nullptr));
+    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_publish_async(ada.pool, "s", data, SIZE_MAX, 1, queue, 0, nullptr));
 
     subject[GOSSIP_SUBJECT_MAX] = data[GOSSIP_PUBLICATION_MAX] = '\0';
     OK(gossip_pool_subscribe(bob.pool, subject, EXACT, queue, 0, &err));
@@ -196,47 +196,47 @@ static void the_limits_are_exact(void)
 static void expect_refusal(gossip_status_t status, const gossip_pool_t *pool, const char *subject)
 {
     gossip_queue_t *queue = open_queue(ROOMY);
-    gossip_subscription_t *subscription = NULL;
+    gossip_subscription_t *subscription = nullptr;
 
-    EXPECT(status, gossip_pool_publish(pool, subject, "", 0, PATIENCE_MS, NULL));
-    EXPECT(status, gossip_pool_publish_async(pool, subject, "", 0, PATIENCE_MS, queue, 0, NULL));
-    EXPECT(status, gossip_pool_subscribe(pool, subject, EXACT, queue, 0, NULL));
-    EXPECT(status, gossip_pool_subscribe_async(pool, subject, EXACT, queue, 0, NULL));
-    EXPECT(status, gossip_subscription_new(pool, subject, EXACT, queue, 0, &subscription, NULL));
-    CHECK(subscription == NULL);
+    EXPECT(status, gossip_pool_publish(pool, subject, "", 0, PATIENCE_MS, nullptr));
+    EXPECT(status, gossip_pool_publish_async(pool, subject, "", 0, PATIENCE_MS, queue, 0, nullptr));
+    EXPECT(status, gossip_pool_subscribe(pool, subject, EXACT, queue, 0, nullptr));
+    EXPECT(status, gossip_pool_subscribe_async(pool, subject, EXACT, queue, 0, nullptr));
+    EXPECT(status, gossip_subscription_new(pool, subject, EXACT, queue, 0, &subscription, nullptr));
+    CHECK(subscription == nullptr);
     expect_empty(queue);
     gossip_queue_free(queue);
 }
 
-static void invalid_arguments_are_refused(void)
+static void invalid_arguments_are_refused()
 {
     gossip_queue_t *closed = open_queue(ROOMY);
     gossip_error_t *why;
 
-    expect_refusal(GOSSIP_ERR_NULL_ARG, NULL, "s");
-    expect_refusal(GOSSIP_ERR_NULL_ARG, ada.pool, NULL);
+    expect_refusal(GOSSIP_ERR_NULL_ARG, nullptr, "s");
+    expect_refusal(GOSSIP_ERR_NULL_ARG, ada.pool, nullptr);
     expect_refusal(GOSSIP_ERR_INVALID_ARG, ada.pool, "");
     expect_refusal(GOSSIP_ERR_INVALID_UTF8, ada.pool, "\xff");
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_publish(ada.pool, "", "", 0, 0, &why));
-    CHECK(strstr(gossip_error_message(why), "subject") != NULL);
+    CHECK(strstr(gossip_error_message(why), "subject") != nullptr);
     gossip_error_free(why);
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_publish(ada.pool, "s", NULL, 1, 0, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_publish_async(ada.pool, "s", "", 0, 1, NULL, 0, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_subscribe(ada.pool, "s", EXACT, NULL, 0, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_subscribe_async(ada.pool, "s", EXACT, NULL, 0, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_subscription_new(ada.pool, "s", EXACT, closed, 0, NULL, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_unsubscribe(ada.pool, NULL, 0));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_publish(ada.pool, "s", nullptr, 1, 0, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_publish_async(ada.pool, "s", "", 0, 1, nullptr, 0, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_subscribe(ada.pool, "s", EXACT, nullptr, 0, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_subscribe_async(ada.pool, "s", EXACT, nullptr, 0, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_subscription_new(ada.pool, "s", EXACT, closed, 0, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_unsubscribe(ada.pool, nullptr, 0));
 
     EXPECT(GOSSIP_OK, gossip_queue_close(closed));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_subscribe(ada.pool, "s", EXACT, closed, 0, NULL));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_subscribe_async(ada.pool, "s", EXACT, closed, 0, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_subscribe(ada.pool, "s", EXACT, closed, 0, nullptr));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_subscribe_async(ada.pool, "s", EXACT, closed, 0, nullptr));
     gossip_queue_free(closed);
 }
 
-static void a_pool_must_be_running(void)
+static void a_pool_must_be_running()
 {
     gossip_t *node = open_node("cy");
-    gossip_pool_t *pool = open_pool(node, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr);
 
     expect_refusal(GOSSIP_ERR_INVALID_STATE, pool, "s");
     OK(gossip_start(node, &err));
@@ -248,7 +248,7 @@ static void a_pool_must_be_running(void)
 }
 
 /* It frees both nodes. */
-static void a_leave_delivers_the_log(void)
+static void a_leave_delivers_the_log()
 {
     gossip_queue_t *queue = open_queue(ROOMY);
     gossip_subscription_t *subscription;
@@ -256,7 +256,7 @@ static void a_leave_delivers_the_log(void)
     OK(gossip_subscription_new(bob.pool, "bye", EXACT, queue, 0, &subscription, &err));
     publish(ada.pool, "bye", "last words");
     OK(gossip_leave(ada.node, PATIENCE_MS, &err));
-    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_pool_publish(ada.pool, "bye", "", 0, PATIENCE_MS, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_pool_publish(ada.pool, "bye", "", 0, PATIENCE_MS, nullptr));
     free_peer(ada);
     gossip_event_free(await(bob.queue, GOSSIP_EVENT_LEAVE));
 
@@ -269,13 +269,13 @@ static void a_leave_delivers_the_log(void)
     gossip_event_free(event);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     CHECK(strcmp(gossip_event_type_name(28), "publication") == 0);
     CHECK(strcmp(gossip_event_type_name(29), "publications_lost") == 0);
-    ada = start_peer(open_node(ADA), patient_pool(), NULL);
-    bob = start_peer(open_node("bob"), patient_pool(), NULL);
+    ada = start_peer(open_node(ADA), patient_pool(), nullptr);
+    bob = start_peer(open_node("bob"), patient_pool(), nullptr);
     join_two(ada.pool, bob.pool, bob.node);
 
     every_subscriber_gets_all_parts();

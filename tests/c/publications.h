@@ -35,7 +35,7 @@ static inline void expect_result(const gossip_queue_t *queue, uint64_t tag, goss
 {
     gossip_event_t *event = next_event(queue, GOSSIP_EVENT_RESULT, tag);
 
-    EXPECT(status, gossip_event_result(event, NULL));
+    EXPECT(status, gossip_event_result(event, nullptr));
     gossip_event_free(event);
 }
 
@@ -50,7 +50,7 @@ static inline uint64_t pending(const gossip_queue_t *queue)
 {
     uint64_t count = 0;
 
-    EXPECT(GOSSIP_OK, gossip_queue_stats(queue, NULL, NULL, &count, NULL));
+    EXPECT(GOSSIP_OK, gossip_queue_stats(queue, nullptr, nullptr, &count, nullptr));
     return count;
 }
 

@@ -15,7 +15,7 @@ struct script {
 static int32_t on_alive(void *user_data, const gossip_member_t *member, gossip_buffer_t *reason)
 {
     struct script *script = user_data;
-    CHECK(gossip_member_name(member, NULL)[0] != '\0');
+    CHECK(gossip_member_name(member, nullptr)[0] != '\0');
     CHECK(gossip_buffer_limit(reason) >= 100 && gossip_buffer_len(reason) == 0);
     EXPECT(GOSSIP_OK, gossip_buffer_append(reason, "not ", 4));
     EXPECT(GOSSIP_OK, gossip_buffer_append(reason, "today", 5));
@@ -24,28 +24,26 @@ static int32_t on_alive(void *user_data, const gossip_member_t *member, gossip_b
     return script->alive_verdict;
 }
 
-static int32_t on_merge(void *user_data, const gossip_members_t *members, gossip_buffer_t *reason)
+static int32_t on_merge(void *user_data, const gossip_members_t *members, gossip_buffer_t *)
 {
     struct script *script = user_data;
-    (void)reason;
     CHECK(gossip_members_len(members) >= 1);
-    CHECK(gossip_members_find(members, "asking", 6) != NULL);
+    CHECK(gossip_members_find(members, "asking", 6) != nullptr);
     script->asked_merge++;
     return script->merge_verdict;
 }
 
-static int32_t on_local_state(void *user_data, int32_t join, gossip_buffer_t *out)
+static int32_t on_local_state(void *user_data, int32_t, gossip_buffer_t *out)
 {
     struct script *script = user_data;
     static char block[100000];
 
-    (void)join;
     memset(block, 's', sizeof block);
     for (int i = 0; i < 10; i++)
         EXPECT(GOSSIP_OK, gossip_buffer_append(out, block, sizeof block));
     size_t room = gossip_buffer_limit(out) - gossip_buffer_len(out);
     char *much = calloc(1, room + 1);
-    CHECK(much != NULL);
+    CHECK(much != nullptr);
     EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_buffer_append(out, much, room + 1));
     free(much);
     CHECK(gossip_buffer_len(out) == 10 * sizeof block);
@@ -53,19 +51,17 @@ static int32_t on_local_state(void *user_data, int32_t join, gossip_buffer_t *ou
     return script->state_answer;
 }
 
-static void on_state(void *user_data, const uint8_t *data, size_t len, int32_t join)
+static void on_state(void *user_data, const uint8_t *data, size_t len, int32_t)
 {
     struct script *script = user_data;
-    (void)join;
     if (len == 0)
         return;
     script->first_byte = (char)data[0];
     script->received = len;
 }
 
-static void on_join(void *user_data, const gossip_member_t *member)
+static void on_join(void *user_data, const gossip_member_t *)
 {
-    (void)member;
     ((struct script *)user_data)->joins++;
 }
 
@@ -81,9 +77,9 @@ static struct scene open_scene(struct script *asked, struct script *asking)
         .struct_size = sizeof questions,
         .user_data = asked,
         .notify_join = on_join,
-        .local_state = asked->state_answer >= 0 ? on_local_state : NULL,
-        .notify_alive = asked->alive_verdict >= 0 ? on_alive : NULL,
-        .notify_merge = asked->merge_verdict >= 0 ? on_merge : NULL,
+        .local_state = asked->state_answer >= 0 ? on_local_state : nullptr,
+        .notify_alive = asked->alive_verdict >= 0 ? on_alive : nullptr,
+        .notify_merge = asked->merge_verdict >= 0 ? on_merge : nullptr,
     };
     gossip_delegate_t listening = {
         .struct_size = sizeof listening, .user_data = asking, .merge_remote_state = on_state};
@@ -112,15 +108,15 @@ static void close_scene(struct scene *scene)
 static gossip_status_t try_to_join(struct scene *scene)
 {
     const char *seed = addr_of(scene->asked);
-    return gossip_pool_join(scene->asking_pool, &seed, 1, PATIENCE_MS, NULL, NULL);
+    return gossip_pool_join(scene->asking_pool, &seed, 1, PATIENCE_MS, nullptr, nullptr);
 }
 
 enum { NOT_SET = -1 };
 
-static void state_is_made_on_demand(void)
+static void state_is_made_on_demand()
 {
     struct script asked = {.alive_verdict = NOT_SET, .merge_verdict = NOT_SET, .state_answer = GOSSIP_CB_DONE};
-    struct script asking = {0};
+    struct script asking = {};
     struct scene scene = open_scene(&asked, &asking);
 
     EXPECT(GOSSIP_OK, try_to_join(&scene));
@@ -130,10 +126,10 @@ static void state_is_made_on_demand(void)
     close_scene(&scene);
 }
 
-static void a_failed_callback_leaves_the_published_state(void)
+static void a_failed_callback_leaves_the_published_state()
 {
     struct script asked = {.alive_verdict = NOT_SET, .merge_verdict = NOT_SET, .state_answer = GOSSIP_CB_FAILED};
-    struct script asking = {0};
+    struct script asking = {};
     struct scene scene = open_scene(&asked, &asking);
 
     EXPECT(GOSSIP_OK, try_to_join(&scene));
@@ -142,12 +138,12 @@ static void a_failed_callback_leaves_the_published_state(void)
     close_scene(&scene);
 }
 
-static void an_accepted_node_becomes_a_member(void)
+static void an_accepted_node_becomes_a_member()
 {
     struct script asked = {.alive_verdict = GOSSIP_VERDICT_ACCEPT,
                            .merge_verdict = GOSSIP_VERDICT_ACCEPT,
                            .state_answer = NOT_SET};
-    struct script asking = {0};
+    struct script asking = {};
     struct scene scene = open_scene(&asked, &asking);
 
     EXPECT(GOSSIP_OK, try_to_join(&scene));
@@ -160,7 +156,7 @@ static void an_accepted_node_becomes_a_member(void)
 static void only_a_clear_yes_admits(int verdict)
 {
     struct script asked = {.alive_verdict = verdict, .merge_verdict = NOT_SET, .state_answer = NOT_SET};
-    struct script asking = {0};
+    struct script asking = {};
     struct scene scene = open_scene(&asked, &asking);
 
     EXPECT(GOSSIP_OK, try_to_join(&scene)); /* the exchange itself took place */
@@ -174,7 +170,7 @@ static void only_a_clear_yes_admits(int verdict)
 static void only_a_clear_yes_merges(int verdict)
 {
     struct script asked = {.alive_verdict = NOT_SET, .merge_verdict = verdict, .state_answer = NOT_SET};
-    struct script asking = {0};
+    struct script asking = {};
     struct scene scene = open_scene(&asked, &asking);
 
     try_to_join(&scene);
@@ -183,7 +179,7 @@ static void only_a_clear_yes_merges(int verdict)
     close_scene(&scene);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     state_is_made_on_demand();

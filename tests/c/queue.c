@@ -39,7 +39,7 @@ static void hear_events(gossip_queue_t *queue, struct heard *heard)
             gossip_addr_t from;
             CHECK(is_text(event, green ? "to green" : "to blue"));
             EXPECT(GOSSIP_OK, gossip_event_from(event, &from));
-            CHECK(from.family == 4 && from.port != 0 && gossip_event_member(event) == NULL);
+            CHECK(from.family == 4 && from.port != 0 && gossip_event_member(event) == nullptr);
             heard->messages[green]++;
             heard->reliable += gossip_event_is_reliable(event);
             break;
@@ -60,16 +60,16 @@ static int heard_all(const struct heard *heard)
            heard->reliable == 1 && heard->connections == 1 && heard->datagrams == 1;
 }
 
-static void one_thread_serves_two_pools_a_listener_and_datagrams(void)
+static void one_thread_serves_two_pools_a_listener_and_datagrams()
 {
     gossip_t *node = open_node("node"), *peer = open_node("peer");
     gossip_queue_t *queue = open_queue(ROOMY);
     gossip_pool_t *pools[] = {queue_pool(node, fast_pool(BLUE), queue, BLUE_TAG, 0), queue_pool(node, fast_pool(GREEN), queue, GREEN_TAG, 0)};
-    gossip_pool_t *peers[] = {open_pool(peer, BLUE, NULL), open_pool(peer, GREEN, NULL)};
+    gossip_pool_t *peers[] = {open_pool(peer, BLUE, nullptr), open_pool(peer, GREEN, nullptr)};
     gossip_listener_t *listener;
     gossip_packets_t *packets, *sender;
     struct pollfd watched[3] = {{.events = POLLIN}, {.events = POLLIN}, {.events = POLLIN}};
-    struct heard heard = {0};
+    struct heard heard = {};
     gossip_fd_t dialed, again;
     gossip_addr_t addr;
     gossip_members_t *members;
@@ -90,7 +90,7 @@ static void one_thread_serves_two_pools_a_listener_and_datagrams(void)
         join_two(peers[i], pools[i], node);
     OK(gossip_pool_broadcast(peers[0], "to blue", 7, 0, &err));
     EXPECT(GOSSIP_OK, gossip_pool_members(peers[1], &members));
-    OK(gossip_pool_send_reliable(peers[1], gossip_members_find(members, "node", 4), "to green", 8, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_send_reliable(peers[1], gossip_members_find(members, "node", 4), "to green", 8, PATIENCE_MS, nullptr, &err));
     gossip_members_free(members);
     OK(gossip_dial(addr_of(node), 0x0101, PATIENCE_MS, GOSSIP_FD_BLOCKING, &dialed, &err));
     EXPECT(GOSSIP_OK, gossip_local_addr(node, &addr));
@@ -104,11 +104,11 @@ static void one_thread_serves_two_pools_a_listener_and_datagrams(void)
         CHECK(poll(watched, 3, PATIENCE_MS) > 0);
         if (watched[0].revents)
             hear_events(queue, &heard);
-        while (watched[1].revents && gossip_listener_accept(listener, 0, GOSSIP_FD_NONBLOCK, &fd, NULL) == GOSSIP_OK) {
+        while (watched[1].revents && gossip_listener_accept(listener, 0, GOSSIP_FD_NONBLOCK, &fd, nullptr) == GOSSIP_OK) {
             heard.connections++;
             close(fd);
         }
-        while (watched[2].revents && gossip_packets_recv(packets, data, sizeof data, &len, NULL, 0) == GOSSIP_OK)
+        while (watched[2].revents && gossip_packets_recv(packets, data, sizeof data, &len, nullptr, 0) == GOSSIP_OK)
             heard.datagrams += len == 8;
     }
     CHECK(!is_readable(watched[1].fd) && !is_readable(watched[2].fd));
@@ -119,7 +119,7 @@ static void one_thread_serves_two_pools_a_listener_and_datagrams(void)
     gossip_event_free(await(queue, GOSSIP_EVENT_SHUTDOWN));
     CHECK(!is_readable(watched[0].fd)); /* the queue has not */
     CHECK(is_readable(watched[1].fd) && is_readable(watched[2].fd));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_listener_accept(listener, 0, GOSSIP_FD_BLOCKING, &again, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_listener_accept(listener, 0, GOSSIP_FD_BLOCKING, &again, nullptr));
     close(dialed);
     gossip_queue_free(queue);
     gossip_listener_free(listener);
@@ -145,7 +145,7 @@ static void open_pair(struct pair *pair, gossip_queue_t *queue)
 {
     pair->sender = open_node("sender");
     pair->receiver = open_node("receiver");
-    pair->sender_pool = open_pool(pair->sender, BLUE, NULL);
+    pair->sender_pool = open_pool(pair->sender, BLUE, nullptr);
     pair->receiver_pool = queue_pool(pair->receiver, fast_pool(BLUE), queue, 0, 0);
     OK(gossip_start(pair->sender, &err));
     OK(gossip_start(pair->receiver, &err));
@@ -175,7 +175,7 @@ static void a_batch_loop_loses_nothing(uint32_t many)
     uint64_t dropped = 1;
     struct pair pair;
 
-    CHECK(seen != NULL);
+    CHECK(seen != nullptr);
     open_pair(&pair, queue);
     while (received < many) {
         size_t count = 0;
@@ -186,7 +186,7 @@ static void a_batch_loop_loses_nothing(uint32_t many)
         for (size_t i = 0; i < count; i++) {
             if (gossip_event_type(batch[i]) == GOSSIP_EVENT_MESSAGE) {
                 uint32_t number;
-                memcpy(&number, gossip_event_data(batch[i], NULL), sizeof number);
+                memcpy(&number, gossip_event_data(batch[i], nullptr), sizeof number);
                 CHECK(number < many && !seen[number]);
                 seen[number] = 1;
                 received++;
@@ -194,14 +194,14 @@ static void a_batch_loop_loses_nothing(uint32_t many)
             gossip_event_free(batch[i]);
         }
     }
-    EXPECT(GOSSIP_OK, gossip_queue_stats(queue, NULL, &dropped, NULL, NULL));
+    EXPECT(GOSSIP_OK, gossip_queue_stats(queue, nullptr, &dropped, nullptr, nullptr));
     CHECK(dropped == 0);
     close_pair(&pair);
     gossip_queue_free(queue);
     free(seen);
 }
 
-static void what_a_full_queue_drops_is_told(void)
+static void what_a_full_queue_drops_is_told()
 {
     enum { ROOM = 10, SENT = 50 };
     gossip_queue_t *queue = open_queue(ROOM);
@@ -251,11 +251,11 @@ static void wait_for(gossip_queue_t *queue, int32_t type)
 }
 
 /* Its seed is a node that starts later, and cannot know of it. */
-static void a_node_without_company_is_told_of_it_and_of_the_end_of_that(void)
+static void a_node_without_company_is_told_of_it_and_of_the_end_of_that()
 {
     gossip_queue_t *queue = open_queue(ROOMY);
     gossip_t *seed = open_node("seed"), *node = open_node("node");
-    gossip_pool_t *pool, *seeds = open_pool(seed, BLUE, NULL);
+    gossip_pool_t *pool, *seeds = open_pool(seed, BLUE, nullptr);
     gossip_pool_config_t *config = fast_pool(BLUE);
 
     OK(gossip_pool_config_set(config, "seeds", addr_of(seed), &err));
@@ -289,10 +289,10 @@ static void *poll_until_closed(void *argument)
 
     waiting->thread = thread_id();
     EXPECT(GOSSIP_ERR_CLOSED, gossip_queue_poll(waiting->queue, -1, &event));
-    return NULL;
+    return nullptr;
 }
 
-static void a_closed_queue_wakes_refuses_and_stays_readable(void)
+static void a_closed_queue_wakes_refuses_and_stays_readable()
 {
     gossip_queue_t *queue = open_queue(10);
     struct waiting waiting = {queue, 0};
@@ -306,36 +306,36 @@ static void a_closed_queue_wakes_refuses_and_stays_readable(void)
     pthread_t thread;
 
     OK(gossip_pool_config_set_queue(config, queue, 0, 0, &err));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_register_pool(node, config, &delegate, NULL, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_config_set_queue(config, queue, 0, 16, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_queue_new(0, BYTES, &(gossip_queue_t *){NULL}));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_register_pool(node, config, &delegate, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_config_set_queue(config, queue, 0, 16, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_queue_new(0, BYTES, &(gossip_queue_t *){nullptr}));
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_queue_poll_batch(queue, 0, &event, 0, &count));
     EXPECT(GOSSIP_ERR_AGAIN, gossip_queue_poll(queue, 0, &event));
     EXPECT(GOSSIP_ERR_TIMEOUT, gossip_queue_poll_batch(queue, 1, &event, 1, &count));
     EXPECT(GOSSIP_OK, gossip_queue_fd(queue, &fd));
     CHECK(!is_readable(fd));
-    CHECK(pthread_create(&thread, NULL, poll_until_closed, &waiting) == 0);
+    CHECK(pthread_create(&thread, nullptr, poll_until_closed, &waiting) == 0);
     EVENTUALLY(waiting.thread != 0 && is_asleep(waiting.thread));
 
     EXPECT(GOSSIP_OK, gossip_queue_close(queue));
 
-    CHECK(pthread_join(thread, NULL) == 0);
+    CHECK(pthread_join(thread, nullptr) == 0);
     EXPECT(GOSSIP_ERR_CLOSED, gossip_queue_poll_batch(queue, -1, &event, 1, &count));
     CHECK(is_readable(fd));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_register_pool(node, config, NULL, NULL, &err));
-    CHECK(strstr(gossip_error_message(err), "queue") != NULL);
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_register_pool(node, config, nullptr, nullptr, &err));
+    CHECK(strstr(gossip_error_message(err), "queue") != nullptr);
     gossip_error_free(err);
     gossip_queue_free(queue);
     CHECK(fcntl(fd, F_GETFD) == -1); /* although the configuration names it */
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_register_pool(node, config, NULL, NULL, NULL));
-    OK(gossip_pool_config_set_queue(config, NULL, 0, 0, &err));
-    OK(gossip_register_pool(node, config, &delegate, NULL, &err));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_register_pool(node, config, nullptr, nullptr, nullptr));
+    OK(gossip_pool_config_set_queue(config, nullptr, 0, 0, &err));
+    OK(gossip_register_pool(node, config, &delegate, nullptr, &err));
     gossip_pool_config_free(config);
     gossip_free(node);
 }
 
 /* Whatever goes first, an event that was taken stays, and nothing breaks. */
-static void handles_are_freed_in_any_order(void)
+static void handles_are_freed_in_any_order()
 {
     for (int order = 0; order < 24; order++) {
         gossip_queue_t *queue = open_queue(10);
@@ -370,7 +370,7 @@ static int bytes_in(int fd)
     return got > 0 ? (int)got : 0;
 }
 
-static void a_descriptor_of_the_programs_is_woken_once_for_each_poll(void)
+static void a_descriptor_of_the_programs_is_woken_once_for_each_poll()
 {
     gossip_queue_t *queue = open_queue(ROOMY);
     gossip_event_t *event;
@@ -379,9 +379,9 @@ static void a_descriptor_of_the_programs_is_woken_once_for_each_poll(void)
     struct pair pair;
 
     CHECK(pipe(ends) == 0);
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_queue_set_wake_fd(queue, ends[1], NULL)); /* it blocks */
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_queue_set_wake_fd(queue, ends[1], nullptr)); /* it blocks */
     CHECK(fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0 && fcntl(ends[1], F_SETFL, O_NONBLOCK) == 0);
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_queue_set_wake_fd(queue, 9999, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_queue_set_wake_fd(queue, 9999, nullptr));
     int wake_fd = dup(ends[1]);
     OK(gossip_queue_set_wake_fd(queue, ends[1], &err));
     close(ends[1]); /* a duplicate is in use */
@@ -390,7 +390,7 @@ static void a_descriptor_of_the_programs_is_woken_once_for_each_poll(void)
     open_pair(&pair, queue);
     for (uint32_t i = 0; i < 20; i++)
         send_number(&pair, i);
-    EVENTUALLY((EXPECT(GOSSIP_OK, gossip_queue_stats(queue, &accepted, NULL, NULL, NULL)), accepted >= 21));
+    EVENTUALLY((EXPECT(GOSSIP_OK, gossip_queue_stats(queue, &accepted, nullptr, nullptr, nullptr)), accepted >= 21));
     EVENTUALLY(is_readable(ends[0])); /* a thread for callbacks writes it */
     CHECK(bytes_in(ends[0]) == 1);
     CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, others) == 0);
@@ -422,7 +422,7 @@ static void a_descriptor_of_the_programs_is_woken_once_for_each_poll(void)
 }
 
 /* The thread that ends a pool that never ran says so itself, and has SIGPIPE open. */
-static void a_loop_that_is_gone_raises_no_sigpipe(void)
+static void a_loop_that_is_gone_raises_no_sigpipe()
 {
     for (int whole_node = 0; whole_node < 3; whole_node++) {
         gossip_queue_t *queue = open_queue(10);
@@ -434,7 +434,7 @@ static void a_loop_that_is_gone_raises_no_sigpipe(void)
         CHECK(pipe(ends) == 0 && fcntl(ends[1], F_SETFL, O_NONBLOCK) == 0);
         OK(gossip_queue_set_wake_fd(queue, ends[1], &err));
         OK(gossip_pool_config_set_queue(config, queue, 0, 0, &err));
-        OK(gossip_register_pool(node, config, NULL, &pool, &err));
+        OK(gossip_register_pool(node, config, nullptr, &pool, &err));
         close(ends[0]);
         close(ends[1]);
         if (whole_node == 0)
@@ -449,13 +449,13 @@ static void a_loop_that_is_gone_raises_no_sigpipe(void)
 }
 
 /* Where each message takes long, fewer show the same. */
-static int is_under_valgrind(void)
+static int is_under_valgrind()
 {
     const char *preloaded = getenv("LD_PRELOAD");
-    return preloaded != NULL && strstr(preloaded, "vgpreload") != NULL;
+    return preloaded != nullptr && strstr(preloaded, "vgpreload") != nullptr;
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     one_thread_serves_two_pools_a_listener_and_datagrams();

@@ -20,7 +20,7 @@ static inline gossip_pool_t *queue_pool(gossip_t *node, gossip_pool_config_t *co
     gossip_pool_t *pool;
 
     OK(gossip_pool_config_set_queue(config, queue, tag, asks, &err));
-    OK(gossip_register_pool(node, config, NULL, &pool, &err));
+    OK(gossip_register_pool(node, config, nullptr, &pool, &err));
     gossip_pool_config_free(config);
     return pool;
 }
@@ -34,7 +34,7 @@ static inline int is_text(const gossip_event_t *event, const char *text)
 
 static inline int is_member(const gossip_member_t *member, const char *name)
 {
-    return strcmp(gossip_member_name(member, NULL), name) == 0;
+    return strcmp(gossip_member_name(member, nullptr), name) == 0;
 }
 
 /* The next event of a type; others are freed. */

@@ -12,25 +12,24 @@ static struct peer open_peer(const char *name, const char *min_members)
         "min_members",         min_members,
         "prefer_idle_servers", "true",
         "sticky_keys",         "true",
-        NULL,
+        nullptr,
     };
-    struct peer peer = {0};
+    struct peer peer = {};
 
     EXPECT(GOSSIP_OK, gossip_queue_new(100, 1 << 20, &peer.queue));
-    OK(gossip_open(settings, NULL, &peer.node, &peer.pool, &err));
+    OK(gossip_open(settings, nullptr, &peer.node, &peer.pool, &err));
     return peer;
 }
 
-static void reply(void *unused, const gossip_event_t *request)
+static void reply(void *, const gossip_event_t *request)
 {
-    (void)unused;
-    gossip_event_reply_bytes(request, NULL, 0);
+    gossip_event_reply_bytes(request, nullptr, 0);
 }
 
 static void check_cause(gossip_error_t *err, const char *cause)
 {
     CHECK(gossip_error_refusal(err) == GOSSIP_REFUSAL_NO_SERVER);
-    if (strstr(gossip_error_message(err), cause) == NULL)
+    if (strstr(gossip_error_message(err), cause) == nullptr)
         check_failed(__FILE__, __LINE__, gossip_error_message(err));
     gossip_error_free(err);
 }
@@ -39,9 +38,9 @@ static void expect_no_server(struct peer caller, const char *topic, const char *
 {
     gossip_error_t *err;
 
-    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_call(caller.pool, topic, NULL, 0, NULL, 0, 50, NULL, &err));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_call(caller.pool, topic, nullptr, 0, nullptr, 0, 50, nullptr, &err));
     check_cause(err, cause);
-    EXPECT(GOSSIP_OK, gossip_pool_call_async(caller.pool, topic, NULL, 0, NULL, 0, 50, caller.queue, 0, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_call_async(caller.pool, topic, nullptr, 0, nullptr, 0, 50, caller.queue, 0, nullptr));
     gossip_event_t *result = await(caller.queue, GOSSIP_EVENT_RESULT);
     EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_event_result(result, &err));
     check_cause(err, cause);
@@ -70,11 +69,11 @@ static char key_of(const gossip_pool_t *pool, const char *name)
     return key;
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     const struct peer ada = open_peer("ada", "2"), bob = open_peer("bob", "0");
-    OK(gossip_pool_serve_with(ada.pool, "work", 1, reply, NULL, NULL, &err));
+    OK(gossip_pool_serve_with(ada.pool, "work", 1, reply, nullptr, nullptr, &err));
     OK(gossip_pool_serve(bob.pool, "work", 100, bob.queue, 0, &err));
 
     CHECK(readiness(ada.pool, 20) == GOSSIP_READINESS_INCOMPLETE);
@@ -87,19 +86,19 @@ int main(void)
 
     /* While bob holds a call, those without a key go to ada. bob would never answer them. */
     const char key = key_of(ada.pool, "bob");
-    OK(gossip_pool_call_async(ada.pool, "work", &key, 1, NULL, 0, PATIENCE_MS, ada.queue, 0, &err));
+    OK(gossip_pool_call_async(ada.pool, "work", &key, 1, nullptr, 0, PATIENCE_MS, ada.queue, 0, &err));
     gossip_event_t *held = await(bob.queue, GOSSIP_EVENT_REQUEST);
     for (int i = 0; i < 20; i++)
-        OK(gossip_pool_call(ada.pool, "work", NULL, 0, NULL, 0, PATIENCE_MS, NULL, &err));
+        OK(gossip_pool_call(ada.pool, "work", nullptr, 0, nullptr, 0, PATIENCE_MS, nullptr, &err));
 
     /* The call with a key doesn't move on to ada. */
     EXPECT(GOSSIP_OK, gossip_event_decline(held));
     gossip_event_t *result = await(ada.queue, GOSSIP_EVENT_RESULT);
-    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_event_result(result, NULL));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_event_result(result, nullptr));
     gossip_event_free(result);
     gossip_event_free(held);
 
-    OK(gossip_pool_serve(ada.pool, "work", 0, NULL, 0, &err));
+    OK(gossip_pool_serve(ada.pool, "work", 0, nullptr, 0, &err));
     CHECK(!key_of(ada.pool, "ada"));
     free_peer(ada);
     free_peer(bob);

@@ -37,22 +37,22 @@ static void count(void *user_data)
 
 /* ---- leave, start, stop ------------------------------------------------------------ */
 
-static void leaving_twice_is_fine(void)
+static void leaving_twice_is_fine()
 {
     gossip_t *node = open_node("node");
-    gossip_pool_t *pool = open_pool(node, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr);
 
     OK(gossip_start(node, &err));
     OK(gossip_pool_leave(pool, PATIENCE_MS, &err));
     OK(gossip_pool_leave(pool, PATIENCE_MS, &err));
     OK(gossip_leave(node, PATIENCE_MS, &err));
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_leave(node, 0, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_leave(node, 0, nullptr));
     gossip_pool_free(pool);
     gossip_free(node);
 }
 
-static void a_node_that_never_started_ends(void)
+static void a_node_that_never_started_ends()
 {
     atomic_int destroyed = 0;
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .user_data = &destroyed, .destroy = count};
@@ -61,12 +61,12 @@ static void a_node_that_never_started_ends(void)
 
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     CHECK(destroyed == 1 && !gossip_is_running(node));
-    EXPECT(GOSSIP_ERR_CLOSED, gossip_start(node, NULL));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_start(node, nullptr));
     gossip_pool_free(pool);
     gossip_free(node);
 }
 
-static void the_port_is_free_at_once(void)
+static void the_port_is_free_at_once()
 {
     for (int i = 0; i < 10; i++) {
         gossip_t *node = open_node("node");
@@ -105,8 +105,8 @@ static void *receive(void *argument)
     size_t len;
 
     blocked->threads[0] = thread_id();
-    blocked->statuses[0] = gossip_packets_recv(blocked->packets, data, sizeof data, &len, NULL, -1);
-    return NULL;
+    blocked->statuses[0] = gossip_packets_recv(blocked->packets, data, sizeof data, &len, nullptr, -1);
+    return nullptr;
 }
 
 static void *accept_one(void *argument)
@@ -115,8 +115,8 @@ static void *accept_one(void *argument)
     gossip_fd_t fd;
 
     blocked->threads[1] = thread_id();
-    blocked->statuses[1] = gossip_listener_accept(blocked->listener, -1, 0, &fd, NULL);
-    return NULL;
+    blocked->statuses[1] = gossip_listener_accept(blocked->listener, -1, 0, &fd, nullptr);
+    return nullptr;
 }
 
 static void *join_silence(void *argument)
@@ -125,8 +125,8 @@ static void *join_silence(void *argument)
     const char *seed = blocked->seed;
 
     blocked->threads[2] = thread_id();
-    blocked->statuses[2] = gossip_pool_join(blocked->pool, &seed, 1, -1, NULL, NULL);
-    return NULL;
+    blocked->statuses[2] = gossip_pool_join(blocked->pool, &seed, 1, -1, nullptr, nullptr);
+    return nullptr;
 }
 
 /* A peer that accepts connections and never responds. */
@@ -143,7 +143,7 @@ static int open_silence(char *text, size_t cap)
     return fd;
 }
 
-static void blocked_calls_are_woken(void)
+static void blocked_calls_are_woken()
 {
     void *(*const calls[])(void *) = {receive, accept_one, join_silence};
     gossip_t *node = open_node("node");
@@ -153,20 +153,20 @@ static void blocked_calls_are_woken(void)
     int silence = open_silence(blocked.seed, sizeof blocked.seed);
 
     OK(gossip_pool_config_set(config, "tcp_timeout_ms", "100000", &err));
-    OK(gossip_register_pool(node, config, NULL, &blocked.pool, &err));
+    OK(gossip_register_pool(node, config, nullptr, &blocked.pool, &err));
     gossip_pool_config_free(config);
     OK(gossip_listen(node, 1, &blocked.listener, &err));
     OK(gossip_packets(node, &blocked.packets, &err));
     OK(gossip_start(node, &err));
     for (int i = 0; i < 3; i++) {
-        CHECK(pthread_create(&threads[i], NULL, calls[i], &blocked) == 0);
+        CHECK(pthread_create(&threads[i], nullptr, calls[i], &blocked) == 0);
         EVENTUALLY(blocked.threads[i] != 0 && is_asleep(blocked.threads[i]));
     }
 
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
 
     for (int i = 0; i < 3; i++)
-        CHECK(pthread_join(threads[i], NULL) == 0);
+        CHECK(pthread_join(threads[i], nullptr) == 0);
     CHECK(blocked.statuses[0] == GOSSIP_ERR_CLOSED && blocked.statuses[1] == GOSSIP_ERR_CLOSED);
     CHECK(blocked.statuses[2] == GOSSIP_ERR_CLOSED || blocked.statuses[2] == GOSSIP_ERR_CANCELLED);
     gossip_listener_free(blocked.listener);
@@ -181,13 +181,13 @@ static void blocked_calls_are_woken(void)
 static void *shut_down(void *node)
 {
     OK(gossip_shutdown(node, -1, &err));
-    return NULL;
+    return nullptr;
 }
 
 static void *free_it(void *node)
 {
     gossip_free(node);
-    return NULL;
+    return nullptr;
 }
 
 /* A callback that is held until the gate opens, and then tells that it has returned. */
@@ -196,11 +196,10 @@ struct gate {
     atomic_int entered, returned, destroyed, early;
 };
 
-static void wait_at_the_gate(void *user_data, const gossip_member_t *member)
+static void wait_at_the_gate(void *user_data, const gossip_member_t *)
 {
     struct gate *gate = user_data;
 
-    (void)member;
     gate->entered++;
     pthread_mutex_lock(&gate->lock);
     pthread_mutex_unlock(&gate->lock);
@@ -233,7 +232,7 @@ static gossip_t *open_at_the_gate(struct gate *gate, gossip_pool_t **pool)
     return node;
 }
 
-static void two_threads_can_shut_down(void)
+static void two_threads_can_shut_down()
 {
     struct gate gate = {.lock = PTHREAD_MUTEX_INITIALIZER};
     gossip_pool_t *pool;
@@ -241,41 +240,41 @@ static void two_threads_can_shut_down(void)
     pthread_t threads[2];
 
     for (int i = 0; i < 2; i++)
-        CHECK(pthread_create(&threads[i], NULL, shut_down, node) == 0);
+        CHECK(pthread_create(&threads[i], nullptr, shut_down, node) == 0);
     EVENTUALLY(!gossip_is_running(node));
     CHECK(gate.destroyed == 0);
     pthread_mutex_unlock(&gate.lock);
     for (int i = 0; i < 2; i++)
-        CHECK(pthread_join(threads[i], NULL) == 0);
+        CHECK(pthread_join(threads[i], nullptr) == 0);
     CHECK(gate.destroyed == 1 && gate.early == 0);
     gossip_pool_free(pool);
     gossip_free(node);
     CHECK(gate.destroyed == 1);
 }
 
-static void free_waits_for_a_running_callback(void)
+static void free_waits_for_a_running_callback()
 {
     struct gate gate = {.lock = PTHREAD_MUTEX_INITIALIZER};
     gossip_pool_t *pool;
     gossip_t *node = open_at_the_gate(&gate, &pool);
     pthread_t thread;
 
-    CHECK(pthread_create(&thread, NULL, free_it, node) == 0);
-    EVENTUALLY(gossip_pool_broadcast(pool, "late", 4, 0, NULL) == GOSSIP_ERR_CLOSED);
+    CHECK(pthread_create(&thread, nullptr, free_it, node) == 0);
+    EVENTUALLY(gossip_pool_broadcast(pool, "late", 4, 0, nullptr) == GOSSIP_ERR_CLOSED);
     CHECK(gate.returned == 0 && gate.destroyed == 0);
     pthread_mutex_unlock(&gate.lock);
-    CHECK(pthread_join(thread, NULL) == 0);
+    CHECK(pthread_join(thread, nullptr) == 0);
     CHECK(gate.destroyed == 1 && gate.early == 0); /* by the time that free returned */
     gossip_pool_free(pool);
 }
 
-static void a_shutdown_that_timed_out_goes_on(void)
+static void a_shutdown_that_timed_out_goes_on()
 {
     struct gate gate = {.lock = PTHREAD_MUTEX_INITIALIZER};
     gossip_pool_t *pool;
     gossip_t *node = open_at_the_gate(&gate, &pool);
 
-    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_shutdown(node, 10, NULL));
+    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_shutdown(node, 10, nullptr));
     CHECK(!gossip_is_running(node) && gate.destroyed == 0);
     pthread_mutex_unlock(&gate.lock);
     EVENTUALLY(gate.destroyed == 1); /* though there was no second call */
@@ -291,13 +290,10 @@ struct traffic {
     atomic_int inside, messages, destroyed, wrong;
 };
 
-static void on_msg(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void on_msg(void *user_data, const uint8_t *, size_t, const gossip_message_t *)
 {
     struct traffic *traffic = user_data;
 
-    (void)data;
-    (void)len;
-    (void)message;
     if (traffic->inside++ != 0 || traffic->destroyed != 0)
         traffic->wrong++; /* not one at a time, or after the end */
     traffic->messages++;
@@ -313,10 +309,10 @@ static void end_of_traffic(void *user_data)
     traffic->destroyed++;
 }
 
-static void no_callback_runs_after_shutdown(void)
+static void no_callback_runs_after_shutdown()
 {
     for (int round = 0; round < 10; round++) {
-        struct traffic traffic = {0};
+        struct traffic traffic = {};
         gossip_delegate_t delegate = {
             .struct_size = sizeof delegate,
             .user_data = &traffic,
@@ -324,7 +320,7 @@ static void no_callback_runs_after_shutdown(void)
             .notify_msg = on_msg,
         };
         gossip_t *node = open_node("told"), *other = open_node("telling");
-        gossip_pool_t *pool = open_pool(node, 1, &delegate), *other_pool = open_pool(other, 1, NULL);
+        gossip_pool_t *pool = open_pool(node, 1, &delegate), *other_pool = open_pool(other, 1, nullptr);
         gossip_addr_t to;
         int seen;
 
@@ -332,12 +328,12 @@ static void no_callback_runs_after_shutdown(void)
         OK(gossip_start(other, &err));
         EXPECT(GOSSIP_OK, gossip_local_addr(node, &to));
         for (int i = 0; i < 200; i++)
-            gossip_pool_send_to_address(other_pool, &to, "hello", 5, NULL);
+            gossip_pool_send_to_address(other_pool, &to, "hello", 5, nullptr);
         EVENTUALLY(traffic.messages > 0);
         OK(gossip_shutdown(node, PATIENCE_MS, &err));
         CHECK(traffic.destroyed == 1 && traffic.inside == 0);
         seen = traffic.messages;
-        gossip_pool_send_to_address(other_pool, &to, "hello", 5, NULL);
+        gossip_pool_send_to_address(other_pool, &to, "hello", 5, nullptr);
         gossip_free(node);
         gossip_free(other);
         CHECK(traffic.messages == seen && traffic.wrong == 0 && traffic.destroyed == 1);
@@ -348,7 +344,7 @@ static void no_callback_runs_after_shutdown(void)
 
 /* ---- free -------------------------------------------------------------------------- */
 
-static void handles_can_be_freed_in_any_order(void)
+static void handles_can_be_freed_in_any_order()
 {
     static const int orders[24][4] = {
         {0, 1, 2, 3}, {0, 1, 3, 2}, {0, 2, 1, 3}, {0, 2, 3, 1}, {0, 3, 1, 2}, {0, 3, 2, 1},
@@ -386,11 +382,10 @@ struct stuck {
     atomic_int entered, is_logged;
 };
 
-static void wait_for_the_log(void *user_data, const gossip_member_t *member)
+static void wait_for_the_log(void *user_data, const gossip_member_t *)
 {
     struct stuck *stuck = user_data;
 
-    (void)member;
     stuck->entered = 1;
     EVENTUALLY(stuck->is_logged);
 }
@@ -402,15 +397,15 @@ static void look_for_the_warning(void *user_data, const gossip_record_t *record)
 }
 
 /* It takes the three seconds after which the library complains. */
-static void a_free_that_waits_for_a_callback_is_logged(void)
+static void a_free_that_waits_for_a_callback_is_logged()
 {
-    struct stuck stuck = {0};
+    struct stuck stuck = {};
     const gossip_delegate_t delegate = {
         .struct_size = sizeof delegate, .user_data = &stuck, .notify_join = wait_for_the_log};
     gossip_t *node = open_node("node");
     gossip_pool_t *pool = open_pool(node, 1, &delegate);
 
-    OK(gossip_set_log(node, GOSSIP_LOG_WARN, look_for_the_warning, &stuck, NULL, &err));
+    OK(gossip_set_log(node, GOSSIP_LOG_WARN, look_for_the_warning, &stuck, nullptr, &err));
     OK(gossip_start(node, &err));
     EVENTUALLY(stuck.entered);
     gossip_free(node);
@@ -418,29 +413,28 @@ static void a_free_that_waits_for_a_callback_is_logged(void)
     gossip_pool_free(pool);
 }
 
-static void wait_for_standard_error(void *user_data, const gossip_record_t *record)
+static void wait_for_standard_error(void *user_data, const gossip_record_t *)
 {
     struct pollfd output = {.fd = *(int *)user_data, .events = POLLIN};
 
-    (void)record;
     CHECK(poll(&output, 1, PATIENCE_MS) == 1);
 }
 
 /* The log's own callback is blocked, so the warning can't go to the log. */
-static void a_free_that_waits_for_the_log_is_reported_on_standard_error(void)
+static void a_free_that_waits_for_the_log_is_reported_on_standard_error()
 {
     int ends[2];
     char text[200] = "";
     gossip_t *node = open_node("node");
 
     CHECK(pipe(ends) == 0 && dup2(ends[1], STDERR_FILENO) == STDERR_FILENO);
-    OK(gossip_set_log(node, GOSSIP_LOG_INFO, wait_for_standard_error, &ends[0], NULL, &err));
+    OK(gossip_set_log(node, GOSSIP_LOG_INFO, wait_for_standard_error, &ends[0], nullptr, &err));
     OK(gossip_start(node, &err));
     gossip_free(node);
-    CHECK(read(ends[0], text, sizeof text - 1) > 0 && strstr(text, "waits for the callback of its log") != NULL);
+    CHECK(read(ends[0], text, sizeof text - 1) > 0 && strstr(text, "waits for the callback of its log") != nullptr);
 }
 
-int main(void)
+int main()
 {
     int status;
     const pid_t child = fork();

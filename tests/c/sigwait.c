@@ -13,19 +13,18 @@ static gossip_pool_t *pool;
 static long main_thread;
 static atomic_int is_waiting, callbacks, blocks_term, blocks_int;
 
-static void on_message(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void on_message(void *, const uint8_t *, size_t, const gossip_message_t *)
 {
     sigset_t mask;
 
-    (void)user_data, (void)data, (void)len, (void)message;
-    CHECK(pthread_sigmask(SIG_BLOCK, NULL, &mask) == 0);
+    CHECK(pthread_sigmask(SIG_BLOCK, nullptr, &mask) == 0);
     blocks_term = sigismember(&mask, SIGTERM);
     blocks_int = sigismember(&mask, SIGINT);
     callbacks++;
 }
 
 /* The first callback comes later, so that no thread has cached a mask. */
-static void start(void)
+static void start()
 {
     const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_msg = on_message};
 
@@ -34,18 +33,18 @@ static void start(void)
     OK(gossip_start(node, &err));
 }
 
-static void run_a_callback(void)
+static void run_a_callback()
 {
     const int before = callbacks;
 
-    OK(gossip_pool_send_reliable_to(pool, "node", "x", 1, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_send_reliable_to(pool, "node", "x", 1, PATIENCE_MS, nullptr, &err));
     EVENTUALLY(callbacks > before);
 }
 
 static void *check_callbacks(void *unused)
 {
     EVENTUALLY(is_waiting && is_asleep(main_thread));
-    if (node == NULL)
+    if (node == nullptr)
         start();
     run_a_callback();
     CHECK(blocks_term);
@@ -56,33 +55,33 @@ static void *check_callbacks(void *unused)
     return unused;
 }
 
-static sigset_t block_sigterm(void)
+static sigset_t block_sigterm()
 {
     sigset_t term;
 
     CHECK(sigemptyset(&term) == 0 && sigaddset(&term, SIGTERM) == 0);
-    CHECK(pthread_sigmask(SIG_BLOCK, &term, NULL) == 0);
+    CHECK(pthread_sigmask(SIG_BLOCK, &term, nullptr) == 0);
     return term;
 }
 
-static void wait_for_sigterm(void)
+static void wait_for_sigterm()
 {
     const sigset_t term = block_sigterm();
     pthread_t checker;
     int got = 0;
 
-    CHECK(pthread_create(&checker, NULL, check_callbacks, NULL) == 0);
+    CHECK(pthread_create(&checker, nullptr, check_callbacks, nullptr) == 0);
     is_waiting = 1;
     CHECK(sigwait(&term, &got) == 0 && got == SIGTERM);
     is_waiting = 0;
-    CHECK(pthread_join(checker, NULL) == 0);
+    CHECK(pthread_join(checker, nullptr) == 0);
     gossip_free(node);
     gossip_pool_free(pool);
-    node = NULL;
-    CHECK(pthread_sigmask(SIG_UNBLOCK, &term, NULL) == 0);
+    node = nullptr;
+    CHECK(pthread_sigmask(SIG_UNBLOCK, &term, nullptr) == 0);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     main_thread = thread_id();

@@ -18,7 +18,7 @@ static void count(void *user_data)
 }
 
 /* Everything that has a handle, or a descriptor, or a thread. */
-static void cycle(void)
+static void cycle()
 {
     atomic_int destroyed = 0;
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .user_data = &destroyed, .destroy = count};
@@ -45,11 +45,11 @@ static void cycle(void)
     EXPECT(GOSSIP_OK, gossip_listener_fd(muxed, &fd));
     EXPECT(GOSSIP_OK, gossip_packets_fd(packets, &fd));
     OK(gossip_dial(addr_of(node), 1, PATIENCE_MS, 0, &there, &err));
-    EXPECT(GOSSIP_OK, gossip_listener_accept(muxed, PATIENCE_MS, 0, &here, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(muxed, PATIENCE_MS, 0, &here, nullptr));
     OK(gossip_dial(addr_of(node), 1, PATIENCE_MS, 0, &waiting, &err)); /* never accepted */
     EXPECT(GOSSIP_OK, gossip_local_addr(node, &to));
     OK(gossip_packets_send(packets, &to, "to myself", 9, &err));
-    EXPECT(GOSSIP_OK, gossip_packets_recv(packets, data, sizeof data, &len, NULL, PATIENCE_MS));
+    EXPECT(GOSSIP_OK, gossip_packets_recv(packets, data, sizeof data, &len, nullptr, PATIENCE_MS));
     EXPECT(GOSSIP_OK, gossip_pool_members(pool, &members));
     EXPECT(GOSSIP_OK, gossip_stats(node, &stats));
     EXPECT(GOSSIP_OK, gossip_listeners(node, &listeners));
@@ -71,10 +71,10 @@ static void cycle(void)
 }
 
 /* Two that meet, now and then: it takes longer. */
-static void meet(void)
+static void meet()
 {
     gossip_t *node = open_node("node"), *other = open_node("other");
-    gossip_pool_t *pool = open_pool(node, 1, NULL), *other_pool = open_pool(other, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr), *other_pool = open_pool(other, 1, nullptr);
 
     OK(gossip_start(node, &err));
     OK(gossip_start(other, &err));
@@ -95,26 +95,26 @@ static void cycles(long count_of_cycles)
     }
 }
 
-static size_t bytes_in_use(void)
+static size_t bytes_in_use()
 {
     struct mallinfo2 info = mallinfo2();
     return info.uordblks + info.hblkhd;
 }
 
-static long resident_kib(void)
+static long resident_kib()
 {
     long pages = 0, resident = 0;
     FILE *file = fopen("/proc/self/statm", "r");
 
-    CHECK(file != NULL && fscanf(file, "%ld %ld", &pages, &resident) == 2);
+    CHECK(file != nullptr && fscanf(file, "%ld %ld", &pages, &resident) == 2);
     fclose(file);
     return resident * (sysconf(_SC_PAGESIZE) / 1024);
 }
 
-int main(void)
+int main()
 {
     const char *text = getenv("GOSSIP_SOAK_CYCLES");
-    long total = text == NULL ? DEFAULT_CYCLES : strtol(text, NULL, 10);
+    long total = text == nullptr ? DEFAULT_CYCLES : strtol(text, nullptr, 10);
     long resident;
     size_t bytes, bytes_after;
     int fds, threads;

@@ -36,7 +36,7 @@ static int is_open(int fd)
     return fcntl(fd, F_GETFD) != -1;
 }
 
-static void a_node_takes_sockets_over(void)
+static void a_node_takes_sockets_over()
 {
     gossip_t *node;
     gossip_listener_t *listener;
@@ -50,13 +50,13 @@ static void a_node_takes_sockets_over(void)
     CHECK(getsockname(fds[0], (struct sockaddr *)&bound, &len) == 0);
     swapped[0] = fds[1]; /* in any order */
     swapped[1] = fds[0];
-    OK(gossip_new_with_sockets(NULL, swapped, 2, &node, &err));
+    OK(gossip_new_with_sockets(nullptr, swapped, 2, &node, &err));
     EXPECT(GOSSIP_OK, gossip_local_addr(node, &addr));
     CHECK(addr.port == ntohs(bound.sin_port) && addr.ip[0] == 127);
     OK(gossip_listen(node, 1, &listener, &err));
     OK(gossip_start(node, &err));
     OK(gossip_dial(addr_of(node), 1, PATIENCE_MS, 0, &there, &err));
-    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, 0, &here, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, 0, &here, nullptr));
     close(here);
     close(there);
     gossip_listener_free(listener);
@@ -78,8 +78,8 @@ static void refuses(gossip_status_t status, const char *text, const int *fds, si
         open[i] = is_open(fds[i]);
         flags[i] = fcntl(fds[i], F_GETFL);
     }
-    EXPECT(status, gossip_new_with_sockets(NULL, fds, count, &node, &err));
-    if (strstr(gossip_error_message(err), text) == NULL) {
+    EXPECT(status, gossip_new_with_sockets(nullptr, fds, count, &node, &err));
+    if (strstr(gossip_error_message(err), text) == nullptr) {
         fprintf(stderr, "\"%s\" does not say \"%s\"\n", gossip_error_message(err), text);
         _exit(1);
     }
@@ -88,14 +88,14 @@ static void refuses(gossip_status_t status, const char *text, const int *fds, si
         CHECK(is_open(fds[i]) == open[i] && fcntl(fds[i], F_GETFL) == flags[i]);
 }
 
-static void descriptors_that_make_no_port_stay_the_callers(void)
+static void descriptors_that_make_no_port_stay_the_callers()
 {
     int one[2], other[2], pipes[2], locals[2];
 
     bind_pair(one);
     bind_pair(other);
     CHECK(pipe(pipes) == 0 && socketpair(AF_UNIX, SOCK_STREAM, 0, locals) == 0);
-    refuses(GOSSIP_ERR_INVALID_ARG, "no sockets to inherit", NULL, 0);
+    refuses(GOSSIP_ERR_INVALID_ARG, "no sockets to inherit", nullptr, 0);
     refuses(GOSSIP_ERR_INVALID_ARG, "udp socket for 127.0.0.1", one, 1);
     refuses(GOSSIP_ERR_INVALID_ARG, "contains -1, which is not an open file descriptor", (int[]){-1}, 1);
     refuses(GOSSIP_ERR_INVALID_ARG, "which is not an open file descriptor", (int[]){one[0], 4000, one[1]}, 3);
@@ -104,10 +104,10 @@ static void descriptors_that_make_no_port_stay_the_callers(void)
     refuses(GOSSIP_ERR_INVALID_ARG, "is given twice", (int[]){one[0], one[1], one[0]}, 3);
     refuses(GOSSIP_ERR_INVALID_ARG, "the same port", (int[]){one[0], one[1], other[0], other[1]}, 4);
     gossip_t *node;
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_new_with_sockets(NULL, one, 2, NULL, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_new_with_sockets(NULL, NULL, 2, &node, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_new_with_sockets(NULL, one, SIZE_MAX, &node, NULL));
-    OK(gossip_new_with_sockets(NULL, one, 2, &node, &err)); /* they are as good as ever */
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_new_with_sockets(nullptr, one, 2, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_new_with_sockets(nullptr, nullptr, 2, &node, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_new_with_sockets(nullptr, one, SIZE_MAX, &node, nullptr));
+    OK(gossip_new_with_sockets(nullptr, one, 2, &node, &err)); /* they are as good as ever */
     gossip_free(node);
     close(other[0]);
     close(other[1]);
@@ -118,7 +118,7 @@ static void descriptors_that_make_no_port_stay_the_callers(void)
 }
 
 /* Another socket listens on the port already, which is found out last of all. */
-static void a_late_refusal_leaves_them_as_they_were(void)
+static void a_late_refusal_leaves_them_as_they_were()
 {
     struct sockaddr_in addr;
     socklen_t len = sizeof addr;
@@ -142,28 +142,28 @@ static void passed(const char *pid, const char *count, gossip_status_t status, c
     size_t found = 99;
     gossip_error_t *err;
 
-    if (pid == NULL)
+    if (pid == nullptr)
         unsetenv("LISTEN_PID");
     else
         setenv("LISTEN_PID", pid, 1);
-    if (count == NULL)
+    if (count == nullptr)
         unsetenv("LISTEN_FDS");
     else
         setenv("LISTEN_FDS", count, 1);
     EXPECT(status, gossip_sockets_from_systemd(1, fds, 4, &found, &err));
     CHECK(strcmp(gossip_error_field(err), field) == 0);
-    CHECK(strstr(gossip_error_message(err), field) != NULL && fds[0] == -7);
+    CHECK(strstr(gossip_error_message(err), field) != nullptr && fds[0] == -7);
     gossip_error_free(err);
-    CHECK((getenv("LISTEN_FDS") != NULL) == (count != NULL)); /* nothing has changed */
+    CHECK((getenv("LISTEN_FDS") != nullptr) == (count != nullptr)); /* nothing has changed */
 }
 
-static void without_sockets_it_says_why(void)
+static void without_sockets_it_says_why()
 {
     char own[24];
 
     snprintf(own, sizeof own, "%ld", (long)getpid());
-    passed(NULL, NULL, GOSSIP_ERR_NOT_FOUND, "LISTEN_PID");
-    passed(own, NULL, GOSSIP_ERR_NOT_FOUND, "LISTEN_FDS");
+    passed(nullptr, nullptr, GOSSIP_ERR_NOT_FOUND, "LISTEN_PID");
+    passed(own, nullptr, GOSSIP_ERR_NOT_FOUND, "LISTEN_FDS");
     passed("1", "2", GOSSIP_ERR_NOT_FOUND, "LISTEN_PID");
     passed(own, "0", GOSSIP_ERR_NOT_FOUND, "LISTEN_FDS");
     passed("me", "2", GOSSIP_ERR_CONFIG, "LISTEN_PID");
@@ -174,7 +174,7 @@ static void without_sockets_it_says_why(void)
 }
 
 /* What a program does that is started by socket activation. */
-static int serve(void)
+static int serve()
 {
     gossip_fd_t fds[2], here;
     size_t count = 0;
@@ -182,19 +182,19 @@ static int serve(void)
     gossip_listener_t *listener;
     char word[4];
 
-    EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_sockets_from_systemd(1, NULL, 0, &count, NULL));
-    CHECK(count == 2 && getenv("LISTEN_FDS") != NULL);
+    EXPECT(GOSSIP_ERR_BUFFER_TOO_SMALL, gossip_sockets_from_systemd(1, nullptr, 0, &count, nullptr));
+    CHECK(count == 2 && getenv("LISTEN_FDS") != nullptr);
     OK(gossip_sockets_from_systemd(0, fds, 2, &count, &err));
-    CHECK(count == 2 && fds[0] == 3 && fds[1] == 4 && getenv("LISTEN_FDS") != NULL);
+    CHECK(count == 2 && fds[0] == 3 && fds[1] == 4 && getenv("LISTEN_FDS") != nullptr);
     CHECK((fcntl(3, F_GETFD) & FD_CLOEXEC) && (fcntl(4, F_GETFD) & FD_CLOEXEC));
     OK(gossip_sockets_from_systemd(1, fds, 2, &count, &err));
-    CHECK(getenv("LISTEN_FDS") == NULL && getenv("LISTEN_PID") == NULL && getenv("LISTEN_FDNAMES") == NULL);
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_sockets_from_systemd(1, fds, 2, &count, NULL));
+    CHECK(getenv("LISTEN_FDS") == nullptr && getenv("LISTEN_PID") == nullptr && getenv("LISTEN_FDNAMES") == nullptr);
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_sockets_from_systemd(1, fds, 2, &count, nullptr));
 
-    OK(gossip_new_with_sockets(NULL, fds, count, &node, &err));
+    OK(gossip_new_with_sockets(nullptr, fds, count, &node, &err));
     OK(gossip_listen_tcp(node, &listener, &err));
     OK(gossip_start(node, &err));
-    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, NULL));
+    EXPECT(GOSSIP_OK, gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, nullptr));
     CHECK(recv(here, word, 4, MSG_WAITALL) == 4 && memcmp(word, "PING", 4) == 0);
     CHECK(send(here, "PONG", 4, MSG_NOSIGNAL) == 4);
     close(here);
@@ -230,7 +230,7 @@ static void a_program_is_started_with_its_port_open(const char *self)
         setenv("LISTEN_PID", pid, 1);
         setenv("LISTEN_FDS", "2", 1);
         setenv("LISTEN_FDNAMES", "gossip:gossip", 1);
-        execl(self, self, "serve", (char *)NULL);
+        execl(self, self, "serve", (char *)nullptr);
         _exit(127);
     }
     CHECK(recv(client, word, 4, MSG_WAITALL) == 4 && memcmp(word, "PONG", 4) == 0);
@@ -255,7 +255,7 @@ static int answer_one(const gossip_listener_t *listener)
 {
     gossip_fd_t here;
     char word[4];
-    const gossip_status_t status = gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, NULL);
+    const gossip_status_t status = gossip_listener_accept(listener, PATIENCE_MS, GOSSIP_FD_BLOCKING, &here, nullptr);
 
     if (status == GOSSIP_ERR_CLOSED)
         return 0;
@@ -266,7 +266,7 @@ static int answer_one(const gossip_listener_t *listener)
 }
 
 /* Each node gets clients before it stops accepting and after that; the next one serves those that it left. */
-static void a_restart_loses_no_client(void)
+static void a_restart_loses_no_client()
 {
     enum { RESTARTS = 10, EACH = 8 };
     int fds[2], clients[RESTARTS * EACH], answered = 0;
@@ -281,9 +281,9 @@ static void a_restart_loses_no_client(void)
         gossip_listener_t *listener;
         gossip_t *node;
 
-        OK(gossip_new_with_sockets(NULL, copies, 2, &node, &err));
+        OK(gossip_new_with_sockets(nullptr, copies, 2, &node, &err));
         OK(gossip_listen_tcp(node, &listener, &err));
-        EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_stop_accepting(node, NULL));
+        EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_stop_accepting(node, nullptr));
         OK(gossip_start(node, &err));
         if (restart < RESTARTS) {
             ask(clients, restart * EACH, EACH / 2, &addr);
@@ -294,7 +294,7 @@ static void a_restart_loses_no_client(void)
         while (answered < RESTARTS * EACH && answer_one(listener))
             answered++;
         OK(gossip_shutdown(node, PATIENCE_MS, &err));
-        EXPECT(GOSSIP_ERR_CLOSED, gossip_stop_accepting(node, NULL));
+        EXPECT(GOSSIP_ERR_CLOSED, gossip_stop_accepting(node, nullptr));
         gossip_listener_free(listener);
         gossip_free(node);
     }

@@ -31,7 +31,7 @@ static int has_come(struct mail *mail, const char *kind, const char *text)
 
     snprintf(wanted, sizeof wanted, "%s %s;", kind, text);
     pthread_mutex_lock(&mail->lock);
-    int come = strstr(mail->text, wanted) != NULL;
+    int come = strstr(mail->text, wanted) != nullptr;
     pthread_mutex_unlock(&mail->lock);
     return come;
 }
@@ -50,10 +50,10 @@ static void open_scene(struct scene *scene)
         .struct_size = sizeof delegate, .user_data = &scene->mail, .notify_msg = on_message};
     gossip_addr_t addr;
 
-    pthread_mutex_init(&scene->mail.lock, NULL);
+    pthread_mutex_init(&scene->mail.lock, nullptr);
     scene->blue = open_node("blue");
     scene->green = open_node("green");
-    scene->from = open_pool(scene->blue, 7, NULL);
+    scene->from = open_pool(scene->blue, 7, nullptr);
     scene->to = open_pool(scene->green, 7, &delegate);
     OK(gossip_start(scene->blue, &err));
     OK(gossip_start(scene->green, &err));
@@ -72,7 +72,7 @@ static void messages_go_to_whom_a_text_names(struct scene *scene)
 
     for (int i = 0; i < 3; i++) {
         snprintf(text, sizeof text, "reliable %d", i);
-        OK(gossip_pool_send_reliable_to(scene->from, targets[i], text, strlen(text), PATIENCE_MS, NULL, &err));
+        OK(gossip_pool_send_reliable_to(scene->from, targets[i], text, strlen(text), PATIENCE_MS, nullptr, &err));
         EVENTUALLY(has_come(&scene->mail, "R", text));
         snprintf(text, sizeof text, "quick %d", i);
         int64_t deadline = now_ms() + PATIENCE_MS;
@@ -97,7 +97,7 @@ static void pings_go_to_whom_a_text_names(struct scene *scene)
         CHECK(rtt_ns > 0);
     }
     rtt_ns = -1;
-    EXPECT(GOSSIP_ERR_NO_RESPONSE, gossip_pool_ping_to(scene->from, scene->stranger, 50, &rtt_ns, NULL));
+    EXPECT(GOSSIP_ERR_NO_RESPONSE, gossip_pool_ping_to(scene->from, scene->stranger, 50, &rtt_ns, nullptr));
     CHECK(rtt_ns == -1);
 }
 
@@ -107,17 +107,17 @@ static void texts_that_name_nobody_say_why(struct scene *scene)
     gossip_error_t *err;
 
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-        EXPECT(GOSSIP_ERR_ADDR_INVALID, gossip_pool_ping_to(scene->from, wrong[i], 0, NULL, &err));
-        CHECK(strstr(gossip_error_message(err), wrong[i]) != NULL);
+        EXPECT(GOSSIP_ERR_ADDR_INVALID, gossip_pool_ping_to(scene->from, wrong[i], 0, nullptr, &err));
+        CHECK(strstr(gossip_error_message(err), wrong[i]) != nullptr);
         gossip_error_free(err);
     }
     EXPECT(GOSSIP_ERR_RESOLVE,
            gossip_pool_send_best_effort_to(scene->from, "no.such.host.invalid:1", "x", 1, PATIENCE_MS, &err));
-    CHECK(strstr(gossip_error_message(err), "no.such.host.invalid") != NULL);
+    CHECK(strstr(gossip_error_message(err), "no.such.host.invalid") != nullptr);
     gossip_error_free(err);
-    EXPECT(GOSSIP_ERR_CONNECT, gossip_pool_send_reliable_to(scene->from, closed_addr(), "x", 1, PATIENCE_MS, NULL, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_UTF8, gossip_pool_ping_to(scene->from, "\xff:1", 0, NULL, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_send_reliable_to(scene->from, NULL, "x", 1, 0, NULL, NULL));
+    EXPECT(GOSSIP_ERR_CONNECT, gossip_pool_send_reliable_to(scene->from, closed_addr(), "x", 1, PATIENCE_MS, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_UTF8, gossip_pool_ping_to(scene->from, "\xff:1", 0, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_send_reliable_to(scene->from, nullptr, "x", 1, 0, nullptr, nullptr));
 }
 
 static void a_pool_that_requires_names_wants_them_in_texts_too(struct scene *scene)
@@ -127,11 +127,11 @@ static void a_pool_that_requires_names_wants_them_in_texts_too(struct scene *sce
     gossip_pool_t *pool;
 
     OK(gossip_pool_config_set(config, "require_node_names", "true", &err));
-    OK(gossip_register_pool(node, config, NULL, &pool, &err));
+    OK(gossip_register_pool(node, config, nullptr, &pool, &err));
     OK(gossip_start(node, &err));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_ping_to(pool, scene->address, 0, NULL, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_send_best_effort_to(pool, scene->address, "x", 1, 0, NULL));
-    OK(gossip_pool_ping_to(pool, scene->named, PATIENCE_MS, NULL, &err));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_ping_to(pool, scene->address, 0, nullptr, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_send_best_effort_to(pool, scene->address, "x", 1, 0, nullptr));
+    OK(gossip_pool_ping_to(pool, scene->named, PATIENCE_MS, nullptr, &err));
     gossip_free(node);
     gossip_pool_free(pool);
     gossip_pool_config_free(config);
@@ -147,17 +147,17 @@ static void a_join_tells_what_became_of_each_address(struct scene *scene)
     CHECK(gossip_joined_len(joined) == 3 && gossip_joined_reached(joined) == 1);
     CHECK(gossip_joined_untried(joined) == 0);
     EXPECT(GOSSIP_OK, gossip_joined_at(joined, 0, &addr, &reason));
-    CHECK(strcmp(addr, scene->address) == 0 && reason == NULL);
+    CHECK(strcmp(addr, scene->address) == 0 && reason == nullptr);
     for (size_t i = 1; i < 3; i++) {
         EXPECT(GOSSIP_OK, gossip_joined_at(joined, i, &addr, &reason));
         CHECK(strcmp(addr, seeds[0]) == 0 || strcmp(addr, seeds[2]) == 0);
-        CHECK(reason != NULL && *reason != '\0');
+        CHECK(reason != nullptr && *reason != '\0');
     }
-    EXPECT(GOSSIP_OK, gossip_joined_at(joined, 0, NULL, NULL));
+    EXPECT(GOSSIP_OK, gossip_joined_at(joined, 0, nullptr, nullptr));
     EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_joined_at(joined, 3, &addr, &reason));
     gossip_joined_free(joined);
 
-    OK(gossip_pool_join(scene->from, NULL, 0, PATIENCE_MS, &joined, &err)); /* nothing to do */
+    OK(gossip_pool_join(scene->from, nullptr, 0, PATIENCE_MS, &joined, &err)); /* nothing to do */
     CHECK(gossip_joined_len(joined) == 0);
     gossip_joined_free(joined);
 }
@@ -169,15 +169,15 @@ static void a_pool_tells_how_it_was_configured(struct scene *scene)
     char value[16];
 
     EXPECT(GOSSIP_OK, gossip_pool_get_config(scene->from, &config));
-    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "probe_interval_ms", value, sizeof value, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "probe_interval_ms", value, sizeof value, nullptr));
     CHECK(strcmp(value, "200") == 0);
-    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "protocol_version", value, sizeof value, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "protocol_version", value, sizeof value, nullptr));
     EXPECT(GOSSIP_OK, gossip_pool_protocol_version(scene->from, &version));
     CHECK(version == atoi(value) && version > 0);
     OK(gossip_pool_config_set(config, "probe_interval_ms", "300", &err)); /* a copy */
     gossip_pool_config_free(config);
     EXPECT(GOSSIP_OK, gossip_pool_get_config(scene->from, &config));
-    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "probe_interval_ms", value, sizeof value, NULL));
+    EXPECT(GOSSIP_OK, gossip_pool_config_get(config, "probe_interval_ms", value, sizeof value, nullptr));
     CHECK(strcmp(value, "200") == 0);
     gossip_pool_config_free(config);
 }
@@ -189,11 +189,11 @@ static void names_of_members_are_any_bytes(struct scene *scene)
     const size_t lens[] = {5, sizeof bytes};
 
     OK(gossip_pool_disable_tcp_pings_for(scene->from, names, lens, 2, &err));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_disable_tcp_pings_for(scene->from, NULL, NULL, 1, NULL));
-    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_disable_tcp_pings_for(scene->from, &(const char *){NULL}, NULL, 1, NULL));
-    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_disable_tcp_pings_for(scene->from, names, NULL, SIZE_MAX, NULL));
-    OK(gossip_pool_disable_tcp_pings_for(scene->from, NULL, NULL, 0, &err));
-    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_pool_forget(scene->from, bytes, sizeof bytes, NULL));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_disable_tcp_pings_for(scene->from, nullptr, nullptr, 1, nullptr));
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_disable_tcp_pings_for(scene->from, &(const char *){nullptr}, nullptr, 1, nullptr));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_disable_tcp_pings_for(scene->from, names, nullptr, SIZE_MAX, nullptr));
+    OK(gossip_pool_disable_tcp_pings_for(scene->from, nullptr, nullptr, 0, &err));
+    EXPECT(GOSSIP_ERR_NOT_FOUND, gossip_pool_forget(scene->from, bytes, sizeof bytes, nullptr));
 }
 
 /* Green ends, and another program listens on its port, TCP alone. Returns whether blue, whose
@@ -203,16 +203,16 @@ static int a_silent_member_is_pinged_over_tcp(int spared)
     struct sockaddr_in addr = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     gossip_t *blue = open_node("blue"), *green = open_node("green");
     gossip_pool_config_t *config = fast_pool(7);
-    gossip_pool_t *from, *to = open_pool(green, 7, NULL);
+    gossip_pool_t *from, *to = open_pool(green, 7, nullptr);
     gossip_addr_t bound;
 
     OK(gossip_pool_config_set(config, "push_pull_interval_ms", "0", &err)); /* no other connections */
     OK(gossip_pool_config_set(config, "suspicion_mult", "100", &err));      /* probed for long */
-    OK(gossip_register_pool(blue, config, NULL, &from, &err));
+    OK(gossip_register_pool(blue, config, nullptr, &from, &err));
     OK(gossip_start(blue, &err));
     OK(gossip_start(green, &err));
     if (spared)
-        OK(gossip_pool_disable_tcp_pings_for(from, &(const char *){"green"}, NULL, 1, &err));
+        OK(gossip_pool_disable_tcp_pings_for(from, &(const char *){"green"}, nullptr, 1, &err));
     join_two(from, to, green);
     EXPECT(GOSSIP_OK, gossip_local_addr(green, &bound));
     addr.sin_port = htons(bound.port);
@@ -235,7 +235,7 @@ static int a_silent_member_is_pinged_over_tcp(int spared)
     return tried;
 }
 
-int main(void)
+int main()
 {
     static struct scene scene;
 

@@ -23,9 +23,9 @@ PROGRAMS = TemporaryDirectory(dir=TARGET)
 
 @cache
 def built(example: str | Path, *flags: str) -> Path:
-    """Compiles a file of `examples` in the oldest supported dialect, unless the command in its comment names another."""
+    """Compiles a file of `examples` as C23 or C++23, unless the command in its comment names another."""
     source = ROOT / "examples" / example
-    dialect = ["-std=c99"] if source.suffix == ".c" else ["-std=c++17", "-Wshadow"]
+    dialect = ["-std=c23"] if source.suffix == ".c" else ["-std=c++23", "-Wshadow"]
     dialect += re.findall(r"-std=\S+", source.read_text(encoding="utf-8"))
     folder = Path(mkdtemp(dir=PROGRAMS.name))
     return compile_c(source, folder / source.stem, *dialect, "-Wconversion", "-pedantic", *flags, *link_flags(folder))

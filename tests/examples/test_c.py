@@ -39,7 +39,7 @@ def test_the_registry_example_works() -> None:
 
 
 def test_the_first_example_runs() -> None:
-    assert "ada" in run(built("c/hello.c"), "ada", "0")
+    assert "ada" in run(built("c/own_node.c"), "ada", "0")
 
 
 def test_the_first_call_gets_its_reply() -> None:

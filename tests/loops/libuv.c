@@ -14,16 +14,13 @@ struct program {
     gossip_fd_t calling;
 };
 
-static void on_close(uv_handle_t *handle)
+static void on_close(uv_handle_t *)
 {
-    (void)handle;
 }
 
-static void on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *buf)
+static void on_alloc(uv_handle_t *, size_t, uv_buf_t *buf)
 {
     static char room[64];
-    (void)handle;
-    (void)size;
     *buf = uv_buf_init(room, sizeof room);
 }
 
@@ -44,7 +41,7 @@ static void on_caller(uv_poll_t *handle, int status, int events)
     gossip_fd_t fd;
 
     CHECK(status == 0 && events == UV_READABLE);
-    if (gossip_listener_accept(program->listener, 0, GOSSIP_FD_NONBLOCK, &fd, NULL) == GOSSIP_OK) {
+    if (gossip_listener_accept(program->listener, 0, GOSSIP_FD_NONBLOCK, &fd, nullptr) == GOSSIP_OK) {
         CHECK(uv_tcp_init(&program->loop, &program->caller) == 0);
         CHECK(uv_tcp_open(&program->caller, fd) == 0);
         program->caller.data = program;
@@ -75,7 +72,7 @@ static void watch(struct program *program, uv_poll_t *handle, gossip_fd_t fd, uv
     CHECK(uv_poll_start(handle, UV_READABLE, callback) == 0);
 }
 
-int main(void)
+int main()
 {
     static struct program program;
     gossip_pool_config_t *config = fast_pool(1);
@@ -85,7 +82,7 @@ int main(void)
     program.node = open_node("ada");
     EXPECT(GOSSIP_OK, gossip_queue_new(100, 1 << 20, &program.queue));
     OK(gossip_pool_config_set_queue(config, program.queue, 0, GOSSIP_ASK_NOTHING, &err));
-    OK(gossip_register_pool(program.node, config, NULL, NULL, &err));
+    OK(gossip_register_pool(program.node, config, nullptr, nullptr, &err));
     OK(gossip_listen(program.node, 7, &program.listener, &err));
     OK(gossip_start(program.node, &err));
     gossip_pool_config_free(config);

@@ -22,18 +22,17 @@ static void check(gossip_status_t status)
     }
 }
 
-static void work(void *unused, const gossip_event_t *request)
+static void work(void *, const gossip_event_t *request)
 {
     size_t len;
     const char *id = (const char *)gossip_event_data(request, &len);
     struct timespec pause = {id[0] == 'h' ? 3600 : 0, 20000000};
-    gossip_error_t *why = NULL;
+    gossip_error_t *why = nullptr;
     char key[32];
-    (void)unused;
 
     snprintf(key, sizeof key, "%.*s", (int)len, id);
     printf("took %s\n", key);
-    nanosleep(&pause, NULL);
+    nanosleep(&pause, nullptr);
     if (gossip_pool_put(pool, key, name, strlen(name), GOSSIP_PUT_SHARED, 0, &why) == GOSSIP_OK)
         (void)gossip_event_reply_bytes(request, name, strlen(name));
     else
@@ -41,17 +40,17 @@ static void work(void *unused, const gossip_event_t *request)
     gossip_error_free(why);
 }
 
-static void serve(void)
+static void serve()
 {
-    check(gossip_pool_serve_with(pool, "work", THREADS, work, NULL, NULL, &err));
+    check(gossip_pool_serve_with(pool, "work", THREADS, work, nullptr, nullptr, &err));
     while (getchar() != EOF)
         continue;
 }
 
 static void call(const char *id, const char *key)
 {
-    gossip_event_t *reply = NULL;
-    gossip_error_t *why = NULL;
+    gossip_event_t *reply = nullptr;
+    gossip_error_t *why = nullptr;
     gossip_status_t status =
         gossip_pool_call(pool, "work", key, key ? strlen(key) : 0, id, strlen(id), TIMEOUT_MS, &reply, &why);
 
@@ -72,7 +71,7 @@ static void *make_calls(void *unused)
 
     while (fgets(line, sizeof line, stdin)) {
         int words = sscanf(line, "%31s %31s", id, key);
-        call(id, words == 2 ? key : NULL);
+        call(id, words == 2 ? key : nullptr);
     }
     return unused;
 }
@@ -84,7 +83,7 @@ int main(int argc, char **argv)
         return 2;
     }
     name = argv[2];
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
 
     const int is_server = strcmp(argv[1], "caller") != 0;
     const char *settings[] = {
@@ -94,11 +93,11 @@ int main(int argc, char **argv)
         "seeds",     argv[3],
         "map_size",  is_server ? "67108864" : "0",
         "allow_unencrypted", "true",
-        NULL,
+        nullptr,
     };
     gossip_t *node;
     gossip_addr_t addr;
-    check(gossip_open(settings, NULL, &node, &pool, &err));
+    check(gossip_open(settings, nullptr, &node, &pool, &err));
     check(gossip_local_addr(node, &addr));
     printf("port %d\n", addr.port);
 
@@ -107,10 +106,10 @@ int main(int argc, char **argv)
     } else {
         pthread_t threads[THREADS];
         for (int i = 0; i < THREADS; i++)
-            if (pthread_create(&threads[i], NULL, make_calls, NULL) != 0)
+            if (pthread_create(&threads[i], nullptr, make_calls, nullptr) != 0)
                 return 1;
         for (int i = 0; i < THREADS; i++)
-            pthread_join(threads[i], NULL);
+            pthread_join(threads[i], nullptr);
     }
 
     check(gossip_leave(node, TIMEOUT_MS, &err));

@@ -32,7 +32,7 @@ def in_python(checkout: Path) -> list[str]:
 
 @pytest.fixture
 def programs(sandbox: Sandbox) -> Programs:
-    c, cpp = sandbox.build(HERE / "node.c", "-std=c99"), sandbox.build(HERE / "node.cpp", "-std=c++17", name="node++")
+    c, cpp = sandbox.build(HERE / "node.c", "-std=c23"), sandbox.build(HERE / "node.cpp", "-std=c++23", name="node++")
     return {"python": in_python(ROOT), "c": [str(c)], "cpp": [str(cpp)]}
 
 
@@ -135,7 +135,7 @@ def test_updates_scaling_and_kills(programs: Programs, is_full: bool) -> None:
 def test_an_update_from_a_former_release(programs: Programs, former: tuple[Path, Path], is_full: bool) -> None:
     """Each round updates three servers of the former release, after a rollback. Callers of both versions run."""
     (checkout, library), rounds = former, 10 if is_full else 1
-    flags = ["-std=c99", f"-I{checkout}/include", *link_flags(SCRATCH / "former", library)]
+    flags = ["-std=c23", f"-I{checkout}/include", *link_flags(SCRATCH / "former", library)]
     in_c = compile_c(HERE / "node.c", SCRATCH / "former/node", *flags)
     deployment = Deployment(programs | {"former-python": in_python(checkout), "former-c": [str(in_c)]})
     with deployment.traffic("servers of the former release") as unanswered:

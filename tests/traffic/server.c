@@ -17,7 +17,6 @@
 
 #include <arpa/inet.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,7 +74,7 @@ static int plain_socket(int family, int type)
     return fd;
 }
 
-static void open_sockets(void)
+static void open_sockets()
 {
     watched[TCP].fd = plain_socket(AF_INET, SOCK_STREAM);
     watched[TCP6].fd = plain_socket(AF_INET6, SOCK_STREAM);
@@ -85,30 +84,30 @@ static void open_sockets(void)
 
 static void open_node(bool is_worker)
 {
-    const char *settings[] = {"bind_addr", "127.0.0.1,::1", NULL};
+    const char *settings[] = {"bind_addr", "127.0.0.1,::1", nullptr};
     gossip_config_t *config;
     gossip_pool_config_t *pool_config;
     gossip_pool_t *pool;
 
     if (is_worker) {
-        OK(gossip_connect_config("shop", settings, &config, &pool_config, NULL));
+        OK(gossip_connect_config("shop", settings, &config, &pool_config, nullptr));
     } else {
         OK(gossip_config_new(&config));
-        OK(gossip_config_set(config, settings[0], settings[1], NULL));
-        OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &pool_config, NULL));
+        OK(gossip_config_set(config, settings[0], settings[1], nullptr));
+        OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &pool_config, nullptr));
     }
-    OK(gossip_new(config, &node, NULL));
-    OK(gossip_register_pool(node, pool_config, NULL, &pool, NULL));
+    OK(gossip_new(config, &node, nullptr));
+    OK(gossip_register_pool(node, pool_config, nullptr, &pool, nullptr));
     if (!is(service, "nothing")) {
-        OK(gossip_listen_tcp(node, &listener, NULL));
+        OK(gossip_listen_tcp(node, &listener, nullptr));
         OK(gossip_listener_fd(listener, &watched[TCP].fd));
-        OK(gossip_packets(node, &packets, NULL));
+        OK(gossip_packets(node, &packets, nullptr));
         OK(gossip_packets_fd(packets, &watched[UDP].fd));
     }
-    OK(gossip_start(node, NULL));
+    OK(gossip_start(node, nullptr));
 }
 
-static void open_relay(void)
+static void open_relay()
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(RELAY_PORT), .sin_addr = {htonl(INADDR_LOOPBACK)}};
     watched[RELAY].fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
@@ -119,8 +118,8 @@ static void accept_client(struct pollfd *listening)
 {
     int fd = -1;
     if (!node)
-        fd = accept(listening->fd, NULL, NULL);
-    else if (gossip_listener_accept(listener, 0, GOSSIP_FD_BLOCKING, &fd, NULL) == GOSSIP_ERR_CLOSED)
+        fd = accept(listening->fd, nullptr, nullptr);
+    else if (gossip_listener_accept(listener, 0, GOSSIP_FD_BLOCKING, &fd, nullptr) == GOSSIP_ERR_CLOSED)
         listening->fd = -1;
     if (fd < 0)
         return;
@@ -143,7 +142,7 @@ static void answer_client(struct pollfd *client)
 static void reply(size_t len)
 {
     if (node)
-        gossip_packets_send(packets, &sender.of_node, buffer, len, NULL);
+        gossip_packets_send(packets, &sender.of_node, buffer, len, nullptr);
     else
         sendto(sender.fd, buffer, len, 0, (void *)&sender.of_socket, sender.len);
 }
@@ -170,11 +169,11 @@ static void answer_datagram(int fd)
         reply(len);
 }
 
-static void stop_accepting(void)
+static void stop_accepting()
 {
     watched[INPUT].fd = -1;
     if (node) {
-        OK(gossip_stop_accepting(node, NULL));
+        OK(gossip_stop_accepting(node, nullptr));
         return;
     }
     for (int place = TCP; place <= TCP6; place++) {
@@ -183,7 +182,7 @@ static void stop_accepting(void)
     }
 }
 
-static void obey(void)
+static void obey()
 {
     char line[16];
     do {
@@ -195,7 +194,7 @@ static void obey(void)
     } while (is(line, "pause\n"));
 }
 
-static void serve_once(void)
+static void serve_once()
 {
     watched[TCP].events = watched[TCP6].events = used + 2 <= PLACES ? POLLIN : 0;
     MUST(poll(watched, used, -1) > 0);
@@ -221,7 +220,7 @@ int main(int argc, char **argv)
     service = argv[2];
     setlinebuf(stdout);
     /* `poll` doesn't see what stdio has read ahead. */
-    setbuf(stdin, NULL);
+    setbuf(stdin, nullptr);
     for (int place = 0; place < CLIENTS; place++)
         watched[place] = (struct pollfd){.fd = place == INPUT ? STDIN_FILENO : -1, .events = POLLIN};
     if (is(argv[1], "plain"))
@@ -235,8 +234,8 @@ int main(int argc, char **argv)
     while (watched[INPUT].fd >= 0 || watched[TCP].fd >= 0 || used > CLIENTS)
         serve_once();
     if (node) {
-        OK(gossip_leave(node, TIMEOUT_MS, NULL));
-        OK(gossip_shutdown(node, TIMEOUT_MS, NULL));
+        OK(gossip_leave(node, TIMEOUT_MS, nullptr));
+        OK(gossip_shutdown(node, TIMEOUT_MS, nullptr));
     }
     return 0;
 }

@@ -32,7 +32,7 @@ def start(sandbox: Sandbox, example: str, *arguments: str, files: int = 4096, **
         assert count == 1, f"{example}.c no longer sets {name}"
     source = SCRATCH / f"{example}.c"
     source.write_text(text)
-    flags = ["-std=c99", "-pedantic", "-Wconversion", *(["-lmicrohttpd"] if example == "http_server" else [])]
+    flags = ["-std=c23", "-pedantic", "-Wconversion", *(["-lmicrohttpd"] if example == "http_server" else [])]
     # A program that runs can't be overwritten.
     program = sandbox.build(source, *flags, name=f"{example}-{len(sandbox.processes)}")
     return Process("prlimit", f"--nofile={files}", program, *arguments, name=example)

@@ -15,14 +15,14 @@ int main(int argc, char **argv)
     if (argc != 2)
         return 2;
     if (strcmp(argv[1], "connect") == 0) {
-        OK(gossip_connect("shop", NULL, NULL, 30000, &pool, &err));
+        OK(gossip_connect("shop", nullptr, nullptr, 30000, &pool, &err));
     } else {
         OK(gossip_config_new(&config));
         OK(gossip_new(config, &node, &err));
     }
     if (strcmp(argv[1], "start") == 0) {
         OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
-        OK(gossip_register_pool(node, lan, NULL, &pool, &err));
+        OK(gossip_register_pool(node, lan, nullptr, &pool, &err));
         OK(gossip_start(node, &err));
     }
     puts("open");

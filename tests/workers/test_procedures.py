@@ -164,7 +164,7 @@ def test_the_program_that_rotates_the_key(lab: Lab) -> None:
     first, second, third = follow_the_checklist(lab)
     [program], old = blocks("Rotate the key", "c"), keys(first)
     (source := first.folder / "rotate.c").write_text(program)
-    compile_c(source, first.folder / "rotate", "-std=c99", "-pedantic", *link_flags(first.folder))
+    compile_c(source, first.folder / "rotate", "-std=c23", "-pedantic", *link_flags(first.folder))
 
     shell(first, "./rotate")
 

@@ -34,9 +34,8 @@ int fsync(int fd)
     return (int)syscall(SYS_fsync, fd);
 }
 
-static void serve(void *unused, const gossip_event_t *request)
+static void serve(void *, const gossip_event_t *request)
 {
-    (void)unused;
     usleep(HANDLER_US);
     gossip_event_reply_bytes(request, "3.50", 4);
 }
@@ -49,7 +48,7 @@ static void print_text(const char *text)
     putchar('"');
 }
 
-static void count_events(void)
+static void count_events()
 {
     gossip_event_t *event;
     while (gossip_queue_poll(events, 0, &event) == GOSSIP_OK) {
@@ -72,7 +71,7 @@ static void count_events(void)
     }
 }
 
-static void print_map(void)
+static void print_map()
 {
     gossip_entries_t *entries;
     size_t own = 0, shared = 0, len;
@@ -100,7 +99,7 @@ static void print_counter(const char *name)
     gossip_stats_free(stats);
 }
 
-static void print_state(void)
+static void print_state()
 {
     char name[256];
     gossip_addr_t addr;
@@ -122,11 +121,11 @@ static void work(uint64_t number)
 {
     OK(gossip_pool_publish(pool, "news", &number, sizeof number, TIMEOUT_MS, &err));
     for (int i = 0; i < CALLS; i++)
-        OK(gossip_pool_call_async(pool, "price", NULL, 0, "tea", 3, TIMEOUT_MS, results, 0, &err));
+        OK(gossip_pool_call_async(pool, "price", nullptr, 0, "tea", 3, TIMEOUT_MS, results, 0, &err));
     printf("\"calls\": [");
     for (int i = 0; i < CALLS; i++) {
         gossip_event_t *result;
-        gossip_error_t *error = NULL;
+        gossip_error_t *error = nullptr;
         OK(gossip_queue_poll(results, -1, &result));
         print_text(gossip_event_result(result, &error) ? gossip_error_message(error) : "");
         putchar(i + 1 < CALLS ? ',' : ']');
@@ -147,19 +146,19 @@ static void doctor(const char *target)
 static void execute(char *line)
 {
     const char *command = strtok(line, " \n");
-    const char *argument = strtok(NULL, " \n");
-    const char *value = strtok(NULL, "\n");
+    const char *argument = strtok(nullptr, " \n");
+    const char *value = strtok(nullptr, "\n");
     if (!strcmp(command, "state"))
         print_state();
     else if (!strcmp(command, "put"))
         OK(gossip_pool_put(pool, argument, value, strlen(value), GOSSIP_PUT_SHARED, 0, &err));
     else if (!strcmp(command, "try-put"))
         printf("\"status\": \"%s\"",
-               gossip_status_name(gossip_pool_put(pool, argument, value, strlen(value), GOSSIP_PUT_SHARED, 0, NULL)));
+               gossip_status_name(gossip_pool_put(pool, argument, value, strlen(value), GOSSIP_PUT_SHARED, 0, nullptr)));
     else if (!strcmp(command, "delete"))
-        OK(gossip_pool_put(pool, argument, NULL, 0, GOSSIP_PUT_SHARED, 0, &err));
+        OK(gossip_pool_put(pool, argument, nullptr, 0, GOSSIP_PUT_SHARED, 0, &err));
     else if (!strcmp(command, "work"))
-        work(strtoull(argument, NULL, 10));
+        work(strtoull(argument, nullptr, 10));
     else if (!strcmp(command, "doctor"))
         doctor(argument);
     else if (!strcmp(command, "rotate"))
@@ -177,7 +176,7 @@ int main(int argc, const char **argv)
     int32_t may_be_lost;
     if (argc < 3)
         return 2;
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     OK(gossip_queue_new(100000, 64 << 20, &events));
     OK(gossip_queue_new(CALLS, 1 << 20, &results));
     if (gossip_connect(argv[1], argv + 3, events, atoi(argv[2]), &pool, &error)) {
@@ -190,7 +189,7 @@ int main(int argc, const char **argv)
     putchar('{');
     print_state();
     OK(gossip_pool_put(pool, "load", "0", 1, GOSSIP_PUT_OWN, 0, &err));
-    OK(gossip_pool_serve_with(pool, "price", 2, serve, NULL, NULL, &err));
+    OK(gossip_pool_serve_with(pool, "price", 2, serve, nullptr, nullptr, &err));
     OK(gossip_pool_subscribe(pool, "news", 0, events, 0, &err));
     puts("}");
 

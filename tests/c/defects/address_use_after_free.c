@@ -2,7 +2,7 @@
 // ctest: flags(-w)
 #include <stdlib.h>
 
-int main(void)
+int main()
 {
     volatile char *freed = malloc(1);
     free((void *)freed);

@@ -9,11 +9,11 @@ static void *count(void *unused)
     return unused;
 }
 
-int main(void)
+int main()
 {
     pthread_t a, b;
-    pthread_create(&a, NULL, count, NULL);
-    pthread_create(&b, NULL, count, NULL);
-    pthread_join(a, NULL);
-    pthread_join(b, NULL);
+    pthread_create(&a, nullptr, count, nullptr);
+    pthread_create(&b, nullptr, count, nullptr);
+    pthread_join(a, nullptr);
+    pthread_join(b, nullptr);
 }

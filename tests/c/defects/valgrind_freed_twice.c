@@ -1,7 +1,7 @@
 // ctest: defect(Invalid)
 #include <gossip/gossip.h>
 
-int main(void)
+int main()
 {
     gossip_interrupt_t *handle;
     if (gossip_interrupt_new(&handle) == GOSSIP_OK) {

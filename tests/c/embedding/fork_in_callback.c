@@ -10,22 +10,21 @@
 static pid_t parent;
 static atomic_int child, may_fork;
 static atomic_int *calls_in_child; /* shared with the child */
-static void (*in_child)(void);
+static void (*in_child)();
 
-static void count_in_child(void)
+static void count_in_child()
 {
     *calls_in_child += getpid() != parent;
 }
 
-static void fork_once(void *unused)
+static void fork_once(void *)
 {
-    (void)unused;
     count_in_child();
     if (getpid() != parent || child != 0)
         return;
     EVENTUALLY(may_fork);
     child = fork();
-    if (child == 0 && in_child != NULL)
+    if (child == 0 && in_child != nullptr)
         in_child();
 }
 
@@ -45,7 +44,7 @@ static void child_ends_with(int expected)
     CHECK(WIFEXITED(status) && WEXITSTATUS(status) == expected);
 }
 
-static gossip_t *begin(void)
+static gossip_t *begin()
 {
     child = may_fork = 0;
     return open_node("a");
@@ -57,43 +56,40 @@ static void handle(void *data, const gossip_event_t *request)
     gossip_event_reply_bytes(request, "", 0);
 }
 
-static void answer(void *unused, const gossip_event_t *request)
+static void answer(void *, const gossip_event_t *request)
 {
-    (void)unused;
     gossip_event_reply_bytes(request, "", 0);
 }
 
 static void in_a_handler(int status)
 {
     gossip_t *node = begin();
-    gossip_pool_t *pool = open_pool(node, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr);
     gossip_queue_t *results;
 
     OK(gossip_start(node, &err));
     EXPECT(GOSSIP_OK, gossip_queue_new(8, 4096, &results));
-    OK(gossip_pool_serve_with(pool, "fork", 1, handle, NULL, fork_once, &err));
-    OK(gossip_pool_serve_with(pool, "other", 1, answer, NULL, NULL, &err));
+    OK(gossip_pool_serve_with(pool, "fork", 1, handle, nullptr, fork_once, &err));
+    OK(gossip_pool_serve_with(pool, "other", 1, answer, nullptr, nullptr, &err));
     for (uint64_t tag = 0; tag < 3; tag++)
-        OK(gossip_pool_call_async(pool, "fork", NULL, 0, "", 0, PATIENCE_MS, results, tag, &err));
+        OK(gossip_pool_call_async(pool, "fork", nullptr, 0, "", 0, PATIENCE_MS, results, tag, &err));
     /* After this reply, the earlier requests are queued. */
-    OK(gossip_pool_call(pool, "other", NULL, 0, "", 0, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_call(pool, "other", nullptr, 0, "", 0, PATIENCE_MS, nullptr, &err));
 
     child_ends_with(status);
-    OK(gossip_pool_call(pool, "fork", NULL, 0, "", 0, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_call(pool, "fork", nullptr, 0, "", 0, PATIENCE_MS, nullptr, &err));
     gossip_free(node);
     gossip_pool_free(pool);
     gossip_queue_free(results);
 }
 
-static void on_join(void *data, const gossip_member_t *member)
+static void on_join(void *data, const gossip_member_t *)
 {
-    (void)member;
     fork_once(data);
 }
 
-static void on_record(void *data, const gossip_record_t *record)
+static void on_record(void *data, const gossip_record_t *)
 {
-    (void)record;
     fork_once(data);
 }
 
@@ -102,9 +98,9 @@ static void in_a_callback(const gossip_delegate_t *delegate, gossip_log_cb_t log
     gossip_t *node = begin();
 
     gossip_pool_free(open_pool(node, 1, delegate));
-    OK(gossip_set_log(node, GOSSIP_LOG_INFO, log, NULL, NULL, &err));
+    OK(gossip_set_log(node, GOSSIP_LOG_INFO, log, nullptr, nullptr, &err));
     OK(gossip_start(node, &err));
-    if (delegate != NULL && delegate->notify_join == NULL) {
+    if (delegate != nullptr && delegate->notify_join == nullptr) {
         may_fork = 1;
         OK(gossip_shutdown(node, PATIENCE_MS, &err));
     }
@@ -114,11 +110,11 @@ static void in_a_callback(const gossip_delegate_t *delegate, gossip_log_cb_t log
 
 static void *outlive(void *first)
 {
-    _exit(pthread_join(*(pthread_t *)first, NULL) == 0 ? 7 : 1);
+    _exit(pthread_join(*(pthread_t *)first, nullptr) == 0 ? 7 : 1);
 }
 
 /* Neither the callbacks of the child's own node nor the end of the forking thread end the child. */
-static void become_a_worker(void)
+static void become_a_worker()
 {
     static pthread_t first, second;
     const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .destroy = free};
@@ -127,22 +123,22 @@ static void become_a_worker(void)
     gossip_pool_free(open_pool(node, 1, &delegate));
     gossip_free(node);
     first = pthread_self();
-    CHECK(pthread_create(&second, NULL, outlive, &first) == 0);
+    CHECK(pthread_create(&second, nullptr, outlive, &first) == 0);
 }
 
-int main(void)
+int main()
 {
     const gossip_delegate_t joins = {.struct_size = sizeof joins, .notify_join = on_join, .destroy = fork_once};
     const gossip_delegate_t ends = {.struct_size = sizeof ends, .destroy = fork_once};
 
     start_watchdog();
     parent = getpid();
-    calls_in_child = mmap(NULL, sizeof *calls_in_child, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    calls_in_child = mmap(nullptr, sizeof *calls_in_child, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     atexit(count_in_child);
     in_a_handler(0);
-    in_a_callback(&joins, NULL);
-    in_a_callback(&ends, NULL);
-    in_a_callback(NULL, on_record);
+    in_a_callback(&joins, nullptr);
+    in_a_callback(&ends, nullptr);
+    in_a_callback(nullptr, on_record);
     in_child = become_a_worker;
     in_a_handler(7);
     return 0;

@@ -13,7 +13,7 @@ static atomic_int destroyed;
 
 static void destroy(void *node)
 {
-    poll(NULL, 0, WORK_MS);
+    poll(nullptr, 0, WORK_MS);
     /* The thread that waits for this one must hold no lock. */
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     destroyed++;
@@ -25,15 +25,15 @@ static void handle(void *node, const gossip_event_t *request)
     gossip_event_reply_bytes(request, "", 0);
 }
 
-int main(void)
+int main()
 {
     start_watchdog();
     CHECK(pthread_key_create(&key, destroy) == 0);
     gossip_t *node = open_node("a");
-    gossip_pool_t *pool = open_pool(node, 1, NULL);
+    gossip_pool_t *pool = open_pool(node, 1, nullptr);
     OK(gossip_start(node, &err));
-    OK(gossip_pool_serve_with(pool, "t", 1, handle, node, NULL, &err));
-    OK(gossip_pool_call(pool, "t", NULL, 0, "", 0, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_serve_with(pool, "t", 1, handle, node, nullptr, &err));
+    OK(gossip_pool_call(pool, "t", nullptr, 0, "", 0, PATIENCE_MS, nullptr, &err));
 
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     CHECK(destroyed == 1);

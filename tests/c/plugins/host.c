@@ -12,34 +12,32 @@ static gossip_pool_t *pools[2][POOLS];
 static atomic_int arrived, records;
 
 /* Returns only when all pools are in a callback, so each needs a thread. */
-static void on_message(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *message)
+static void on_message(void *, const uint8_t *, size_t, const gossip_message_t *)
 {
-    (void)user_data, (void)data, (void)len, (void)message;
     arrived++;
     EVENTUALLY(arrived >= POOLS);
 }
 
-static void on_record(void *user_data, const gossip_record_t *record)
+static void on_record(void *, const gossip_record_t *)
 {
-    (void)user_data, (void)record;
     records++;
 }
 
-static void start(void)
+static void start()
 {
     const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_msg = on_message};
 
     records = 0;
     for (int i = 0; i < 2; i++) {
         nodes[i] = open_node(i == 0 ? "ada" : "bob");
-        OK(gossip_set_log(nodes[i], GOSSIP_LOG_INFO, on_record, NULL, NULL, &err));
+        OK(gossip_set_log(nodes[i], GOSSIP_LOG_INFO, on_record, nullptr, nullptr, &err));
         for (int id = 0; id < POOLS; id++)
             pools[i][id] = open_pool(nodes[i], id, &delegate);
         OK(gossip_start(nodes[i], &err));
     }
 }
 
-static void use(void)
+static void use()
 {
     gossip_fd_t fd;
 
@@ -49,12 +47,12 @@ static void use(void)
         OK(gossip_pool_send_best_effort_to(pools[0][id], "bob", "x", 1, PATIENCE_MS, &err));
     }
     EVENTUALLY(arrived == POOLS && records > 0);
-    OK(gossip_pool_send_reliable_to(pools[1][0], "ada", "x", 1, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_send_reliable_to(pools[1][0], "ada", "x", 1, PATIENCE_MS, nullptr, &err));
     /* This needs two more threads. The name is reserved, so no server is asked. */
-    EXPECT(GOSSIP_ERR_RESOLVE, gossip_dial("host.invalid:1", 1, PATIENCE_MS, 0, &fd, NULL));
+    EXPECT(GOSSIP_ERR_RESOLVE, gossip_dial("host.invalid:1", 1, PATIENCE_MS, 0, &fd, nullptr));
 }
 
-static void stop(void)
+static void stop()
 {
     for (int i = 0; i < 2; i++) {
         OK(gossip_leave(nodes[i], PATIENCE_MS, &err));
@@ -62,18 +60,18 @@ static void stop(void)
         gossip_free(nodes[i]);
         for (int id = 0; id < POOLS; id++)
             gossip_pool_free(pools[i][id]);
-        nodes[i] = NULL;
+        nodes[i] = nullptr;
     }
 }
 
-void while_loading(void)
+void while_loading()
 {
-    if (nodes[0] == NULL)
+    if (nodes[0] == nullptr)
         start();
     use();
 }
 
-void while_unloading(void)
+void while_unloading()
 {
     stop();
     start();
@@ -85,8 +83,8 @@ static void load_and_unload(const char *path)
 {
     void *plugin = dlopen(path, RTLD_NOW);
 
-    CHECK(plugin != NULL && nodes[0] != NULL);
-    CHECK(dlclose(plugin) == 0 && nodes[0] == NULL);
+    CHECK(plugin != nullptr && nodes[0] != nullptr);
+    CHECK(dlclose(plugin) == 0 && nodes[0] == nullptr);
 }
 
 int main(int argc, char **argv)

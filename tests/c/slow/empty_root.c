@@ -14,16 +14,15 @@ static int is_blocked(int signal)
 {
     sigset_t mask;
 
-    CHECK(pthread_sigmask(SIG_BLOCK, NULL, &mask) == 0);
+    CHECK(pthread_sigmask(SIG_BLOCK, nullptr, &mask) == 0);
     return sigismember(&mask, signal);
 }
 
-static void handle(void *unused, const gossip_event_t *request)
+static void handle(void *, const gossip_event_t *request)
 {
     const pid_t child = fork();
     int status = -1;
 
-    (void)unused;
     if (child == 0)
         _exit(is_blocked(SIGTERM));
     CHECK(waitpid(child, &status, 0) == child && status == 0);
@@ -37,27 +36,27 @@ static gossip_pool_t *start_encrypted(gossip_t *node)
     gossip_pool_t *pool;
 
     OK(gossip_pool_config_add_key(config, "sixteen bytes ok", 16, &err));
-    OK(gossip_register_pool(node, config, NULL, &pool, &err));
+    OK(gossip_register_pool(node, config, nullptr, &pool, &err));
     OK(gossip_start(node, &err));
     gossip_pool_config_free(config);
     return pool;
 }
 
-static void two_nodes_call_each_other(void)
+static void two_nodes_call_each_other()
 {
     gossip_t *server = open_node("server"), *client = open_node("client");
     gossip_pool_t *serving = start_encrypted(server), *calling = start_encrypted(client);
 
-    OK(gossip_pool_serve_with(serving, "t", 1, handle, NULL, NULL, &err));
+    OK(gossip_pool_serve_with(serving, "t", 1, handle, nullptr, nullptr, &err));
     join_two(calling, serving, server);
-    OK(gossip_pool_call(calling, "t", NULL, 0, "", 0, PATIENCE_MS, NULL, &err));
+    OK(gossip_pool_call(calling, "t", nullptr, 0, "", 0, PATIENCE_MS, nullptr, &err));
     gossip_free(client);
     gossip_free(server);
     gossip_pool_free(calling);
     gossip_pool_free(serving);
 }
 
-static void a_node_without_file_descriptors_closes_connections(void)
+static void a_node_without_file_descriptors_closes_connections()
 {
     const struct rlimit limit = {64, 64};
     gossip_t *node = open_node("full");

@@ -7,16 +7,15 @@
 /* The main thread, and those of a node with the default settings. */
 enum { IN_USE = 4, LIMIT = 24, FREE = LIMIT - IN_USE };
 
-static void handle(void *unused, const gossip_event_t *request)
+static void handle(void *, const gossip_event_t *request)
 {
-    (void)unused;
     gossip_event_reply_bytes(request, "", 0);
 }
 
-int main(void)
+int main()
 {
     const struct rlimit limit = {LIMIT, LIMIT};
-    const char *greedy[] = {"threads", "64", "bind_addr", "127.0.0.1", "bind_port", "0", NULL};
+    const char *greedy[] = {"threads", "64", "bind_addr", "127.0.0.1", "bind_port", "0", nullptr};
     const char **modest = greedy + 2;
 
     start_watchdog();
@@ -26,15 +25,15 @@ int main(void)
         gossip_t *node;
         gossip_pool_t *pool;
 
-        EXPECT(GOSSIP_ERR_RESOURCE_LIMIT, gossip_open(greedy, NULL, &node, &pool, NULL));
+        EXPECT(GOSSIP_ERR_RESOURCE_LIMIT, gossip_open(greedy, nullptr, &node, &pool, nullptr));
         CHECK(is_single_threaded(0));
-        OK(gossip_open(modest, NULL, &node, &pool, &err));
+        OK(gossip_open(modest, nullptr, &node, &pool, &err));
 
-        EXPECT(GOSSIP_ERR_RESOURCE_LIMIT, gossip_pool_serve_with(pool, "t", FREE + 1, handle, NULL, NULL, NULL));
-        EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_serve_with(pool, "", FREE, handle, NULL, NULL, NULL));
-        OK(gossip_pool_serve_with(pool, "t", FREE, handle, NULL, NULL, &err));
+        EXPECT(GOSSIP_ERR_RESOURCE_LIMIT, gossip_pool_serve_with(pool, "t", FREE + 1, handle, nullptr, nullptr, nullptr));
+        EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_serve_with(pool, "", FREE, handle, nullptr, nullptr, nullptr));
+        OK(gossip_pool_serve_with(pool, "t", FREE, handle, nullptr, nullptr, &err));
 
-        OK(gossip_pool_call(pool, "t", NULL, 0, "", 0, PATIENCE_MS, NULL, &err));
+        OK(gossip_pool_call(pool, "t", nullptr, 0, "", 0, PATIENCE_MS, nullptr, &err));
         gossip_free(node);
         gossip_pool_free(pool);
         EVENTUALLY(is_single_threaded(0));

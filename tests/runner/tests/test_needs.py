@@ -74,7 +74,7 @@ def test_all_missing_tools_are_named_at_once(machine: Path) -> None:
     for name in ("cargo", "cc", "python3"):
         (machine / name).unlink()
     errors = errors_of(machine, "make", "test")
-    assert RUSTUP in errors and "apt-get install gcc" in errors and "apt-get install python3\n" in errors
+    assert RUSTUP in errors and "apt-get install gcc" in errors and "uv python install" in errors
 
 
 @pytest.mark.parametrize("command", ["make test", "python3 tests/run.py"])
@@ -90,6 +90,12 @@ def test_an_old_rust(machine: Path) -> None:
     assert "or later, but found cargo 1.65.0" in errors_of(machine, "make", "demo")
     install(machine / "rustup", "")
     assert "rustup update" in errors_of(machine, "make", "demo")
+
+
+@pytest.mark.parametrize("target", ["demo", "test"])
+def test_a_compiler_without_c23(machine: Path, target: str) -> None:
+    install(machine / "cc", 'case "$*" in *-std=c23*) exit 1 ;; esac')
+    assert "the build needs a compiler for C23" in errors_of(machine, "make", target)
 
 
 def test_a_cargo_that_is_not_on_the_path(machine: Path) -> None:

@@ -13,7 +13,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +31,7 @@ static gossip_queue_t *events;
 /* Ends the process if a call of the library fails. The call may pass `&err`. */
 #define OK(call) \
     do { \
-        gossip_error_t *err = NULL; \
+        gossip_error_t *err = nullptr; \
         gossip_status_t status = (call); \
         if (status != GOSSIP_OK) { \
             say("error %s: %s %s", #call, gossip_status_name(status), err ? gossip_error_message(err) : ""); \
@@ -40,7 +39,7 @@ static gossip_queue_t *events;
         } \
     } while (0)
 
-static double now(void)
+static double now()
 {
     struct timespec time;
     clock_gettime(CLOCK_MONOTONIC, &time);
@@ -63,18 +62,16 @@ __attribute__((format(printf, 1, 2))) static void say(const char *format, ...)
         _exit(3);
 }
 
-static void on_log(void *unused, const gossip_record_t *record)
+static void on_log(void *, const gossip_record_t *record)
 {
-    (void)unused;
     const char *what = gossip_record_level(record) <= GOSSIP_LOG_WARN ? "warning" : "log";
     say("%s %s | %s", what, gossip_record_message(record), gossip_record_fields(record));
 }
 
-static void on_request(void *unused, const gossip_event_t *request)
+static void on_request(void *, const gossip_event_t *request)
 {
     size_t len;
     const uint8_t *number = gossip_event_data(request, &len);
-    (void)unused;
     say("ran %.*s", (int)len, number);
     usleep(HANDLER_US);
     gossip_event_reply_bytes(request, "", 0);
@@ -92,7 +89,7 @@ static void *report_events(void *unused)
         else if (type == GOSSIP_EVENT_PUBLICATIONS_LOST)
             say("gap");
         else if (type == GOSSIP_EVENT_RESULT)
-            say("result %ld %s", (long)gossip_event_tag(event), gossip_status_name(gossip_event_result(event, NULL)));
+            say("result %ld %s", (long)gossip_event_tag(event), gossip_status_name(gossip_event_result(event, nullptr)));
         gossip_event_free(event);
     }
     return unused;
@@ -151,7 +148,7 @@ static void delete_entry(const char *key)
         return;
     double time = now();
     say("deletes %s %.3f", key, time);
-    OK(gossip_pool_put(pool, key, NULL, 0, GOSSIP_PUT_SHARED, 0, &err));
+    OK(gossip_pool_put(pool, key, nullptr, 0, GOSSIP_PUT_SHARED, 0, &err));
     say("wrote %s %.3f", key, time);
 }
 
@@ -172,13 +169,13 @@ static void publish(const char *number)
 {
     char text[256];
     sprintf(text, "%s %s", id, number);
-    bool has_failed = gossip_pool_publish(pool, "news", text, strlen(text), TIMEOUT_MS, NULL);
+    bool has_failed = gossip_pool_publish(pool, "news", text, strlen(text), TIMEOUT_MS, nullptr);
     say("%s %s", has_failed ? "unpublished" : "published", number);
 }
 
 static void rotate(const char *key)
 {
-    gossip_error_t *error = NULL;
+    gossip_error_t *error = nullptr;
     say("rotates");
     if (gossip_pool_rotate_key(pool, key, strlen(key), ROTATION_MS, &error))
         say("unrotated %s", gossip_error_message(error));
@@ -198,8 +195,8 @@ static void execute(const char *command, const char *argument)
     else if (!strcmp(command, "ballast"))
         put_ballast(atoi(argument));
     else if (!strcmp(command, "call"))
-        OK(gossip_pool_call_async(pool, "price", NULL, 0, argument, strlen(argument), TIMEOUT_MS, events,
-                                  strtoull(argument, NULL, 10), &err));
+        OK(gossip_pool_call_async(pool, "price", nullptr, 0, argument, strlen(argument), TIMEOUT_MS, events,
+                                  strtoull(argument, nullptr, 10), &err));
     else if (!strcmp(command, "publish"))
         publish(argument);
     else if (!strcmp(command, "rotate"))
@@ -234,13 +231,13 @@ static bool await_readiness(bool is_script)
     return false;
 }
 
-static void begin_serving(void)
+static void begin_serving()
 {
     pthread_t thread;
-    if (pthread_create(&thread, NULL, report_events, NULL))
+    if (pthread_create(&thread, nullptr, report_events, nullptr))
         abort();
     OK(gossip_pool_put(pool, "own", "", 0, GOSSIP_PUT_OWN, 0, &err));
-    OK(gossip_pool_serve_with(pool, "price", 1, on_request, NULL, NULL, &err));
+    OK(gossip_pool_serve_with(pool, "price", 1, on_request, nullptr, nullptr, &err));
     OK(gossip_pool_subscribe(pool, "news", 0, events, 0, &err));
     say("subscribed");
 }
@@ -266,7 +263,7 @@ static void start_plain_node(const char *name)
             OK(gossip_pool_config_set(pool_config, settings[i][0], settings[i][1], &err));
     }
     OK(gossip_new(config, &plain_node, &err));
-    OK(gossip_register_pool(plain_node, pool_config, NULL, &pool, &err));
+    OK(gossip_register_pool(plain_node, pool_config, nullptr, &pool, &err));
     OK(gossip_start(plain_node, &err));
     gossip_pool_config_free(pool_config);
     gossip_config_free(config);
@@ -275,7 +272,7 @@ static void start_plain_node(const char *name)
 int main(int argc, char **argv)
 {
     char command[64], argument[64];
-    gossip_error_t *error = NULL;
+    gossip_error_t *error = nullptr;
     int32_t may_be_lost = 0;
     if (argc < 2 || !getenv("EPOCH") || !getenv("LOG_LEVEL"))
         return 2;
@@ -288,9 +285,9 @@ int main(int argc, char **argv)
     if (getenv("PLAIN_NAME"))
         start_plain_node(getenv("PLAIN_NAME"));
     else
-        OK(gossip_connect("shop", NULL, NULL, 0, &pool, &err));
+        OK(gossip_connect("shop", nullptr, nullptr, 0, &pool, &err));
     const gossip_t *node = plain_node ? plain_node : gossip_pool_node(pool);
-    OK(gossip_set_log(node, atoi(getenv("LOG_LEVEL")), on_log, NULL, NULL, &err));
+    OK(gossip_set_log(node, atoi(getenv("LOG_LEVEL")), on_log, nullptr, nullptr, &err));
     if (await_readiness(is_script)) {
         report_state("ready");
         if (!is_script)

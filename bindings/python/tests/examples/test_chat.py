@@ -125,7 +125,7 @@ def c_member(tmp_path: Path) -> str:
         (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(f"cc or {LIBRARY} is missing")
     # The loader looks for the name with the version.
     (tmp_path / f"libgossip.so.{gossip.__version__.rpartition('.')[0]}").symlink_to(LIBRARY)
-    flags = ["-std=c99", "-Wall", "-Wextra", "-Werror", "-pthread", f"-I{ROOT / 'include'}", f"-Wl,-rpath,{tmp_path}"]
+    flags = ["-std=c23", "-Wall", "-Wextra", "-Werror", "-pthread", f"-I{ROOT / 'include'}", f"-Wl,-rpath,{tmp_path}"]
     source = Path(__file__).with_name("chat_member.c")
     subprocess.run(["cc", *flags, source, LIBRARY, "-o", tmp_path / "chat_member"], check=True)
     return str(tmp_path / "chat_member")

@@ -53,7 +53,7 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Programs:
     folder = tmp_path_factory.mktemp("service")
     # The loader looks for the name with the version.
     (folder / f"libgossip.so.{gossip.__version__.rpartition('.')[0]}").symlink_to(LIBRARY)
-    flags = ["-std=c99", "-Wall", "-Wextra", "-Wpedantic", "-Werror", "-pthread", f"-I{ROOT / 'include'}"]
+    flags = ["-std=c23", "-Wall", "-Wextra", "-Wpedantic", "-Werror", "-pthread", f"-I{ROOT / 'include'}"]
     source, program = ROOT / "examples" / "c" / "service.c", folder / "service"
     subprocess.run(["cc", *flags, source, LIBRARY, f"-Wl,-rpath,{folder}", "-o", program], check=True)
     return {"python": [sys.executable, str(EXAMPLES / "service.py")], "c": [str(program)]}

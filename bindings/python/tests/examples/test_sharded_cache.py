@@ -49,7 +49,7 @@ def programs(tmp_path: Path) -> dict[str, list[str]]:
     # The loader looks for the name with the version.
     (tmp_path / f"libgossip.so.{gossip.__version__.rpartition('.')[0]}").symlink_to(LIBRARY)
     source, program = ROOT / "examples" / "cpp" / "sharded_cache.cpp", tmp_path / "sharded_cache"
-    flags = ["-std=c++17", "-Wall", "-Wextra", "-Werror", "-pthread", f"-I{ROOT / 'include'}", f"-Wl,-rpath,{tmp_path}"]
+    flags = ["-std=c++23", "-Wall", "-Wextra", "-Werror", "-pthread", f"-I{ROOT / 'include'}", f"-Wl,-rpath,{tmp_path}"]
     subprocess.run(["g++", *flags, source, LIBRARY, "-o", program], check=True)
     return {"python": [sys.executable, str(EXAMPLES / "sharded_cache.py")], "cpp": [str(program)]}
 

@@ -24,7 +24,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("checkout")
     # The loader looks for the name with the version.
     (folder / f"libgossip.so.{gossip.__version__.rpartition('.')[0]}").symlink_to(LIBRARY)
-    flags = ["-std=c++17", "-Wall", "-Wextra", "-Werror", "-pthread", f"-I{ROOT / 'include'}", f"-Wl,-rpath,{folder}"]
+    flags = ["-std=c++23", "-Wall", "-Wextra", "-Werror", "-pthread", f"-I{ROOT / 'include'}", f"-Wl,-rpath,{folder}"]
     source = ROOT / "examples" / "cpp" / "traced_checkout.cpp"
     subprocess.run(["g++", *flags, source, LIBRARY, "-o", folder / "traced_checkout"], check=True)
     return folder / "traced_checkout"

@@ -7,7 +7,6 @@
 #include "../../../rig/ok.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <unistd.h>
 
 enum { TIMEOUT_MS = 5000, SCRAPE_MS = 1000, PAUSE_SECONDS = 2 };
@@ -16,9 +15,8 @@ static gossip_pool_t *pool;
 /* Only for a plain node. */
 static gossip_t *node;
 
-static void on_request(void *unused, const gossip_event_t *request)
+static void on_request(void *, const gossip_event_t *request)
 {
-    (void)unused;
     gossip_event_reply_bytes(request, "", 0);
 }
 
@@ -29,28 +27,28 @@ static void *work(void *unused)
     gossip_queue_t *results;
     gossip_event_t *result;
     while (readiness == GOSSIP_READINESS_INCOMPLETE) {
-        if (gossip_pool_wait_ready(pool, TIMEOUT_MS, &readiness, NULL))
+        if (gossip_pool_wait_ready(pool, TIMEOUT_MS, &readiness, nullptr))
             return unused;
         /* Beside another application, the wait ends at once. */
         usleep(100000);
     }
     OK(gossip_queue_new(16, 1 << 16, &results));
-    if (gossip_pool_serve_with(pool, "price", 1, on_request, NULL, NULL, NULL))
+    if (gossip_pool_serve_with(pool, "price", 1, on_request, nullptr, nullptr, nullptr))
         return unused;
     for (unsigned round = 0;; round++) {
         sleep(PAUSE_SECONDS);
-        gossip_pool_put(pool, "round", &round, sizeof round, GOSSIP_PUT_SHARED, 0, NULL);
-        if (!gossip_pool_call_async(pool, "price", NULL, 0, "", 0, TIMEOUT_MS, results, 0, NULL)
+        gossip_pool_put(pool, "round", &round, sizeof round, GOSSIP_PUT_SHARED, 0, nullptr);
+        if (!gossip_pool_call_async(pool, "price", nullptr, 0, "", 0, TIMEOUT_MS, results, 0, nullptr)
             && !gossip_queue_poll(results, -1, &result))
             gossip_event_free(result);
     }
 }
 
-static void start_worker(void)
+static void start_worker()
 {
     pthread_t thread;
-    OK(gossip_connect("shop", NULL, NULL, 0, &pool, &err));
-    if (pthread_create(&thread, NULL, work, NULL))
+    OK(gossip_connect("shop", nullptr, nullptr, 0, &pool, &err));
+    if (pthread_create(&thread, nullptr, work, nullptr))
         abort();
 }
 
@@ -64,7 +62,7 @@ static void start_plain_node(const char *name, const char *seed)
     OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
     OK(gossip_pool_config_set(lan, "seeds", seed, &err));
     OK(gossip_pool_config_set(lan, "allow_unencrypted", "true", &err));
-    OK(gossip_register_pool(node, lan, NULL, &pool, &err));
+    OK(gossip_register_pool(node, lan, nullptr, &pool, &err));
     OK(gossip_start(node, &err));
 }
 
@@ -86,7 +84,7 @@ int main(int argc, char **argv)
         printf("%send\n", text);
         fflush(stdout);
     }
-    gossip_leave(is_worker ? gossip_pool_node(pool) : node, TIMEOUT_MS, NULL);
+    gossip_leave(is_worker ? gossip_pool_node(pool) : node, TIMEOUT_MS, nullptr);
     /* The other thread may still be in a call. */
     _exit(0);
 }
