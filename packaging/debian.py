@@ -1,16 +1,18 @@
 """Debian packages: the library, its development files, and the agent."""
 
+import getpass
 import gzip
 import os
 import shutil
+import socket
 import subprocess
+from email.utils import parseaddr
 from pathlib import Path
 
 import contents
 
 ROOT = Path(__file__).resolve().parents[1]
 HERE = ROOT / "packaging"
-MAINTAINER = "The gossip maintainers <maintainers@gossip.invalid>"
 # What Debian calls the targets that there are packages for.
 ARCHITECTURES = {"x86_64-unknown-linux-gnu": "amd64", "aarch64-unknown-linux-gnu": "arm64"}
 
@@ -47,6 +49,14 @@ if [ -d /run/systemd/system ]; then systemctl --system daemon-reload || true; fi
 """
 
 
+def maintainer() -> str:
+    """The builder's name and address, from the variables that dch(1) reads. The default is the login at this host."""
+    name, address = parseaddr(os.environ.get("DEBEMAIL") or os.environ.get("EMAIL", ""))
+    name = os.environ.get("DEBFULLNAME") or name or os.environ.get("NAME") or getpass.getuser()
+    address = address or f"{getpass.getuser()}@{socket.gethostname()}"
+    return f"{name} <{address}>"
+
+
 def libraries(target: str) -> str:
     """The folder of libraries below /usr."""
     return f"lib/{target.replace('-unknown', '')}"
@@ -58,7 +68,7 @@ def build(out: Path, tree: Path, name: str, version: str, architecture: str, **f
         if not path.is_symlink():
             path.chmod(0o755 if path.is_dir() or os.access(path, os.X_OK) else 0o644)
     size = sum(path.stat().st_size for path in tree.rglob("*") if path.is_file() and not path.is_symlink())
-    given = {"Package": name, "Version": version, "Architecture": architecture, "Maintainer": MAINTAINER}
+    given = {"Package": name, "Version": version, "Architecture": architecture, "Maintainer": maintainer()}
     given |= {"Installed-Size": str(size // 1024 + 1), "Priority": "optional"}
     given |= {field.replace("_", "-"): text for field, text in fields.items()}
     control = tree / "DEBIAN"
