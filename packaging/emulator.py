@@ -14,6 +14,8 @@ from toolchain import BY_TRIPLE, CACHE, Target, creating, need, output
 
 FORMATS = Path("/proc/sys/fs/binfmt_misc")
 SUITE = "bookworm"
+PYTHON = "3.15"
+CONDA_PLATFORMS = {"x86_64-unknown-linux-gnu": "linux-64", "aarch64-unknown-linux-gnu": "linux-aarch64"}
 
 # Arguments: the files with the formats to register, then the command.
 REGISTER = f"""
@@ -62,8 +64,23 @@ def root(target: Target) -> Path:
     return folder
 
 
-def python(target: Target) -> Path:
-    """The target's Python, inside its root."""
+def current_python(target: Target) -> Path | None:
+    """The folder of a Python that the package supports. It is conda-forge's, which has none for musl or for 32 bits."""
+    if target.triple not in CONDA_PLATFORMS:
+        return None
+    folder = CACHE / f"python-{PYTHON}-{target.triple}"
+    if not folder.exists():
+        if not shutil.which("micromamba"):
+            sys.exit("micromamba is missing; it installs Python for the clean systems")
+        flags = ["--quiet", "--yes", "--no-pyc", "--override-channels", "--channel=conda-forge"]
+        flags.append(f"--platform={CONDA_PLATFORMS[target.triple]}")
+        with creating(folder) as new:
+            output("micromamba", "create", *flags, f"--prefix={new}", f"python={PYTHON}")
+    return folder
+
+
+def debian_python(target: Target) -> Path:
+    """Debian's Python inside the target's root. It is too old for the package, and only drives other programs."""
     program = root(target) / "usr/bin/python3"
     if not program.exists():
         print(f"building {program}", flush=True)
@@ -117,7 +134,7 @@ def build_python(target: Target, folder: Path, work: Path) -> None:
         f"CC={compiler}",
         *(f"CPPFLAGS=-I{zlib}", f"LDFLAGS=-L{zlib}"),
         f"READELF={need('readelf', 'binutils')}",
-        # Quick to build: it only has to load the wheel.
+        # Quick to build: it only has to run chat.py.
         "OPT=-O0 -g0 -DNDEBUG -fwrapv",
         *("ac_cv_buggy_getaddrinfo=no", "ac_cv_file__dev_ptmx=yes", "ac_cv_file__dev_ptc=no"),
     ]

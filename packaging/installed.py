@@ -3,7 +3,7 @@
 
 The check `source` installs the source distribution on this machine, and `image` runs the static command in an empty
 root. The others are Debian releases: each is a clean system in a folder, without Rust or the checkout, with its own
-network namespace. They need root and debootstrap.
+network namespace. They need root, debootstrap and micromamba.
 Packages for another processor or for musl have the one check `cross`, which needs mmdebstrap and qemu.
 """
 
@@ -27,7 +27,6 @@ ROOT = Path(__file__).resolve().parents[1]
 PACKAGE, CHAT = ROOT / "bindings/python/tests/installed.py", ROOT / "packaging/chat.py"
 # Cancels threads in calls of the library, so the C library unwinds through Rust frames.
 CANCEL = ROOT / "tests/c/cancel.c"
-# Debian's releases with the oldest Python that the package is for, and with the newest.
 CHECKS = ("source", "image", "bookworm", "trixie")
 OLDEST_GLIBC = (2, 17)
 
@@ -110,7 +109,7 @@ class CrossSystem(System):
 
     def __init__(self, target: toolchain.Target, kept: Path, folder: Path) -> None:
         self.suite, self.root = target.gnu, folder
-        clean = emulator.python(target).parents[2] if target.is_musl else kept / target.triple
+        clean = emulator.debian_python(target).parents[2] if target.is_musl else kept / target.triple
         if not clean.exists():
             flags = ["--variant=apt", f"--arch={target.debian}", "--include=python3", "--skip=check/qemu"]
             with toolchain.creating(clean) as new:
@@ -129,10 +128,23 @@ class CrossSystem(System):
         return super().run(command, f"{devices}\n{prepare}", enter, net)
 
 
+def wheel(system: System, dist: Path, target: toolchain.Target) -> None:
+    """The wheel, in a virtual environment. Debian's own Python is too old for it."""
+    if not (python := emulator.current_python(target)):
+        system.say("wheel", f"SKIPPED: there is no Python {emulator.PYTHON} for this platform")
+        return
+    shutil.copytree(python, system.root / "python", symlinks=True)
+    system.copy(next(dist.glob("*.whl")), PACKAGE)
+    system.run(
+        "/python/bin/python3 -m venv /tmp/venv && /tmp/venv/bin/pip install --quiet --no-compile --no-index /tmp/*.whl"
+    )
+    system.say("wheel", system.run("/tmp/venv/bin/python -W error /tmp/installed.py"))
+
+
 def cancel(system: System, target: toolchain.Target, tree: Path) -> None:
     """Cancels threads in the shared library of the unpacked archive."""
     link = [f"-L{tree}/lib", "-lgossip", "-pthread", f"-Wl,-rpath,/{tree.relative_to(system.root)}/lib"]
-    run([*target.compiler(), f"-I{tree}/include", CANCEL, *link, "-o", system.root / "tmp/cancel"])
+    run([*target.c23_compiler(), "-std=c23", f"-I{tree}/include", CANCEL, *link, "-o", system.root / "tmp/cancel"])
     system.run("/tmp/cancel")
     system.say("archive, pthread_cancel", "cancelled threads ended")
 
@@ -151,11 +163,8 @@ def cross(system: CrossSystem, dist: Path, target: toolchain.Target) -> None:
         run([*target.compiler(), f"-I{prefix}/include", example, *link, "-o", system.root / "tmp/chat"])
         system.say(package, system.run("timeout 120 python3 /tmp/chat.py /tmp/chat"))
 
-    system.copy(next(dist.glob("*.whl")), PACKAGE, CHAT)
-    shutil.copytree(next(toolchain.zig().parent.glob("lib/*/site-packages/pip")), system.root / "tmp/tools/pip")
-    system.run("python3 -m venv --without-pip /tmp/venv")
-    system.run("PYTHONPATH=/tmp/tools /tmp/venv/bin/python -m pip install --no-compile --no-index /tmp/*.whl")
-    system.say("wheel", system.run("/tmp/venv/bin/python -W error /tmp/installed.py"))
+    wheel(system, dist, target)
+    system.copy(CHAT)
 
     tree = system.root / "opt"
     run(["tar", "-xzf", next(dist.glob("gossip-*-linux-*.tar.gz")), "--strip-components=1", "-C", tree])
@@ -190,19 +199,11 @@ def image(dist: Path, target: toolchain.Target) -> None:
     print(f"{'image':9} {target.static_command:36} {said}", flush=True)
 
 
-def wheel(system: System, dist: Path) -> None:
-    """The wheel, in a virtual environment."""
-    file = next(dist.glob("*.whl"))
-    system.install("python3 python3-venv")
-    system.copy(file, PACKAGE, CHAT)
-    system.run("python3 -m venv /tmp/venv && /tmp/venv/bin/pip install --quiet --no-index /tmp/*.whl")
-    system.say("wheel", system.run("/tmp/venv/bin/python -W error /tmp/installed.py"))
-
-
 def archive(system: System, dist: Path, target: toolchain.Target) -> None:
     """The archive: its command, the shared library by CMake, and the static one by pkg-config."""
     file = next(dist.glob("gossip-*-linux-*.tar.gz"))
-    system.install("gcc libc6-dev cmake make pkg-config")
+    system.install("gcc libc6-dev cmake make pkg-config python3")
+    system.copy(CHAT)
     run(["tar", "-xzf", file, "-C", system.root / "opt"])
     tree = f"/opt/{file.name.removesuffix('.tar.gz')}"
     command(system, "archive, command", f"{tree}/bin/gossip")
@@ -310,7 +311,7 @@ def main() -> None:
         else:
             with tempfile.TemporaryDirectory() as folder:
                 system = System(check, dist.with_name("dist-roots"), Path(folder) / check)
-                wheel(system, dist)
+                wheel(system, dist, target)
                 archive(system, dist, target)
                 debian(system, dist)
         print(f"{check:9} done in {time.monotonic() - begun:.0f} s", flush=True)

@@ -64,6 +64,12 @@ class Target:
         name = "g++" if cpp else "gcc"
         return [need(f"{self.gnu}-{name}", f"{name}-{self.gnu}")]
 
+    def c23_compiler(self) -> list[str]:
+        """The same for C23. Debian's GCC is too old for that, but clang uses its libraries."""
+        if self.is_musl:
+            return self.compiler()
+        return [need("clang-22", "clang-22"), f"--target={self.triple}"]
+
 
 TARGETS = {
     "x86-64": Target("x86_64-unknown-linux-gnu", "amd64", "x86_64"),
@@ -104,7 +110,7 @@ def zig() -> Path:
     programs = CACHE / "zig/bin"
     if not (programs / "cargo-zigbuild").exists():
         output(sys.executable, "-m", "venv", programs.parent)
-        output(programs / "pip", "install", "--quiet", "maturin>=1.16,<2", "cargo-zigbuild>=0.20", "ziglang>=0.13")
+        output(programs / "pip", "install", "--quiet", "maturin>=1.17,<2", "cargo-zigbuild>=0.20", "ziglang>=0.13")
     return programs
 
 

@@ -38,7 +38,7 @@ PROXY = "http://127.0.0.1:9"
 LONG_TMPDIR = "temporary files/" + "long" * 25
 VARIABLES = {
     "HOME": "/nonexistent",
-    "PATH": "/home/rust/bin:/usr/local/bin:/usr/bin:/bin",
+    "PATH": "/home/rust/bin:/home/python/bin:/usr/local/bin:/usr/bin:/bin",
     "TMPDIR": f"/tmp/{LONG_TMPDIR}",
     # As after `su`.
     "XDG_RUNTIME_DIR": "/run/user/0",
@@ -69,12 +69,13 @@ VARIABLES = {
     "PIP_NO_INDEX": "1",
 }
 
-# It runs as root in the new namespaces. Its arguments are WORK, Rust's folder, and the command.
+# It runs as root in the new namespaces. Its arguments are WORK, the folders of Rust and of Python, and the command.
 MACHINE = f"""
 ip link set lo up
 [ ! -d /proc/sys/net/ipv6 ] || echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6
 echo unknown-host >/proc/sys/kernel/hostname
 mount --bind -o ro "$2" "$1/rust"
+mount --bind -o ro "$3" "$1/python"
 mount --bind "$1/hosts" /etc/hosts
 [ ! -e /etc/resolv.conf ] || mount --bind "$1/resolv.conf" /etc/resolv.conf
 mount --rbind "$1" /home
@@ -82,7 +83,7 @@ mount -t tmpfs -o noexec,mode=1777 tmpfs /tmp
 install -d -o {USER} -m 700 "/tmp/{LONG_TMPDIR}"
 cd "/home/{SOURCES}"
 umask 077
-shift 2
+shift 3
 exec prlimit --nofile=1024:4096 --nproc=4096 setpriv --reuid={USER} --regid={USER} --clear-groups "$@"
 """
 
@@ -106,7 +107,7 @@ def copy_sources() -> None:
 def prepare() -> None:
     """Downloads the crates and the Python packages, which the user can't reach."""
     shutil.rmtree(WORK, ignore_errors=True)
-    for folder in ("cargo", "rust"):
+    for folder in ("cargo", "rust", "python"):
         (WORK / folder).mkdir(parents=True)
     vendor = [os.environ.get("CARGO", "cargo"), "vendor", "--quiet", "--locked", "--respect-source-config"]
     subprocess.run([*vendor, WORK / "crates"], cwd=ROOT, check=True)
@@ -124,11 +125,14 @@ def as_user(command: str) -> tuple[int, str]:
     """Runs a command without a terminal. Returns its status and its output, which is also printed."""
     rust = subprocess.check_output(["rustc", "--print", "sysroot"], cwd=ROOT, text=True).strip()
     login = ["env", "-i", *(f"{name}={value}" for name, value in VARIABLES.items()), "sh", "-c", command]
-    machine = ["unshare", "--mount", "--net", "--uts", "sh", "-ec", MACHINE, "machine", str(WORK), rust]
+    machine = ["unshare", "--mount", "--net", "--uts", "sh", "-ec", MACHINE, "machine", str(WORK)]
     print(f"$ {command}", flush=True)
     lines = []
     with subprocess.Popen(
-        [*machine, *login], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        [*machine, rust, sys.base_prefix, *login],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
     ) as process:
         assert process.stdout
         for line in process.stdout:

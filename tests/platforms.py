@@ -112,7 +112,8 @@ def c_job(target: Target, library: Path) -> Job:
     conditions = ["old-compiler", *(["qemu"] if target.is_emulated else []), *(["musl"] if target.is_musl else [])]
     folder, cores = library / "ctest", str(os.cpu_count() or 1)
     options = [f"-DGOSSIP_LIBRARY_DIR={library}", f"-DGOSSIP_TEST_WITH={';'.join(conditions)}"]
-    options += [f"-DCMAKE_{name}_COMPILER={';'.join(target.compiler(name == 'CXX'))}" for name in ("C", "CXX")]
+    options += [f"-DCMAKE_C_COMPILER={';'.join(target.c23_compiler())}"]
+    options += [f"-DCMAKE_CXX_COMPILER={';'.join(target.compiler(cpp=True))}", "-DCMAKE_CXX_STANDARD=17"]
     steps: list[list[str | Path]] = [
         ["cmake", "--fresh", "-S", "tests", "-B", folder, *options],
         ["cmake", "--build", folder, "--parallel", cores],
@@ -123,7 +124,8 @@ def c_job(target: Target, library: Path) -> Job:
 
 
 def compiler(target: Target, cpp: bool) -> list[str]:
-    return [*target.compiler(cpp), "-std=c++17" if cpp else "-std=c11", f"-I{ROOT / 'include'}"]
+    command = [*target.compiler(cpp=True), "-std=c++17"] if cpp else [*target.c23_compiler(), "-std=c23"]
+    return [*command, f"-I{ROOT / 'include'}"]
 
 
 def link(library: Path) -> list[str]:
@@ -132,16 +134,20 @@ def link(library: Path) -> list[str]:
 
 def python_jobs(target: Target, library: Path) -> Iterator[Job]:
     """The first programs of the manual and the tests of the binding, run by the target's Python."""
+    package_here = ROOT / "bindings/python/src"
+    flags = [*compiler(target, False), "--", *compiler(target, True), "--", *link(library)]
+    first = ["tests/pages/readme.py", *flags]
+    if not (home := emulator.current_python(target)):
+        # The programs in C and C++ are still the target's.
+        yield Job("manual", "first", [sys.executable, *first], environment={"PYTHONPATH": str(package_here)})
+        yield skip("python", "binding", f"there is no Python {emulator.PYTHON} for this platform")
+        return
     package = library / "python"
     shutil.rmtree(package, ignore_errors=True)
-    shutil.copytree(ROOT / "bindings/python/src", package, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
+    shutil.copytree(package_here, package, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
     shutil.copy(library / "lib_core.so", package / "gossip/_core.abi3.so")
-    python = emulator.python(target)
-    flags = [*compiler(target, False), "--", *compiler(target, True), "--", *link(library)]
-    yield Job("manual", "first", [python, "tests/pages/readme.py", *flags], environment={"PYTHONPATH": str(package)})
-    if target.is_musl:
-        yield skip("python", "binding", "needs the module ssl, which the Python built for musl lacks")
-        return
+    python = home / "bin/python3"
+    yield Job("manual", "first", [python, *first], environment={"PYTHONPATH": str(package)})
     # pytest is pure Python, so the copy for the local machine works.
     path = os.pathsep.join(map(str, [package, ROOT / "tests", *TARGET.glob("venv/lib/*/site-packages")]))
     variables = {"PYTHONPATH": path, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | oldest | free-threaded | types | package [all]
+# The jobs for Python: python.sh quick-tools | quick-wheels | tools | quick | slow | tests | free-threaded | types | package [all]
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -9,8 +9,7 @@ mkdir -p "${CARGO_TARGET_DIR:-target}"
 target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 venv=$target/venv
 tools=$PWD/tests/python-tools.txt
-oldest=3.11
-free_threaded=3.14
+free_threaded=3.15
 # The tests start Python hundreds of times. Without bytecode, each start would compile its modules again.
 unset PYTHONDONTWRITEBYTECODE
 # Some users configure pip to install into their home, which it refuses to do in a virtual environment.
@@ -30,18 +29,14 @@ make_venv() {
     [ -x "$venv/bin/pip" ] || "$python" -m venv "$venv"
 }
 
-# Sets home to an environment with this version of Python, or skips the job. The second argument is its conda package.
-other_python() {
-    home=$target/python-$1
-    if [ -x "$home/bin/python" ]; then
-        return
+# Creates an environment with the free-threaded Python in the folder $1, or skips the job.
+make_free_threaded() {
     # pyenv has a command for each of its versions, which fails unless that version is selected.
-    elif "python$1" -c '' 2>/dev/null; then
-        "python$1" -m venv "$home"
-    elif command -v micromamba >/dev/null; then
-        micromamba create --quiet --yes --no-pyc --prefix "$home" --override-channels --channel conda-forge "$2" pip
-    else
-        skip "neither python$1 nor micromamba is installed"
+    if "python${free_threaded}t" -c '' 2>/dev/null; then
+        "python${free_threaded}t" -m venv "$1"
+    elif ! micromamba create --quiet --yes --no-pyc --prefix "$1" --override-channels --channel conda-forge \
+        "python-freethreading=$free_threaded" pip; then
+        skip "python${free_threaded}t is missing, and micromamba can't install it"
         exit 0
     fi
 }
@@ -116,22 +111,10 @@ tests)
     shift
     run_pytest "$@"
     ;;
-oldest)
-    # The tests that depend most on the interpreter, with Debian's Python. The compiled part is the same file.
-    other_python "$oldest" "python=$oldest"
-    "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
-        pytest aiohttp anyio fastapi freezegun gunicorn hypercorn nest-asyncio starlette uvicorn uvloop waitress
-    cd bindings/python/tests
-    "$home/bin/python" -W error ../src/gossip_command/__init__.py --version
-    "$home/bin/python" -m pytest -q aio api/test_arguments.py api/test_config.py api/test_delegates.py api/test_events.py \
-        api/test_hooks.py api/test_map.py api/test_questions.py api/test_values.py package/test_imports.py \
-        process/test_frozen_time.py rpc/test_coroutines.py rpc/test_process.py rpc/test_threads.py \
-        servers/test_listeners.py servers/test_relay.py servers/test_shutdown.py servers/test_tls.py \
-        servers/test_workers.py simulation/test_coroutines.py simulation/test_hooks.py
-    ;;
 free-threaded)
     # The quick tests and the stress test without the GIL. The stable ABI doesn't cover this build, so pip compiles the module.
-    other_python "${free_threaded}t" "python-freethreading=$free_threaded"
+    home=$target/python-${free_threaded}t
+    [ -x "$home/bin/python" ] || make_free_threaded "$home"
     "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
         pytest pytest-xdist
     pip_install_dev "$home/bin/python" "$home-target" ./bindings/python
@@ -183,7 +166,7 @@ package)
     "$venv/bin/maturin" sdist --manifest-path bindings/python/rust/Cargo.toml --out "$dist" >"$dist.log" 2>&1 ||
         { cat "$dist.log" >&2; exit 1; }
     "$python" -m venv "$dist/venv"
-    if "$dist/venv/bin/pip" download --quiet --no-deps --dest "$dist/probe" 'maturin>=1.16,<2'; then
+    if "$dist/venv/bin/pip" download --quiet --no-deps --dest "$dist/probe" 'maturin>=1.17,<2'; then
         # Always in the same folder, so that cargo knows what it has built; unoptimised: what is tested is the package.
         rm -rf "$dist/source" && mkdir "$dist/source"
         # The archive's files have a fixed date in the past. With it, cargo would keep the module of an earlier run.

@@ -16,7 +16,6 @@ from .commands import Failed, run
 # In `own_network`, this is an empty tmpfs. So a busy disk doesn't change when a process saves a file.
 SCRATCH = Path("/run")
 
-_MOUNT, _IPC, _PID, _NET = 0x20000, 0x8000000, 0x20000000, 0x40000000
 _PR_SET_PDEATHSIG = 1
 _ENDING = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
@@ -43,7 +42,7 @@ def own_processes() -> None:
     """
     sys.stdout.flush()
     sys.stderr.flush()
-    _call("unshare", _PID | _IPC)
+    os.unshare(os.CLONE_NEWPID | os.CLONE_NEWIPC)
     if child := os.fork():
         _end_with(child)
     _end_with_parent()
@@ -62,8 +61,8 @@ def own_network() -> Iterator[None]:
         # The block may change the user, which clears the signal for the parent's death (prctl(2)).
         stack.callback(_end_with_parent)
         former = stack.enter_context(open("/proc/thread-self/ns/net"))
-        _call("unshare", _NET)
-        stack.callback(_call, "setns", former.fileno(), _NET)
+        os.unshare(os.CLONE_NEWNET)
+        stack.callback(os.setns, former.fileno(), os.CLONE_NEWNET)
         _own_mounts()
         # `ip netns` keeps the names of hosts there, so they end with it.
         stack.enter_context(mounted(SCRATCH, "-t", "tmpfs", "tmpfs"))
@@ -87,7 +86,7 @@ def _end_with_parent() -> None:
 
 
 def _own_mounts() -> None:
-    _call("unshare", _MOUNT)
+    os.unshare(os.CLONE_NEWNS)
     run("mount", "--make-rprivate", "/")
 
 
@@ -112,6 +111,6 @@ def _end_with(child: int) -> NoReturn:
 
 
 def _call(function: str, *arguments: int) -> None:
-    """Python 3.11 lacks these system calls."""
+    """For a system call that the module `os` lacks."""
     if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), function)

@@ -137,7 +137,7 @@ def test_uvicorn_starts_and_stops_while_the_pool_is_not_ready(host: Host) -> Non
     assert server.process.wait(10) == 0 and "Traceback" not in server.output
 
 
-# MkDocs installs watchdog. Flask would then use it, and miss the change of time that the test makes.
+# If watchdog is installed, Flask would use it, and miss the change of time that the test makes.
 WITHOUT_WATCHDOG = 'import sys\nsys.modules["watchdog"] = sys.modules["watchdog.observers"] = None\n'
 
 

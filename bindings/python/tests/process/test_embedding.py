@@ -1,10 +1,10 @@
 """Hosts that fork in a hook or a handler, reach their limit on threads, or initialise Python again."""
 
-import json
 import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 from pathlib import Path
 
 import pytest
@@ -180,14 +180,10 @@ while any(has_timeout(task) for task in glob.glob("/proc/self/task/*") if not ta
 
 
 def embeddable_python() -> dict[str, str] | None:
-    """The build variables of this Python, or else of the system's. Some builds, such as conda's, have no libpython."""
-    program = "import json, sysconfig; print(json.dumps(sysconfig.get_config_vars()))"
-    for python in filter(shutil.which, (sys.executable, "/usr/bin/python3")):
-        built: dict[str, str] = json.loads(subprocess.check_output([python, "-c", program]))
-        libraries = [path for key in ("LIBDIR", "LIBPL") for path in Path(built[key]).glob("libpython3.*")]
-        if libraries and Path(built["INCLUDEPY"], "Python.h").exists():
-            return built
-    return None
+    """The build variables of this Python, if it has its library and its headers."""
+    built = sysconfig.get_config_vars()
+    libraries = [path for key in ("LIBDIR", "LIBPL") for path in Path(built[key]).glob("libpython3.*")]
+    return built if libraries and Path(built["INCLUDEPY"], "Python.h").exists() else None
 
 
 def test_only_the_first_interpreter_that_imports_the_package_can_use_it(tmp_path: Path) -> None:
