@@ -40,12 +40,11 @@ jobs:
 
       # actions/setup-python has builds only for Ubuntu: https://github.com/actions/setup-python/issues/1294
       # This Python also brings zstd. It must come before the caches, whose identity includes their compression.
-      # A test embeds Python, which needs libpython.
       - uses: mamba-org/setup-micromamba@v3
         id: python
         with:
           environment-name: python
-          create-args: python=3.15 libpython pip
+          create-args: python=3.15 pip
           init-shell: none
       - run: echo "${{ steps.python.outputs.environment-path }}/bin" >>"$GITHUB_PATH"
       - run: python3 -m pip install --root-user-action ignore 'cmake==4.4.*'

@@ -1,6 +1,6 @@
 """A chat with rooms and presence, whose copies need no broker.
 
-    pip install starlette uvicorn wsproto
+    pip install starlette uvicorn websockets
     uvicorn chat:app --workers 4 --ws-max-size 16384
 
 Open http://127.0.0.1:8000/?user=Ann and /?user=Ben&room=lobby. On several hosts, set GOSSIP_SEEDS and GOSSIP_KEY_FILE.

@@ -66,7 +66,7 @@ async def until_ready(address: str) -> None:
 
 @pytest.fixture
 def copies() -> Iterator[Copies]:
-    for package in ("starlette", "uvicorn", "wsproto", "aiohttp"):
+    for package in ("starlette", "uvicorn", "websockets", "aiohttp"):
         need(package)
     with gossip.testing.isolated(), ExitStack() as stack:
         yield Copies(stack)

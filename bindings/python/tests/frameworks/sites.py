@@ -154,7 +154,7 @@ class Site(Deployment):
 
 @pytest.fixture
 def site(tmp_path: Path) -> Iterator[Site]:
-    for package in ("channels", "daphne", "msgpack", "socketio", "uvicorn", "wsproto"):
+    for package in ("channels", "daphne", "msgpack", "socketio", "uvicorn", "websockets"):
         need(package)
     with ExitStack() as stack:
         yield Site(stack, tmp_path)

@@ -45,7 +45,7 @@ def received(layer: Any, channel: str, count: int) -> list[Any]:
 
 
 def test_an_application_in_two_servers_a_worker_and_a_command(deployment: Deployment) -> None:
-    for package in ("channels", "msgpack", "uvicorn", "wsproto"):
+    for package in ("channels", "msgpack", "uvicorn", "websockets"):
         need(package)
     aiohttp = need("aiohttp")
     from frameworks.channels_app import BURST

@@ -44,7 +44,7 @@ class Client:
 # The polling client of python-socketio sometimes leaves a connection of aiohttp open when it disconnects.
 @pytest.mark.filterwarnings("ignore:Unclosed connection Connection<:ResourceWarning")
 def test_clients_of_three_servers_share_rooms(deployment: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
-    for package in ("socketio", "aiohttp", "uvicorn", "wsproto"):
+    for package in ("socketio", "aiohttp", "uvicorn", "websockets"):
         need(package)
     from frameworks.socketio_app import BURST
 

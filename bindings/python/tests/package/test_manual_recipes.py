@@ -82,7 +82,7 @@ def test_the_manual_has_only_the_web_service_that_the_tests_run() -> None:
 
 
 def test_two_servers_share_their_prices_their_rooms_and_a_background_worker(host: Host) -> None:
-    aiohttp, _ = map(need, ("aiohttp", "wsproto"))
+    aiohttp, _ = map(need, ("aiohttp", "websockets"))
     save_shop()
 
     async def talk(ports: list[int]) -> None:

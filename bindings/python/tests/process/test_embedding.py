@@ -138,17 +138,19 @@ def test_at_the_limit_on_threads_failed_calls_are_undone_and_a_shutdown_works() 
     assert ended.stdout == "shut down\n", ended.stderr
 
 
+# Some builds, such as conda's, have no libpython. So the host is preloaded into Python's program, and runs instead of it.
 HOST = """
 #include <Python.h>
 
-int main(int argc, char **argv)
+[[gnu::constructor]] static void host(int argc, char **argv)
 {
+    unsetenv("LD_PRELOAD");
     for (int script = 1; script < argc; script++) {
         Py_Initialize();
         if (PyRun_SimpleString(argv[script]) != 0 || Py_FinalizeEx() != 0)
-            return 1;
+            exit(1);
     }
-    return 0;
+    exit(0);
 }
 """
 IMPORTS_TWICE = """
@@ -179,26 +181,17 @@ while any(has_timeout(task) for task in glob.glob("/proc/self/task/*") if not ta
 """
 
 
-def embeddable_python() -> dict[str, str] | None:
-    """The build variables of this Python, if it has its library and its headers."""
-    built = sysconfig.get_config_vars()
-    libraries = [path for key in ("LIBDIR", "LIBPL") for path in Path(built[key]).glob("libpython3.*")]
-    return built if libraries and Path(built["INCLUDEPY"], "Python.h").exists() else None
-
-
 def test_only_the_first_interpreter_that_imports_the_package_can_use_it(tmp_path: Path) -> None:
-    built = embeddable_python()
-    if not shutil.which("cc") or built is None:
-        pytest.skip("needs a C compiler, Python's headers and libpython")
-    flags = (
-        "-I{INCLUDEPY} -L{LIBDIR} -L{LIBPL} -Wl,-rpath,{LIBDIR} -lpython{LDVERSION} {LIBS} {SYSLIBS} {LINKFORSHARED}"
-    )
-    host = tmp_path / "host"
-    subprocess.run(["cc", "-xc", "-", "-o", host, *flags.format(**built).split()], input=HOST, text=True, check=True)
+    headers = sysconfig.get_path("include")
+    if not shutil.which("cc") or not Path(headers, "Python.h").exists():
+        pytest.skip("needs a C compiler and Python's headers")
+    host = tmp_path / "host.so"
+    flags = ["-std=gnu23", "-shared", "-fPIC", f"-I{headers}"]
+    subprocess.run(["cc", *flags, "-xc", "-", "-o", host], input=HOST, text=True, check=True)
 
     ended = subprocess.run(
-        [host, "pass", IMPORTS_TWICE, AWAITS_OLD_THREADS, IMPORTS_TWICE, IMPORTS_TWICE],
-        env={**ENVIRONMENT, "PYTHONHOME": built["installed_base"]},
+        [sys.executable, "pass", IMPORTS_TWICE, AWAITS_OLD_THREADS, IMPORTS_TWICE, IMPORTS_TWICE],
+        env={**ENVIRONMENT, "PYTHONHOME": sys.base_prefix, "LD_PRELOAD": str(host)},
         capture_output=True, text=True, timeout=60, check=False,
     )  # fmt: skip
 

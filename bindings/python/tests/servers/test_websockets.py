@@ -51,9 +51,10 @@ async def connected(node: aio.Gossip) -> AsyncIterator[Client]:
 @asynccontextmanager
 async def serving(**options: Any) -> AsyncIterator[tuple[aio.Gossip, asyncio.Event]]:
     """A node with a server, and the event that stops it. The block ends when the server has."""
+    need("websockets")
     need("wsproto")
     serve, stopping = need("gossip.contrib.uvicorn").serve, asyncio.Event()
-    options |= {"ws": "wsproto", "lifespan": "off", "log_config": None, "shutdown_trigger": stopping.wait}
+    options |= {"lifespan": "off", "log_config": None, "shutdown_trigger": stopping.wait}
     async with asyncio.timeout(DEADLINE), aio.Gossip(config("web")) as node, asyncio.TaskGroup() as tasks:
         tasks.create_task(serve(echo, node.listen_tcp(), **options))
         yield node, stopping
