@@ -27,7 +27,6 @@ _interpreter.refuse_subinterpreter()
 
 # ruff: noqa: E402
 from . import _core
-from ._base.lazy import finish_imports as _finish_imports
 from ._node import Gossip
 from ._pools.base_pool import BasePool
 from ._pools.delegate import Delegate
@@ -243,5 +242,7 @@ __version__ = "0.2.0"
 if _core.__version__ != __version__:
     raise ImportError(f"gossip {__version__} found a compiled part of version {_core.__version__}; reinstall it")
 
-# The compiled part can raise the classes of `errors` only after that module has registered them.
-_finish_imports()
+# The compiled part can raise the classes of `errors` only after that module has registered them. Using a name
+# imports it even under `-X lazy_imports=all`.
+_ = GossipError
+del _

@@ -138,6 +138,8 @@ class MapWatch[T]:
     the process never ends a loop normally.
     """
 
+    _state: T
+
     def __init__(
         self, changes: Callable[[], MapChanges], text: str, is_prefix: bool, read: Callable[[_core.Pool, Watched], T]
     ) -> None:
@@ -147,7 +149,7 @@ class MapWatch[T]:
         self._following: tuple[MapChanges, Watched] | None = None
         self._is_closed = False
         self._seen = -1
-        self._state: T = _NO_STATE
+        self._state = _NO_STATE
 
     def close(self) -> None:
         """Ends the iteration. Any thread may call it."""

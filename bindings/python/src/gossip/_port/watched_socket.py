@@ -137,9 +137,11 @@ class WatchedSocket(socket.socket):
 class QueueSocket[T](WatchedSocket):
     """A socket that is readable while a queue of the core has items."""
 
+    _source: Source[T] | ClosedSource
+
     def __init__(self, source: Source[T], address: HostPort, kind: socket.SocketKind) -> None:
         super().__init__(source.readiness_fd())
-        self._source: Source[T] | ClosedSource = source
+        self._source = source
         self._address = address
         self._gives_pairs = False
         self._kind = kind

@@ -6,6 +6,7 @@ from math import inf
 from types import FrameType
 from weakref import ref
 
+from .._base.lazy import finish_imports
 from .._base.wait import monotonic
 
 __all__ = ["exit_on_signals"]
@@ -43,6 +44,7 @@ def exit_on_signals(*signals: int) -> None:
 
     Call it in the main thread before you create the node, and in each worker process that has its own node.
     """
+    finish_imports()
     for number in signals or (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, _exit)
