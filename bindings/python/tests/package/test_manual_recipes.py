@@ -217,7 +217,8 @@ def test_a_backup_replaces_newer_values(host: Host) -> None:
 
 @pytest.mark.slow
 def test_the_variables_and_commands_of_the_checklist_work(host: Host) -> None:
-    checklist = (ROOT / "docs" / "start/production.md").read_text().split("\n## ")[1]
+    _, checklist, _, deployment, *_ = (ROOT / "docs/start/production.md").read_text().split("\n## ")
+    checklist += deployment
     addresses = {name: new_address() for name in ("web1", "web2", "web3")}
     checklist = re.sub(r"(web\d)(:7946)?", lambda found: addresses[found[1]], checklist)
     (make_key,) = re.findall(r"`(\(umask .*?)`", checklist)
