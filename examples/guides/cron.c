@@ -35,26 +35,26 @@ static int owns(const gossip_pool_t *pool, const char *topic, const char *key)
     check(gossip_pool_servers(pool, topic, &servers), "servers");
     check(gossip_pool_local_node(pool, &local), "local node"); /* a list with only this node */
     if (gossip_members_owners(servers, key, strlen(key), &owner, 1) == 1) {
-        const char *my_name = gossip_member_name(gossip_members_get(local, 0), NULL);
+        const char *my_name = gossip_member_name(gossip_members_get(local, 0), nullptr);
 
-        result = strcmp(gossip_member_name(owner, NULL), my_name) == 0;
+        result = strcmp(gossip_member_name(owner, nullptr), my_name) == 0;
     }
     gossip_members_free(local);
     gossip_members_free(servers);
     return result;
 }
 
-int main(void)
+int main()
 {
     gossip_pool_t *pool;
     gossip_error_t *err;
 
     signal(SIGINT, stop);
-    if (gossip_connect("shop", NULL, NULL, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("shop", nullptr, nullptr, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
-    check(gossip_pool_serve_with(pool, "cron", 1, ignore, NULL, NULL, NULL), "serve");
+    check(gossip_pool_serve_with(pool, "cron", 1, ignore, nullptr, nullptr, nullptr), "serve");
     puts("this process is a candidate");
 
     while (!stopping) {
@@ -63,6 +63,6 @@ int main(void)
         sleep(1);
     }
 
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect");
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect");
     return 0;
 }

@@ -22,20 +22,20 @@ static void print_event(const gossip_event_t *event)
     const char *type = gossip_event_type_name(gossip_event_type(event));
     const gossip_member_t *member = gossip_event_member(event); /* NULL if the event isn't about a member */
 
-    if (member != NULL)
-        printf("%s: %s\n", type, gossip_member_name(member, NULL));
+    if (member != nullptr)
+        printf("%s: %s\n", type, gossip_member_name(member, nullptr));
     else
         printf("%s\n", type);
 }
 
-int main(void)
+int main()
 {
     gossip_queue_t *queue;
     gossip_pool_t *pool;
     gossip_error_t *err;
 
     check(gossip_queue_new(10000, 64 << 20, &queue), "queue_new"); /* up to 10000 events and 64 MiB */
-    if (gossip_connect("shop", NULL, queue, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("shop", nullptr, queue, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
@@ -52,7 +52,7 @@ int main(void)
         gossip_event_free(event);
     }
 
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect");
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect");
     gossip_queue_free(queue);
     return 0;
 }

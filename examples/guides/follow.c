@@ -23,7 +23,7 @@ static const char key[] = "flags/dark-mode";
 
 static void show(const char *value, size_t len)
 {
-    if (value == NULL)
+    if (value == nullptr)
         puts("dark mode is not set");
     else
         printf("dark mode is %.*s\n", (int)len, value);
@@ -33,19 +33,19 @@ static void read_key(const gossip_pool_t *pool)
 {
     char buffer[64];
     size_t len;
-    gossip_status_t status = gossip_pool_get(pool, key, buffer, sizeof buffer, &len, NULL);
+    gossip_status_t status = gossip_pool_get(pool, key, buffer, sizeof buffer, &len, nullptr);
 
     if (status == GOSSIP_OK)
         show(buffer, len);
     else if (status == GOSSIP_ERR_NOT_FOUND)
-        show(NULL, 0);
+        show(nullptr, 0);
     else
         fprintf(stderr, "get: %s\n", gossip_status_name(status));
 }
 
 static void on_entry(const gossip_pool_t *pool, const gossip_entry_t *entry)
 {
-    if (entry == NULL) { /* anything may have changed */
+    if (entry == nullptr) { /* anything may have changed */
         read_key(pool);
     } else if (strcmp(gossip_entry_key(entry), key) == 0 && !gossip_entry_is_own(entry)) {
         size_t len;
@@ -55,7 +55,7 @@ static void on_entry(const gossip_pool_t *pool, const gossip_entry_t *entry)
     }
 }
 
-int main(void)
+int main()
 {
     gossip_queue_t *queue;
     gossip_pool_t *pool;
@@ -63,7 +63,7 @@ int main(void)
 
     signal(SIGINT, stop);
     check(gossip_queue_new(10000, 64 << 20, &queue), "queue"); /* at most 10,000 events and 64 MiB */
-    if (gossip_connect("shop", NULL, queue, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("shop", nullptr, queue, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
@@ -80,7 +80,7 @@ int main(void)
         gossip_event_free(event);
     }
 
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect");
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect");
     gossip_queue_free(queue);
     return 0;
 }

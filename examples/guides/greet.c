@@ -18,7 +18,7 @@ static void stop(int number) { stopping = number; }
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK) {
-        fprintf(stderr, "%s\n", err != NULL ? gossip_error_message(err) : gossip_status_name(status));
+        fprintf(stderr, "%s\n", err != nullptr ? gossip_error_message(err) : gossip_status_name(status));
         exit(1);
     }
 }
@@ -40,11 +40,11 @@ int main(int argc, char **argv)
     }
 
     signal(SIGINT, stop);
-    check(gossip_connect("shop", NULL, NULL, 30000, &pool, &err));
+    check(gossip_connect("shop", nullptr, nullptr, 30000, &pool, &err));
     check(gossip_listen(gossip_pool_node(pool), GREETING, &listener, &err));
     puts("listening");
     while (!stopping) {
-        gossip_status_t status = gossip_listener_accept(listener, 200, 0, &peer, NULL);
+        gossip_status_t status = gossip_listener_accept(listener, 200, 0, &peer, nullptr);
 
         if (status == GOSSIP_ERR_TIMEOUT)
             continue;
@@ -54,6 +54,6 @@ int main(int argc, char **argv)
         close(peer);
     }
     gossip_listener_free(listener);
-    check(gossip_disconnect(pool, 5000, NULL, &err));
+    check(gossip_disconnect(pool, 5000, nullptr, &err));
     return 0;
 }

@@ -8,7 +8,7 @@
 
 #define LEAVE_TAG 0 /* the calls have the tags 1, 2, 3 and so on */
 
-static int has_left;
+static bool has_left;
 
 static void check(gossip_status_t status, const char *what)
 {
@@ -46,15 +46,15 @@ static void handle_event(const gossip_event_t *event)
 {
     switch (gossip_event_type(event)) {
     case GOSSIP_EVENT_JOIN:
-        printf("%s has joined\n", gossip_member_name(gossip_event_member(event), NULL));
+        printf("%s has joined\n", gossip_member_name(gossip_event_member(event), nullptr));
         break;
     case GOSSIP_EVENT_REQUEST:
         answer(event);
         break;
     case GOSSIP_EVENT_RESULT:
         if (gossip_event_tag(event) == LEAVE_TAG) {
-            printf("left: %s\n", gossip_status_name(gossip_event_result(event, NULL)));
-            has_left = 1;
+            printf("left: %s\n", gossip_status_name(gossip_event_result(event, nullptr)));
+            has_left = true;
         } else {
             print_result(event);
         }
@@ -75,7 +75,7 @@ static void handle_events(const gossip_queue_t *queue)
     }
 }
 
-int main(void)
+int main()
 {
     struct pollfd watched[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.events = POLLIN}};
     gossip_queue_t *queue;
@@ -85,12 +85,12 @@ int main(void)
 
     check(gossip_queue_new(10000, 64 << 20, &queue), "queue"); /* room for 10,000 events and 64 MiB */
     check(gossip_queue_fd(queue, &watched[1].fd), "file descriptor");
-    if (gossip_connect("shop", NULL, queue, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("shop", nullptr, queue, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
     /* Up to 1024 requests may be unanswered. Their events have the tag 0, which this program doesn't read. */
-    check(gossip_pool_serve(pool, "echo", 1024, queue, 0, NULL), "serve");
+    check(gossip_pool_serve(pool, "echo", 1024, queue, 0, nullptr), "serve");
 
     while (!has_left && poll(watched, 2, -1) > 0) {
         if (watched[1].revents != 0)
@@ -101,15 +101,15 @@ int main(void)
 
             if (len <= 0) {
                 watched[0].fd = -1; /* stop watching the input, but keep answering requests */
-                check(gossip_pool_leave_async(pool, 5000, queue, LEAVE_TAG, NULL), "leave");
+                check(gossip_pool_leave_async(pool, 5000, queue, LEAVE_TAG, nullptr), "leave");
                 continue;
             }
             calls++; /* the tag, which comes back with the result */
             /* Without a routing key (NULL, 0), any member that serves the topic may answer. */
-            check(gossip_pool_call_async(pool, "echo", NULL, 0, line, (size_t)len, 5000, queue, calls, NULL), "call");
+            check(gossip_pool_call_async(pool, "echo", nullptr, 0, line, (size_t)len, 5000, queue, calls, nullptr), "call");
         }
     }
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect");
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect");
     gossip_queue_free(queue);
     return 0;
 }

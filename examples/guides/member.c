@@ -15,7 +15,7 @@ static void stop(int number) { stopping = number; }
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK) {
-        fprintf(stderr, "%s\n", err != NULL ? gossip_error_message(err) : gossip_status_name(status));
+        fprintf(stderr, "%s\n", err != nullptr ? gossip_error_message(err) : gossip_status_name(status));
         exit(1);
     }
 }
@@ -26,9 +26,9 @@ static void handle(const gossip_pool_t *pool, const char *name, const gossip_eve
         const gossip_member_t *member = gossip_event_member(event);
         gossip_status_t status;
 
-        if (strcmp(gossip_member_name(member, NULL), name) == 0)
+        if (strcmp(gossip_member_name(member, nullptr), name) == 0)
             return; /* this node is a member too */
-        status = gossip_pool_send_reliable(pool, member, name, strlen(name), 5000, NULL, NULL);
+        status = gossip_pool_send_reliable(pool, member, name, strlen(name), 5000, nullptr, nullptr);
         if (status != GOSSIP_OK)
             fprintf(stderr, "sending failed: %s\n", gossip_status_name(status));
     } else if (gossip_event_type(event) == GOSSIP_EVENT_MESSAGE) {
@@ -52,7 +52,7 @@ int main(int argc, char **argv)
         "bind_port", argv[3],
         "seeds", argv[4],
         "framing", "bare", /* as memberlist without a label */
-        NULL,
+        nullptr,
     };
     gossip_queue_t *queue;
     gossip_t *node;

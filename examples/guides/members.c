@@ -20,7 +20,7 @@ static void print_members(const gossip_pool_t *pool)
     check(gossip_pool_members(pool, &members), "members");
     for (size_t i = 0; i < gossip_members_len(members); i++) {
         const gossip_member_t *member = gossip_members_get(members, i);
-        const char *name = gossip_member_name(member, NULL);
+        const char *name = gossip_member_name(member, nullptr);
         const char *address = gossip_member_addr_text(member);
         size_t len;
         const uint8_t *meta = gossip_member_meta(member, &len);
@@ -32,24 +32,24 @@ static void print_members(const gossip_pool_t *pool)
 
 int main(int argc, char **argv)
 {
-    const char *settings[] = {"meta", argc > 1 ? argv[1] : "", NULL};
+    const char *settings[] = {"meta", argc > 1 ? argv[1] : "", nullptr};
     gossip_pool_t *pool;
     gossip_error_t *err;
     char line[256];
 
-    if (gossip_connect("shop", settings, NULL, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("shop", settings, nullptr, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
 
     print_members(pool);
-    while (fgets(line, sizeof line, stdin) != NULL) {
+    while (fgets(line, sizeof line, stdin) != nullptr) {
         size_t len = strcspn(line, "\n");
 
-        check(gossip_pool_update_node(pool, line, len, 5000, NULL), "update_node");
+        check(gossip_pool_update_node(pool, line, len, 5000, nullptr), "update_node");
         print_members(pool);
     }
 
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect");
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect");
     return 0;
 }

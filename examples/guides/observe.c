@@ -21,7 +21,7 @@ static void print_metrics(const gossip_t *node)
         size_t size = len + 4096; /* the text can grow between two calls */
         char *text = malloc(size);
 
-        if (text == NULL)
+        if (text == nullptr)
             return;
         status = gossip_metrics_text(node, text, size, &len);
         if (status == GOSSIP_OK)
@@ -39,23 +39,23 @@ static int fail(gossip_error_t *err)
     return 1;
 }
 
-int main(void)
+int main()
 {
     gossip_pool_t *pool;
     gossip_error_t *err;
     char line[256];
 
-    if (gossip_connect("shop", NULL, NULL, 30000, &pool, &err) != GOSSIP_OK)
+    if (gossip_connect("shop", nullptr, nullptr, 30000, &pool, &err) != GOSSIP_OK)
         return fail(err);
     const gossip_t *node = gossip_pool_node(pool);
     /* stderr becomes the first argument of write_log. NULL: no function has to destroy it afterwards. */
-    if (gossip_set_log(node, GOSSIP_LOG_DEBUG, write_log, stderr, NULL, &err) != GOSSIP_OK)
+    if (gossip_set_log(node, GOSSIP_LOG_DEBUG, write_log, stderr, nullptr, &err) != GOSSIP_OK)
         return fail(err);
 
     puts("press Enter for the metrics, or Ctrl-D to stop");
-    while (fgets(line, sizeof line, stdin) != NULL)
+    while (fgets(line, sizeof line, stdin) != nullptr)
         print_metrics(node);
-    if (gossip_disconnect(pool, 5000, NULL, &err) != GOSSIP_OK)
+    if (gossip_disconnect(pool, 5000, nullptr, &err) != GOSSIP_OK)
         return fail(err);
     return 0;
 }

@@ -20,13 +20,12 @@ static void check(gossip_status_t status, const char *what)
     }
 }
 
-static void price(void *user_data, const gossip_event_t *request)
+static void price(void *, const gossip_event_t *request)
 {
     size_t len;
     const uint8_t *item = gossip_event_data(request, &len); /* bytes, not a C string */
     gossip_status_t status;
 
-    (void)user_data;
     if (len == 3 && memcmp(item, "tea", 3) == 0)
         status = gossip_event_reply_bytes(request, "3.50", 4);
     else
@@ -35,22 +34,22 @@ static void price(void *user_data, const gossip_event_t *request)
         fprintf(stderr, "respond: %s\n", gossip_status_name(status));
 }
 
-int main(void)
+int main()
 {
     gossip_pool_t *pool;
     gossip_error_t *err;
 
     signal(SIGINT, stop);
-    if (gossip_connect("shop", NULL, NULL, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("shop", nullptr, nullptr, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
-    check(gossip_pool_serve_with(pool, "price", 4, price, NULL, NULL, NULL), "serve"); /* 4 threads */
+    check(gossip_pool_serve_with(pool, "price", 4, price, nullptr, nullptr, nullptr), "serve"); /* 4 threads */
     puts("serving");
 
     while (!stopping)
         sleep(1);
 
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect");
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect");
     return 0;
 }

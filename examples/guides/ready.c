@@ -20,36 +20,36 @@ static void check(gossip_status_t status, const char *what)
 }
 
 /* Waits for up to a second. If the worker still isn't ready, prints why. */
-static int is_ready(const gossip_pool_t *pool)
+static bool is_ready(const gossip_pool_t *pool)
 {
     int32_t readiness;
     char why[1024];
 
-    check(gossip_pool_wait_ready(pool, 1000, &readiness, NULL), "wait_ready");
+    check(gossip_pool_wait_ready(pool, 1000, &readiness, nullptr), "wait_ready");
     if (readiness != GOSSIP_READINESS_INCOMPLETE)
         return 1;
-    if (gossip_pool_why_not_ready(pool, why, sizeof why, NULL) == GOSSIP_OK)
+    if (gossip_pool_why_not_ready(pool, why, sizeof why, nullptr) == GOSSIP_OK)
         printf("not ready: %s\n", why);
     return 0;
 }
 
-int main(void)
+int main()
 {
     struct sigaction action = {.sa_handler = stop};
     gossip_pool_t *pool;
     gossip_error_t *err;
     int32_t is_complete;
 
-    sigaction(SIGTERM, &action, NULL);
-    sigaction(SIGINT, &action, NULL);
-    if (gossip_connect("shop", NULL, NULL, 0, &pool, &err) != GOSSIP_OK) { /* 0: don't wait */
+    sigaction(SIGTERM, &action, nullptr);
+    sigaction(SIGINT, &action, nullptr);
+    if (gossip_connect("shop", nullptr, nullptr, 0, &pool, &err) != GOSSIP_OK) { /* 0: don't wait */
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
 
     while (!stopping) {
         if (is_ready(pool)) {
-            check(gossip_pool_map_is_complete(pool, &is_complete, NULL), "map_is_complete");
+            check(gossip_pool_map_is_complete(pool, &is_complete, nullptr), "map_is_complete");
             printf("ready, and the map is %s\n", is_complete ? "complete" : "not complete");
             break;
         }
@@ -57,7 +57,7 @@ int main(void)
     while (!stopping)
         sleep(1); /* a server would serve its clients here */
 
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect");
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect");
     puts("left the pool");
     return 0;
 }

@@ -19,14 +19,14 @@ static void check(gossip_status_t status, const char *what)
     }
 }
 
-static void reload(void)
+static void reload()
 {
     puts("loading the rooms"); /* a real program reads its database or the shared map here */
 }
 
 static void show(const gossip_event_t *event)
 {
-    const char *publisher = gossip_event_sender_name(event, NULL);
+    const char *publisher = gossip_event_sender_name(event, nullptr);
     size_t len;
     const uint8_t *text = gossip_event_data(event, &len); /* bytes, not a C string */
 
@@ -41,15 +41,15 @@ int main(int argc, char **argv)
     gossip_error_t *err;
 
     signal(SIGINT, stop);
-    if (gossip_connect("shop", NULL, NULL, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("shop", nullptr, nullptr, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
     check(gossip_queue_new(10000, 64 << 20, &queue), "queue");
-    check(gossip_pool_subscribe(pool, "room:", 1, queue, 0, NULL), "subscribe"); /* 1: a prefix; 0: the tag */
+    check(gossip_pool_subscribe(pool, "room:", 1, queue, 0, nullptr), "subscribe"); /* 1: a prefix; 0: the tag */
     reload();
 
-    check(gossip_pool_publish(pool, "room:42", greeting, strlen(greeting), 5000, NULL), "publish");
+    check(gossip_pool_publish(pool, "room:42", greeting, strlen(greeting), 5000, nullptr), "publish");
 
     while (!stopping) {
         gossip_event_t *event;
@@ -67,7 +67,7 @@ int main(int argc, char **argv)
         gossip_event_free(event);
     }
 
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect"); /* waits until the subscribers have our publications */
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect"); /* waits until the subscribers have our publications */
     gossip_queue_free(queue);
     return 0;
 }

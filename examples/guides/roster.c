@@ -20,14 +20,14 @@ static void check(gossip_status_t status, const char *what)
 static void report(const gossip_event_t *event)
 {
     const gossip_member_t *member = gossip_event_member(event);
-    const char *name = gossip_member_name(member, NULL);
+    const char *name = gossip_member_name(member, nullptr);
 
     switch (gossip_event_type(event)) {
     case GOSSIP_EVENT_JOIN:
         printf("%s has joined\n", name);
         break;
     case GOSSIP_EVENT_UPDATE:
-        printf("%s now has %s\n", name, (const char *)gossip_member_meta(member, NULL));
+        printf("%s now has %s\n", name, (const char *)gossip_member_meta(member, nullptr));
         break;
     case GOSSIP_EVENT_LEAVE:
         printf("%s has %s\n", name, gossip_member_state(member) == GOSSIP_STATE_LEFT ? "left" : "failed");
@@ -37,14 +37,14 @@ static void report(const gossip_event_t *event)
     }
 }
 
-int main(void)
+int main()
 {
     gossip_queue_t *queue;
     gossip_pool_t *pool;
     gossip_error_t *err;
 
     check(gossip_queue_new(10000, 64 << 20, &queue), "queue_new"); /* up to 10000 events and 64 MiB */
-    if (gossip_connect("shop", NULL, queue, 30000, &pool, &err) != GOSSIP_OK) {
+    if (gossip_connect("shop", nullptr, queue, 30000, &pool, &err) != GOSSIP_OK) {
         fprintf(stderr, "%s\n", gossip_error_message(err));
         return 1;
     }
@@ -61,7 +61,7 @@ int main(void)
         gossip_event_free(event);
     }
 
-    check(gossip_disconnect(pool, 5000, NULL, NULL), "disconnect");
+    check(gossip_disconnect(pool, 5000, nullptr, nullptr), "disconnect");
     gossip_queue_free(queue);
     return 0;
 }

@@ -9,15 +9,14 @@ static gossip_error_t *err;
 static void check(gossip_status_t status)
 {
     if (status != GOSSIP_OK) {
-        fprintf(stderr, "%s\n", err != NULL ? gossip_error_message(err) : gossip_status_name(status));
+        fprintf(stderr, "%s\n", err != nullptr ? gossip_error_message(err) : gossip_status_name(status));
         exit(1);
     }
 }
 
-static void on_join(void *user_data, const gossip_member_t *member)
+static void on_join(void *, const gossip_member_t *member)
 {
-    (void)user_data;
-    printf("%s has joined\n", gossip_member_name(member, NULL));
+    printf("%s has joined\n", gossip_member_name(member, nullptr));
 }
 
 static void wait_until_ready(const gossip_pool_t *pool, const char *name)
@@ -32,7 +31,7 @@ static void wait_until_ready(const gossip_pool_t *pool, const char *name)
     printf("members of %s: %zu\n", name, count);
 }
 
-int main(void)
+int main()
 {
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_join = on_join};
     gossip_config_t *config;
@@ -41,13 +40,13 @@ int main(void)
     gossip_pool_t *shop, *cache;
 
     /* 1. Prepare the settings of the node and of each pool. */
-    check(gossip_connect_config("shop", NULL, &config, &shop_config, &err));
+    check(gossip_connect_config("shop", nullptr, &config, &shop_config, &err));
     check(gossip_pool_config_further_pool(shop_config, 2, &cache_config, &err));
 
     /* 2. Create the node, and add the pools. */
     check(gossip_new(config, &node, &err));
     check(gossip_register_pool(node, shop_config, &delegate, &shop, &err));
-    check(gossip_register_pool(node, cache_config, NULL, &cache, &err));
+    check(gossip_register_pool(node, cache_config, nullptr, &cache, &err));
     gossip_config_free(config);
     gossip_pool_config_free(shop_config);
     gossip_pool_config_free(cache_config);
