@@ -27,10 +27,10 @@ static bool is_ready(const gossip_pool_t *pool)
 
     check(gossip_pool_wait_ready(pool, 1000, &readiness, nullptr), "wait_ready");
     if (readiness != GOSSIP_READINESS_INCOMPLETE)
-        return 1;
+        return true;
     if (gossip_pool_why_not_ready(pool, why, sizeof why, nullptr) == GOSSIP_OK)
         printf("not ready: %s\n", why);
-    return 0;
+    return false;
 }
 
 int main()
