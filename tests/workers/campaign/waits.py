@@ -12,7 +12,7 @@ READY_WITHIN = 12
 
 @dataclass
 class Start:
-    """The start of a worker that runs today's library."""
+    """The start of a worker in a pool that has today's library on some host."""
 
     worker: str
     begun: float
@@ -69,6 +69,9 @@ class Waits:
 
     def tick(self, is_rotating: bool) -> None:
         """Call it for each new worker before any later line is read."""
+        # The last release alone shows nothing about today's library, and its build isn't optimised.
+        if all(host.is_released for host in self._cluster.hosts):
+            return
         for host in self._cluster.hosts:
             for worker in host.processes:
                 if worker.ready is None:
