@@ -443,3 +443,24 @@ fn datagrams_and_pings_reach_whom_they_are_for() {
         assert!(matches!(world.outcome(nodes[2], vain), Some(Outcome::TimedOut)));
     });
 }
+
+#[test]
+fn a_join_between_nodes_of_one_user_outlasts_a_provisional_key() {
+    for joiner in 0..2 {
+        for_each_seed(3, |world| {
+            let (config, ip) = (PoolConfig::lan(1), [10, 9, 0, 1].into());
+            world.set_user(Some(1000));
+            let busy = world.spawn_workers(ip, 1, &config)[0];
+            world.pause(busy);
+            let provisional = world.spawn_workers(ip, 1, &config)[0];
+            world.resume(busy);
+            let pair = [provisional, world.spawn_workers(ip, 1, &config)[0]];
+
+            let join = world.join(pair[joiner], pair[1 - joiner]);
+
+            world.run_until(5 * SECOND, |world| world.outcome(pair[joiner], join).is_some());
+            let Some(Outcome::Join(report)) = world.outcome(pair[joiner], join) else { panic!("no report") };
+            assert_eq!((report.reached.len(), report.failed.len()), (1, 0), "{report:?}");
+        });
+    }
+}

@@ -13,6 +13,7 @@ use crate::base::ids::TaskId;
 use crate::pool::api::action::Outcome;
 use crate::pool::context::{Context, TaskKind, Timer};
 use crate::pool::exchange::ExchangeError;
+use crate::wire::error::Refused;
 
 /// Addresses of one join that are tried at a time, not counting those that have responded or are overdue.
 const PARALLEL: usize = 8;
@@ -143,7 +144,9 @@ impl PushPull {
         // A seed that has just started may not have registered its pool yet.
         let silent = matches!(error, ExchangeError::Closed | ExchangeError::Reset(_)) || error.is_mismatch();
         let next_label = silent && context.layers.try_next_label(addr);
-        let Some(join) = self.joins.get_mut(&id).filter(|_| silent) else {
+        // One of two nodes of this user may be about to replace its provisional key.
+        let may_get_key = context.user_key.is_some() && error == ExchangeError::Refused(Refused::NoKey);
+        let Some(join) = self.joins.get_mut(&id).filter(|_| silent || may_get_key) else {
             return self.on_joined(context, id, addr, Err(error));
         };
         if !next_label {
