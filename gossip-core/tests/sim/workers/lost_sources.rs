@@ -1,5 +1,6 @@
 //! A map isn't complete while a node knows of entries that it lacks.
 
+use gossip_core::sim::fabric::Carrier;
 use gossip_core::sim::link::{Latency, Quality};
 
 use super::rolls::{hosts, pods};
@@ -207,4 +208,55 @@ fn new_nodes_do_not_outvote_a_source_that_has_fallen_silent() {
             }
         });
     }
+}
+
+/// A node that isn't a worker has a source as its only seed. Returns both.
+fn plain_node_and_source(world: &mut World) -> (HostId, HostId) {
+    let source = start_source(world);
+    world.set_dns("source", &[source]);
+    (source, world.spawn(1, &PoolConfig { seeds: vec!["source".into()], ..large() })[0])
+}
+
+#[test]
+fn a_lone_plain_node_becomes_ready_when_its_killed_source_is_forgotten() {
+    for_each_seed(3, |world| {
+        let (source, node) = plain_node_and_source(world);
+        kill_when_loading(world, source, node);
+        world.set_dns("source", &[node]);
+        world.run_for(SECOND * 120);
+        assert!(!world.is_ready(node));
+
+        let name = world.name(source).clone();
+        world.command(node, |machine, now| machine.forget(now, &name)).unwrap();
+
+        world.run_until(SECOND * 15, |world| world.is_ready(node));
+        assert!(is_complete(world, node));
+    });
+}
+
+#[test]
+fn a_lone_plain_node_becomes_ready_with_an_incomplete_map_when_its_unreachable_source_leaves() {
+    for_each_seed(3, |world| {
+        let (source, node) = plain_node_and_source(world);
+        let slow = delay_all(world, Duration::from_millis(50));
+        let end = world.now() + SECOND * 5;
+        while len(world, node) == 0 {
+            assert!(!world.run_some(end, 1));
+        }
+        drop(slow);
+        let blocked = world.rule(|packet: &Packet<'_>| match packet.carrier {
+            Carrier::Stream => PacketFate::Drop,
+            Carrier::Datagram => PacketFate::Pass,
+        });
+        world.run_for(SECOND * 40);
+        world.leave_within(source, SECOND);
+        world.run_for(SECOND * 2);
+        world.shut_down(source);
+        drop(blocked);
+        world.set_dns("source", &[node]);
+
+        world.run_until(SECOND * 90, |world| world.is_ready(node));
+
+        assert!(len(world, node) < ENTRIES && !is_complete(world, node));
+    });
 }

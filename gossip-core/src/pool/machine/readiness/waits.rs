@@ -140,7 +140,11 @@ impl Machine {
         }
         self.startup.next_count = self.context.now();
         self.count_minimums();
-        let facts = self.facts();
+        let mut facts = self.facts();
+        if facts.map == MapProgress::Stranded && !facts.has_peers && !facts.has_met_others {
+            self.with_map(|map, context| map.give_up_load(context));
+            facts = self.facts();
+        }
         if self.context.own_wait == Some(id) && self.prolongs_own_wait(&facts) {
             return self.context.timers.set(self.context.now() + WAITS_AGAIN_FOR, Timer::TaskEnd(id));
         }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::SharedMap;
 use super::comparison::{Compared, Comparison, ComparisonStage};
 use super::format::Standing;
-use super::loaded::MapLoaded;
+use super::loaded::{LoadEvent, MapLoaded};
 use crate::base::limit::warn_limited;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -26,6 +26,8 @@ const ASK_AGAIN: Duration = Duration::from_secs(1);
 pub(super) struct BrokenLoad {
     pub(super) sources: BTreeMap<NodeName, Source>,
     ask_at: Time,
+    /// A source that has left with entries that hadn't arrived, and whether it had a file.
+    pub(super) departed: Option<(NodeName, bool)>,
     /// The lost source that the latest warning has named.
     reported: Option<NodeName>,
 }
@@ -140,8 +142,27 @@ impl SharedMap {
             // One that has left has handed its map over.
             if source.had_more && source.has_died {
                 self.roll.add_lost_source(context, &name, source.has_file);
+            } else if source.had_more {
+                self.joining.broken_load.departed = Some((name, source.has_file));
             }
         }
+    }
+
+    /// The load has failed, and the node knows of no other that could still supply the rest. So it goes on like one that has
+    /// met nobody. A source that has left had no other heir then, and counts as lost.
+    pub(crate) fn give_up_load(&mut self, context: &Context) {
+        let MapLoaded::Partly(since) = self.joining.loaded else { return };
+        let broken = &mut self.joining.broken_load;
+        // A member that this node has never met may be the heir, and gets this time to find it.
+        if !broken.sources.is_empty() || context.now().since(since) < context.config.tcp_timeout * 3 {
+            return;
+        }
+        if let Some((name, has_file)) = broken.departed.take() {
+            self.roll.add_lost_source(context, &name, has_file);
+        }
+        self.must_advance = true;
+        self.note(context, LoadEvent::GivenUp);
+        self.update_completeness(context);
     }
 
     /// An operator has forgotten `target`, which is a member or the address of a host. Returns whether the map depended on it.

@@ -28,6 +28,8 @@ pub(super) enum LoadEvent {
     OnlyParts,
     /// The load has failed, or the map had to drop entries, and now has room to fetch them again.
     Gap,
+    /// No node is left that could fill a gap.
+    GivenUp,
     /// The node leaves during a load.
     Left,
     /// A worker has become ready without a join.
@@ -60,10 +62,11 @@ impl MapLoaded {
             // A worker's further load leaves its map whole, and the workers that replace it need to hear that.
             LoadEvent::Left if self == Self::Yes && facts.is_worker => Self::Yes,
             LoadEvent::OnlyParts | LoadEvent::Gap | LoadEvent::Left => Self::Partly(facts.now),
+            LoadEvent::GivenUp if matches!(self, Self::Partly(_)) => Self::No,
             // Workers that join it later don't make its map incomplete again.
             LoadEvent::PoolBegun if !facts.outlook.has_others => Self::Yes,
             LoadEvent::Review if self.needs_nothing_more(facts) => Self::Yes,
-            LoadEvent::PoolBegun | LoadEvent::Review => self,
+            LoadEvent::GivenUp | LoadEvent::PoolBegun | LoadEvent::Review => self,
         }
     }
 

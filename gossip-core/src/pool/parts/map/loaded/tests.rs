@@ -1,6 +1,6 @@
 //! Goes through all combinations of a state, an event and the facts.
 
-use super::LoadEvent::{Confirmed, Gap, Left, OnlyParts, PoolBegun, Review, Supplied};
+use super::LoadEvent::{Confirmed, Gap, GivenUp, Left, OnlyParts, PoolBegun, Review, Supplied};
 use super::MapLoaded::{No, Partly, Unconfirmed, Yes};
 use super::*;
 use crate::base::combinations::for_each;
@@ -26,7 +26,7 @@ fn always(rule: impl Fn(MapLoaded, LoadEvent, &LoadFacts, MapLoaded) -> Option<b
             is_awaited: choose.flag(),
         };
         let before = choose.of(&[No, Unconfirmed, Yes, Partly(Time::ZERO)]);
-        let event = choose.of(&[Confirmed, Supplied, OnlyParts, Gap, Left, PoolBegun, Review]);
+        let event = choose.of(&[Confirmed, Supplied, OnlyParts, Gap, GivenUp, Left, PoolBegun, Review]);
         let after = before.after(event, &facts);
         let holds = rule(before, event, &facts, after);
         assert_ne!(holds, Some(false), "{event:?} turns {before:?} into {after:?} with {facts:#?}");
