@@ -135,6 +135,12 @@ impl Record {
             })
     }
 
+    /// Whether it is a suspect that this node has neither probed nor found silent since the suspicion began.
+    pub(super) fn awaits_probe(&self) -> bool {
+        let probed = || self.history.as_ref().and_then(|history| history.probed_as_suspect);
+        self.state == State::Suspect && !self.is_silent() && probed().is_none_or(|at| at < self.since)
+    }
+
     /// Whether it has responded to this node's last probe only over TCP.
     pub(super) fn lacks_udp(&self) -> bool {
         let silence = self.history.as_ref().and_then(|history| history.silence.as_ref());

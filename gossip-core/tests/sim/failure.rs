@@ -8,6 +8,7 @@ use std::time::Duration;
 use gossip_core::internal::pool::api::config::PoolConfig;
 use gossip_core::internal::swim::node::State;
 use gossip_core::sim::bounds;
+use gossip_core::sim::world::World;
 
 use crate::{cluster, for_each_seed};
 
@@ -140,5 +141,21 @@ fn a_node_that_fails_just_after_its_join_is_found_in_the_usual_time() {
 
         let took = world.run_until(MINUTE, |world| world.state(nodes[0], newcomer) == Some(State::Dead));
         assert!((SECOND * 39 / 10..6 * SECOND).contains(&took), "{took:?}");
+    });
+}
+
+#[test]
+fn all_members_of_a_small_pool_learn_of_a_silent_one_together() {
+    for_each_seed(10, |world| {
+        let nodes = cluster(world, 8, &PoolConfig::lan(1));
+        let (&silent, others) = nodes.split_last().unwrap();
+        let is_dead_for = |world: &World, node| world.state(node, silent) == Some(State::Dead);
+        world.pause(silent);
+
+        let first = world.run_until(MINUTE, |world| others.iter().any(|&node| is_dead_for(world, node)));
+        let rest = world.run_until(MINUTE, |world| others.iter().all(|&node| is_dead_for(world, node)));
+
+        // A member that still has to check the report needs a `probe_timeout` more.
+        assert!(first >= 5 * SECOND && rest < SECOND / 4, "{first:?}, and then {rest:?}");
     });
 }

@@ -42,6 +42,8 @@ pub struct SuspicionHistory {
     pub(in crate::swim) suspicion: Option<Suspicion>,
     /// When it last became a suspect, even if the suspicion was gossiped only later.
     pub(in crate::swim) suspected: Time,
+    /// When this node last began to probe it as a suspect.
+    pub(in crate::swim) probed_as_suspect: Option<Time>,
     /// The last probe without a direct ack in time.
     pub(in crate::swim) silence: Option<Silence>,
     /// When the first such probe since its last ack was sent.

@@ -112,7 +112,7 @@ impl Swim {
         live * all / all.clamp(1, SAMPLE)
     }
 
-    pub(super) fn is_small_pool(&self) -> bool {
+    pub(in crate::swim) fn is_small_pool(&self) -> bool {
         self.estimate_live() <= SMALL_POOL
     }
 
