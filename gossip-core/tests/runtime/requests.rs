@@ -1,5 +1,8 @@
 //! Requests and ordered messages with real sockets and threads. The simulator tests the rules of links.
 
+use std::collections::VecDeque;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
@@ -134,6 +137,34 @@ fn a_panic_in_the_function_of_a_call_does_not_end_the_pool() {
     for _ in 0..2 {
         assert_eq!(refusal(pool.request("a", "t", "x", PATIENCE)), Refusal::UnknownTopic);
     }
+}
+
+/// The driver reads and writes the sockets of links itself, and must still find time for its datagrams.
+#[test]
+fn pings_are_answered_while_large_calls_never_pause() {
+    let [(_a, a), (b_node, b)] = pair(None);
+    let events = Events::new(64);
+    let _server = b.serve("t", 64, &events, 0).unwrap();
+    let request = Bytes::from(vec![7; MAX_REQUEST_LEN]);
+    let is_over = AtomicBool::new(false);
+
+    thread::scope(|scope| {
+        let flood = scope.spawn(|| {
+            let mut open: VecDeque<_> = (0..8).map(|_| begin(&a, "b", "t", request.clone())).collect();
+            while let Some(result) = open.pop_front() {
+                let (message, responder) = next_request(&events);
+                if !is_over.load(Relaxed) {
+                    open.push_back(begin(&a, "b", "t", request.clone()));
+                }
+                responder.reply(message.bytes).unwrap();
+                assert!(result.recv().unwrap().unwrap() == request);
+            }
+        });
+        let answered = (0..20).take_while(|_| a.ping(b_node.local_addr(), PATIENCE).is_ok()).count();
+        is_over.store(true, Relaxed);
+        flood.join().unwrap();
+        assert_eq!(answered, 20);
+    });
 }
 
 #[test]

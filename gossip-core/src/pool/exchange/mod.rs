@@ -1,7 +1,8 @@
 //! The protocol on one TCP connection, without the socket: bytes and time go in, bytes and news come out.
 //!
 //! An exchange is separate from its pool's machine because decrypting, decompressing and decoding megabytes must not
-//! delay an ack. It runs in the task of its connection, and the machine receives only the results.
+//! delay an ack. It runs in the task of its connection, and the machine receives only the results. A link works in short
+//! steps, so the driver runs it itself.
 //!
 //! # The contract
 //!

@@ -1,7 +1,7 @@
 //! The task of one TCP connection of a pool.
 //!
 //! It opens a connection or gets an accepted one, moves bytes between the socket and its `Exchange`, and reports to the
-//! driver.
+//! driver. If the connection becomes a link, the task passes its socket to the driver, and ends.
 
 use std::future::poll_fn;
 use std::io;
@@ -23,18 +23,18 @@ use tokio::task::{block_in_place, yield_now};
 use tokio::time::sleep;
 use tracing::info;
 
-use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::net::bind::{set_reset_on_close, set_stream_options};
 use crate::net::tcp::backlog::{is_at_limit, shed_enough, shed_surplus};
 use crate::net::tcp::dial::connect;
-use crate::pool::exchange::traffic::Traffic;
-use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeInput, ExchangeNews, RefusalNews};
+use crate::pool::exchange::{ExchangeError, ExchangeInput, ExchangeNews, RefusalNews};
 use crate::runtime::config::Config;
 use crate::runtime::driver::deadline::Deadline;
 use crate::runtime::driver::first_request::FirstRequest;
 use crate::runtime::driver::input::Input;
-use crate::runtime::driver::writing::{poll_write, try_write};
+use crate::runtime::driver::link_socket::NewLink;
+use crate::runtime::driver::reporting::{ReportingExchange, broken};
+use crate::runtime::driver::writing::{WRITE_MAX, poll_write, try_write};
 use crate::runtime::node::resources::PoolResources;
 use crate::wire::link::WriteBuffer;
 
@@ -45,9 +45,6 @@ pub(crate) const LONG_TURN: Duration = Duration::from_micros(500);
 const CHUNK: usize = 1024;
 const CHUNK_MAX: usize = 64 * 1024;
 
-/// One write has up to about this many bytes of a long record.
-const WRITE_MAX: usize = 512 * 1024;
-
 /// Processing this many bytes at once would delay other tasks.
 const BLOCKING_BYTES: usize = 64 * 1024;
 
@@ -56,30 +53,13 @@ const RESET_WITHIN: [Duration; 2] = [Duration::from_millis(2), Duration::from_mi
 
 /// The state of the task that runs one exchange.
 pub(super) struct ConnectionTask {
-    id: ExchangeId,
-    exchange: Exchange,
+    own: ReportingExchange,
     request: FirstRequest,
     /// `None` for an accepted connection.
     dialled: Option<SocketAddr>,
     deadline: Deadline,
     /// Closed when the driver ends the exchange. Boxed, because the channel allocates 32 slots at once.
     instructions: UnboundedReceiver<Box<ExchangeInput>>,
-    /// The driver knows that the exchange has ended.
-    is_reported: bool,
-    link_reads: Arc<Semaphore>,
-    resources: Arc<PoolResources>,
-}
-
-impl Drop for ConnectionTask {
-    fn drop(&mut self) {
-        let traffic = self.exchange.traffic();
-        if traffic != Traffic::default() {
-            let _ = self.resources.inputs.send(Input::Traffic(traffic));
-        }
-        if !self.is_reported {
-            self.send_news(ExchangeNews::Failed(ExchangeError::Dropped));
-        }
-    }
 }
 
 enum SocketEvent {
@@ -101,73 +81,65 @@ struct OpenSocket {
     /// The source of events that is polled first. The sources take turns, so that none starves.
     next_source: usize,
     at_eof: bool,
-    /// The peer of a link has closed the connection, and its last frames may still be unread.
-    is_unwritable: bool,
     resets_on_close: bool,
-    /// The peer would interpret a FIN as the end of this process.
     is_watch: bool,
     /// Time spent on received bytes since other tasks had a turn.
     worked: Duration,
+}
+
+/// Makes the close of a watch a reset, however its task ends, but not if the process does. The peer would interpret a FIN
+/// as the end of this process.
+struct WatchGuard<'a> {
+    socket: &'a mut OpenSocket,
     resources: Arc<PoolResources>,
 }
 
-impl Drop for OpenSocket {
-    /// This runs however the task ends, but not if the process does.
+impl Drop for WatchGuard<'_> {
     fn drop(&mut self) {
-        if self.is_watch && !self.resources.is_abandoned.load(Relaxed) {
-            let _ = set_reset_on_close(&self.stream, true);
+        if self.socket.is_watch && !self.resources.is_abandoned.load(Relaxed) {
+            let _ = set_reset_on_close(&self.socket.stream, true);
         }
     }
 }
 
 /// Why a task is done with its socket.
-#[derive(PartialEq)]
-pub(super) enum SocketEnd {
+enum SocketEnd {
     Over,
+    /// The connection has become a link, with these bytes still to write.
+    Link(TcpStream, WriteBuffer),
     /// The request must be repeated on a new connection.
     Repeat,
 }
 
 impl ConnectionTask {
     pub(super) fn new(
-        id: ExchangeId,
-        exchange: Exchange,
+        own: ReportingExchange,
         request: FirstRequest,
         instructions: UnboundedReceiver<Box<ExchangeInput>>,
-        link_reads: Arc<Semaphore>,
-        resources: Arc<PoolResources>,
     ) -> Self {
-        let deadline = Deadline::new(resources.clock);
-        Self {
-            id,
-            exchange,
-            request,
-            dialled: None,
-            deadline,
-            instructions,
-            is_reported: false,
-            link_reads,
-            resources,
-        }
+        let deadline = Deadline::new(own.resources.clock);
+        Self { own, request, dialled: None, deadline, instructions }
     }
 
-    pub(super) async fn connect(&mut self, to: SocketAddr) {
+    pub(super) async fn connect(mut self, to: SocketAddr) {
         self.dialled = Some(to);
-        let mut is_large = self.exchange.encoded_len() >= BLOCKING_BYTES;
+        let mut is_large = self.own.exchange.encoded_len() >= BLOCKING_BYTES;
         while let Some((stream, rtt)) = self.try_connect(to).await {
-            let now = self.resources.clock.now();
-            run_blocking(&self.resources.blocking_permits, self.exchange.encoded_len(), || {
-                self.exchange.handle_connected(now)
+            let now = self.own.resources.clock.now();
+            run_blocking(&self.own.resources.blocking_permits, self.own.exchange.encoded_len(), || {
+                self.own.exchange.handle_connected(now)
             })
             .await;
             // Nothing has been written yet, so the encoded request can move to a new connection.
-            if std::mem::take(&mut is_large) && is_stale(&stream, self.resources.clock.now().since(now)) {
+            if std::mem::take(&mut is_large) && is_stale(&stream, self.own.resources.clock.now().since(now)) {
                 continue;
             }
-            if self.run(stream, rtt).await == SocketEnd::Over {
-                return;
+            match self.run(stream, rtt).await {
+                SocketEnd::Over => return,
+                SocketEnd::Link(stream, unwritten) => return self.pass_to_driver(stream, unwritten),
+                SocketEnd::Repeat => {}
             }
-            self.resources.scope.enter(|| {
+            self.own.resources.scope.enter(|| {
                 info!(
                     %to,
                     hint = "look for packet loss, or raise sniff_timeout there",
@@ -177,9 +149,21 @@ impl ConnectionTask {
         }
     }
 
+    pub(super) async fn serve(mut self, stream: TcpStream) {
+        if let SocketEnd::Link(stream, unwritten) = self.run(stream, Duration::ZERO).await {
+            self.pass_to_driver(stream, unwritten);
+        }
+    }
+
+    fn pass_to_driver(self, stream: TcpStream, unwritten: WriteBuffer) {
+        let inputs = self.own.resources.inputs.clone();
+        let new = NewLink { link: self.own, stream, unwritten, instructions: self.instructions };
+        let _ = inputs.send(Input::NewLink(Box::new(new)));
+    }
+
     /// A connection to `to`, and the time that it took; `None` once the exchange is over.
     async fn try_connect(&mut self, to: SocketAddr) -> Option<(TcpStream, Duration)> {
-        let begun = self.resources.clock.now();
+        let begun = self.own.resources.clock.now();
         let connected = {
             let mut connecting = pin!(async {
                 match connect(to).await {
@@ -191,9 +175,9 @@ impl ConnectionTask {
             loop {
                 tokio::select! {
                     connected = &mut connecting => break connected,
-                    () = self.deadline.wait(self.exchange.poll_timeout()) => {
-                        self.exchange.handle_timeout(self.resources.clock.now());
-                        if self.exchange.is_over() {
+                    () = self.deadline.wait(self.own.exchange.poll_timeout()) => {
+                        self.own.exchange.handle_timeout(self.own.resources.clock.now());
+                        if self.own.exchange.is_over() {
                             self.report();
                             return None;
                         }
@@ -203,19 +187,19 @@ impl ConnectionTask {
                 }
             }
         };
-        let now = self.resources.clock.now();
+        let now = self.own.resources.clock.now();
         match connected {
             Ok(stream) => {
                 shed_surplus();
                 // A failure only costs time, and the exchange has a deadline.
                 let _ = set_stream_options(&stream);
-                self.exchange.set_source_port(|| stream.local_addr().map_or(0, |addr| addr.port()));
-                self.exchange.set_round_trip(|| gossip_os::round_trip(&stream));
-                self.exchange.set_segment_size(|| SockRef::from(&stream).tcp_mss().ok()?.try_into().ok());
+                self.own.exchange.set_source_port(|| stream.local_addr().map_or(0, |addr| addr.port()));
+                self.own.exchange.set_round_trip(|| gossip_os::round_trip(&stream));
+                self.own.exchange.set_segment_size(|| SockRef::from(&stream).tcp_mss().ok()?.try_into().ok());
                 Some((stream, now.since(begun)))
             }
             Err(error) => {
-                self.exchange.handle_failure(now, ExchangeError::Connect(broken(&error)));
+                self.own.exchange.handle_failure(now, ExchangeError::Connect(broken(&error)));
                 self.report();
                 None
             }
@@ -223,74 +207,81 @@ impl ConnectionTask {
     }
 
     /// Runs the exchange on `stream`, which took `rtt` to connect.
-    pub(super) async fn run(&mut self, stream: TcpStream, rtt: Duration) -> SocketEnd {
+    async fn run(&mut self, stream: TcpStream, rtt: Duration) -> SocketEnd {
         let mut socket = OpenSocket {
             stream,
-            opened: self.resources.clock.now(),
+            opened: self.own.resources.clock.now(),
             rtt,
             chunk: vec![0; CHUNK],
             unwritten: WriteBuffer::default(),
             next_source: 0,
             at_eof: false,
-            is_unwritable: false,
             resets_on_close: false,
             is_watch: false,
             worked: Duration::ZERO,
-            resources: Arc::clone(&self.resources),
         };
         socket.unwritten.share(self.request.repeated());
         if socket.unwritten.is_empty()
-            && let Some(first) = self.exchange.poll_write()
+            && let Some(first) = self.own.exchange.poll_write()
         {
             self.request.begin(&first);
             socket.unwritten.share(first);
         }
-        let end = loop {
-            socket.is_watch = self.exchange.is_watch();
-            if socket.resets_on_close != self.exchange.ends_by_reset() {
-                socket.resets_on_close = !socket.resets_on_close;
-                let _ = set_reset_on_close(&socket.stream, socket.resets_on_close);
-            }
-            self.report();
-            if self.exchange.is_over() {
-                break SocketEnd::Over;
-            }
-            self.refill(&mut socket);
-            socket.unwritten.trim();
-            let event = poll_fn(|cx| self.poll_event(cx, &mut socket)).await;
-            if let Break(end) = self.handle(&mut socket, event).await {
-                break end;
-            }
-        };
-        if end == SocketEnd::Over && !socket.resets_on_close && !socket.is_watch {
+        let guard = WatchGuard { socket: &mut socket, resources: Arc::clone(&self.own.resources) };
+        let end = self.exchange_bytes(guard.socket).await;
+        drop(guard);
+        let Some(end) = end else { return SocketEnd::Link(socket.stream, socket.unwritten) };
+        if matches!(end, SocketEnd::Over) && !socket.resets_on_close && !socket.is_watch {
             // Closing is not enough: a forked child may hold the connection open.
             let _ = SockRef::from(&socket.stream).shutdown(Shutdown::Both);
         }
         end
     }
 
+    /// Returns `None` when the connection has become a link.
+    async fn exchange_bytes(&mut self, socket: &mut OpenSocket) -> Option<SocketEnd> {
+        loop {
+            socket.is_watch = self.own.exchange.is_watch();
+            if socket.resets_on_close != self.own.exchange.ends_by_reset() {
+                socket.resets_on_close = !socket.resets_on_close;
+                let _ = set_reset_on_close(&socket.stream, socket.resets_on_close);
+            }
+            self.report();
+            if self.own.exchange.is_over() {
+                return Some(SocketEnd::Over);
+            }
+            if self.own.exchange.is_link() {
+                return None;
+            }
+            self.refill(socket);
+            socket.unwritten.trim();
+            let event = poll_fn(|cx| self.poll_event(cx, socket)).await;
+            if let Break(end) = self.handle(socket, event).await {
+                return Some(end);
+            }
+        }
+    }
+
     /// Fetches the next bytes to write, if the earlier ones are written.
     fn refill(&mut self, socket: &mut OpenSocket) {
         if socket.unwritten.is_empty() {
-            self.exchange.poll_write_into(&mut socket.unwritten, WRITE_MAX);
+            self.own.exchange.poll_write_into(&mut socket.unwritten, WRITE_MAX);
         }
     }
 
     fn poll_event(&mut self, cx: &mut Context<'_>, socket: &mut OpenSocket) -> Poll<SocketEvent> {
         const SOURCES: usize = 4;
-        let OpenSocket { stream, chunk, unwritten, at_eof, is_unwritable, next_source, .. } = socket;
+        let OpenSocket { stream, chunk, unwritten, at_eof, next_source, .. } = socket;
         for _ in 0..SOURCES {
             let event = match std::mem::replace(next_source, (*next_source + 1) % SOURCES) {
                 0 => (self.instructions.poll_recv(cx))
                     .map(|input| input.map_or(SocketEvent::Released, SocketEvent::Instruction)),
-                1 if !unwritten.is_empty() && !*is_unwritable => {
-                    poll_write(cx, stream, unwritten).map(SocketEvent::Written)
-                }
-                2 if !*at_eof => match self.exchange.link_buffer() {
-                    Some(mut buffer) => pin!(stream.read_buf(&mut buffer)).poll(cx).map(SocketEvent::Read),
-                    None => pin!(stream.read(chunk)).poll(cx).map(SocketEvent::Read),
-                },
-                3 => self.deadline.poll_wait(cx, self.exchange.poll_timeout()).map(|()| SocketEvent::Timeout),
+                1 if !unwritten.is_empty() => poll_write(cx, stream, unwritten).map(SocketEvent::Written),
+                2 if !*at_eof => pin!(stream.read(chunk)).poll(cx).map(SocketEvent::Read),
+                3 => self
+                    .deadline
+                    .poll_wait(cx, self.own.exchange.poll_timeout())
+                    .map(|()| SocketEvent::Timeout),
                 _ => Poll::Pending,
             };
             if event.is_ready() {
@@ -301,16 +292,16 @@ impl ConnectionTask {
     }
 
     async fn handle(&mut self, socket: &mut OpenSocket, event: SocketEvent) -> ControlFlow<SocketEnd> {
-        let now = self.resources.clock.now();
+        let now = self.own.resources.clock.now();
         let is_ended = matches!(event, SocketEvent::Read(Ok(0) | Err(_)) | SocketEvent::Written(Err(_)));
-        if is_ended && self.exchange.may_ask_again() {
+        if is_ended && self.own.exchange.may_ask_again() {
             self.repeat_if_late(socket, now)?;
         }
         match event {
             SocketEvent::Instruction(input) => {
                 let is_urgent = matches!(*input, ExchangeInput::Verdict { .. } | ExchangeInput::Link(_));
-                run_blocking(&self.resources.blocking_permits, input.encoded_len(), || {
-                    self.exchange.handle_input(now, *input)
+                run_blocking(&self.own.resources.blocking_permits, input.encoded_len(), || {
+                    self.own.exchange.handle_input(now, *input)
                 })
                 .await;
                 if is_urgent && socket.unwritten.is_empty() {
@@ -318,40 +309,21 @@ impl ConnectionTask {
                 }
             }
             SocketEvent::Released => {
-                self.is_reported = true;
-                self.flush_link(socket, now);
+                self.own.is_reported = true;
                 return Break(SocketEnd::Over);
             }
-            SocketEvent::Written(Ok(count)) => {
-                self.on_written(socket, now, count);
-                // The next frame of a link has been compressed and encrypted meanwhile.
-                if !socket.unwritten.is_empty() {
-                    self.share_thread(socket, now).await;
-                }
-            }
+            SocketEvent::Written(Ok(count)) => self.on_written(socket, now, count),
             SocketEvent::Read(Ok(0)) => self.on_eof(socket, now).await,
-            SocketEvent::Read(Ok(count)) if self.exchange.is_link() => {
-                self.read_frames(now, count).await;
-                while self.exchange.has_unread_frames() {
-                    yield_now().await;
-                    self.read_frames(now, 0).await;
-                }
-                self.share_thread(socket, now).await;
-            }
             SocketEvent::Read(Ok(count)) => self.on_read(socket, now, count).await?,
-            // Nothing would repeat the last results or confirmations. Reading ends after them.
-            SocketEvent::Written(Err(error)) if self.exchange.is_link() && is_closed_by_peer(&error) => {
-                socket.is_unwritable = true;
-            }
             SocketEvent::Written(Err(error)) | SocketEvent::Read(Err(error)) => {
-                self.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
+                self.own.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
             }
-            SocketEvent::Timeout => self.exchange.handle_timeout(now),
+            SocketEvent::Timeout => self.own.exchange.handle_timeout(now),
         }
         Continue(())
     }
 
-    /// Writes a verdict or a frame at once. The driver may end the exchange next, and the sender would then not learn
+    /// Writes a verdict or a welcome at once. The driver may end the exchange next, and the sender would then not learn
     /// that its message was accepted.
     fn write_at_once(&mut self, socket: &mut OpenSocket, now: Time) {
         self.refill(socket);
@@ -362,38 +334,27 @@ impl ConnectionTask {
         }
     }
 
-    /// Writes as many frames as the socket takes, so that a shutdown doesn't cut off the responses before it.
-    fn flush_link(&mut self, socket: &mut OpenSocket, now: Time) {
-        while self.exchange.is_link()
-            && !socket.unwritten.is_empty()
-            && let Ok(count @ 1..) = try_write(&socket.stream, &socket.unwritten)
-        {
-            self.on_written(socket, now, count);
-        }
-    }
-
     fn on_written(&mut self, socket: &mut OpenSocket, now: Time, count: usize) {
         socket.unwritten.advance(count);
-        self.exchange.note_time(now);
         if !socket.unwritten.is_empty() {
-            return self.exchange.handle_partly_written(now, socket.unwritten.len());
+            return self.own.exchange.handle_partly_written(now, socket.unwritten.len());
         }
         self.refill(socket);
         if socket.unwritten.is_empty() {
-            self.exchange.handle_written(now);
+            self.own.exchange.handle_written(now);
         }
     }
 
     async fn on_eof(&mut self, socket: &mut OpenSocket, now: Time) {
         socket.at_eof = true;
         // A peer that closed before this node's bytes arrived sends a reset after its FIN. That is not a delivery.
-        if self.exchange.ends_well_by_eof() {
+        if self.own.exchange.ends_well_by_eof() {
             sleep((2 * socket.rtt).clamp(RESET_WITHIN[0], RESET_WITHIN[1])).await;
         }
         match socket.stream.take_error() {
-            Ok(None) => self.exchange.handle_eof(now),
+            Ok(None) => self.own.exchange.handle_eof(now),
             Ok(Some(error)) | Err(error) => {
-                self.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
+                self.own.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
             }
         }
     }
@@ -402,12 +363,12 @@ impl ConnectionTask {
         let bytes = socket.chunk.get(..count).unwrap_or_default();
         if let Some(answer) = self.request.foreign(bytes) {
             self.repeat_if_late(socket, now)?;
-            self.exchange.handle_failure(now, ExchangeError::Foreign(answer));
+            self.own.exchange.handle_failure(now, ExchangeError::Foreign(answer));
             return Continue(());
         }
         self.request = FirstRequest::Settled;
-        run_blocking(&self.resources.blocking_permits, self.exchange.decoded_len(bytes), || {
-            self.exchange.handle_bytes(now, bytes)
+        run_blocking(&self.own.resources.blocking_permits, self.own.exchange.decoded_len(bytes), || {
+            self.own.exchange.handle_bytes(now, bytes)
         })
         .await;
         if count == socket.chunk.len() && count < CHUNK_MAX {
@@ -417,24 +378,9 @@ impl ConnectionTask {
         Continue(())
     }
 
-    /// Passes the frames of a link to the driver, as soon as it has room for them.
-    async fn read_frames(&mut self, now: Time, count: usize) {
-        // The semaphore is never closed, so this can't fail.
-        let Ok(permit) = Arc::clone(&self.link_reads).acquire_owned().await else { return };
-        self.exchange.handle_link_read(now, count);
-        if let Some(batch) = self.exchange.poll_frames() {
-            let _ = self.resources.inputs.send(Input::Frames(
-                self.id,
-                batch,
-                self.exchange.take_traffic(),
-                permit,
-            ));
-        }
-    }
-
     /// Yields if the task has worked for long. Its latest step began at `begun`.
     async fn share_thread(&mut self, socket: &mut OpenSocket, begun: Time) {
-        socket.worked += self.resources.clock.now().since(begun);
+        socket.worked += self.own.resources.clock.now().since(begun);
         if socket.worked >= LONG_TURN {
             // A task that was woken on this thread cannot move to another one.
             socket.worked = Duration::ZERO;
@@ -449,28 +395,23 @@ impl ConnectionTask {
     }
 
     fn report(&mut self) {
-        while let Some(news) = self.exchange.poll_news() {
-            self.is_reported |= matches!(news, ExchangeNews::Finished | ExchangeNews::Failed(_));
+        while let Some(news) = self.own.exchange.poll_news() {
             if let Some(to) = self.dialled {
                 self.compare_with_other_pools(to, &news);
             }
-            self.send_news(news);
+            self.own.send_news(news);
         }
     }
 
-    fn compare_with_other_pools(&self, to: SocketAddr, news: &ExchangeNews) {
-        let (met, pool) = (&self.resources.port.met_nodes, self.resources.id);
+    fn compare_with_other_pools(&mut self, to: SocketAddr, news: &ExchangeNews) {
+        let (met, pool) = (&self.own.resources.port.met_nodes, self.own.resources.id);
         match news {
             ExchangeNews::RemoteState(state) => met.add(to, pool, state.join),
             ExchangeNews::Failed(ExchangeError::OtherPool) if met.has_other_pool(to, pool) => {
-                self.send_news(ExchangeNews::Refusal(RefusalNews::SharesOtherPool));
+                self.own.send_news(ExchangeNews::Refusal(RefusalNews::SharesOtherPool));
             }
             _ => {}
         }
-    }
-
-    fn send_news(&self, news: ExchangeNews) {
-        let _ = self.resources.inputs.send(Input::News(self.id, news));
     }
 }
 
@@ -494,14 +435,6 @@ fn is_stale(stream: &TcpStream, encoding: Duration) -> bool {
     let has_reacted = !peeked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
     // A port with a native listener passes the connection to that listener, which this side can't observe.
     has_reacted || encoding >= Config::default().sniff_timeout
-}
-
-fn is_closed_by_peer(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
-}
-
-fn broken(error: &io::Error) -> Broken {
-    Broken { text: error.to_string(), os_error: error.raw_os_error() }
 }
 
 #[cfg(test)]

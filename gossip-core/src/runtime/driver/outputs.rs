@@ -92,7 +92,7 @@ impl Driver {
             | Action::Link { .. }
             | Action::Finish { .. } => {
                 if let Some((id, input)) = action.into_exchange() {
-                    self.streams.instruct(id, input);
+                    self.streams.instruct(now, id, input);
                 }
             }
             Action::Relabel { labels } => {
@@ -103,7 +103,7 @@ impl Driver {
                 self.machine.handle_relabelled(now, changed.is_ok());
             }
             Action::Progress { id, progress } => self.calls.progress(id, progress),
-            Action::Drop { id } => self.streams.close(id),
+            Action::Drop { id } => self.streams.close(now, id),
             Action::Resolve => self.look_up_seeds(),
             Action::Tell(notice) => {
                 if let Notice::Migrated(_) = notice {

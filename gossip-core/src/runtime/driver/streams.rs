@@ -1,31 +1,38 @@
 //! The driver's table of the TCP connections of a pool.
 //!
-//! Each connection has its own task. The driver sends it instructions through a channel, and dropping the sender ends
-//! the task and the connection.
+//! Each connection begins with its own task. The driver sends it instructions through a channel, and dropping the sender
+//! ends the task and the connection. The socket of a link moves into this table after its handshake.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::SocketAddr;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::sync::Arc;
+use std::task::Context;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::base::ids::ExchangeId;
+use crate::base::time::Time;
+use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{Exchange, ExchangeInput};
 use crate::runtime::driver::connection::ConnectionTask;
 use crate::runtime::driver::first_request::FirstRequest;
+use crate::runtime::driver::link_socket::{LinkSocket, NewLink};
+use crate::runtime::driver::link_turns::{Allowance, ReadyLinks};
+use crate::runtime::driver::reporting::ReportingExchange;
 use crate::runtime::node::resources::PoolResources;
+use crate::wire::link::Batch;
 
 /// The limit on inbound connections that a pool serves at once.
 pub(crate) const INBOUND_MAX: usize = 256;
 
-/// The limit on reads from links that the driver hasn't handled. Without one, fast peers could fill its channel.
-const LINK_READS_MAX: usize = 16;
+/// The deadlines of links are checked at most this often, because that visits all connections.
+const SWEEP_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The driver's handles to the connections of a pool.
 pub(crate) struct Streams {
@@ -35,16 +42,37 @@ pub(crate) struct Streams {
     outbound: usize,
     /// Each accepted connection holds a clone until its task has had its first turn.
     unread: Arc<()>,
-    /// One permit for each read from a link that may wait for the driver.
-    link_reads: Arc<Semaphore>,
+    ready: ReadyLinks,
+    allowance: Allowance,
+    /// No deadline of a link is earlier, by more than `SWEEP_INTERVAL`.
+    next_sweep: Time,
     resources: Arc<PoolResources>,
 }
 
-#[derive(Debug)]
 struct StreamHandle {
-    instructions: UnboundedSender<Box<ExchangeInput>>,
+    owner: Owner,
     /// `None` for a watch, and for the inbound connection of a link.
     counted: Option<Opener>,
+}
+
+/// Who has the socket.
+enum Owner {
+    Task(UnboundedSender<Box<ExchangeInput>>),
+    Driver(Box<LinkSocket>),
+    /// The link has panicked, and the news of its end is on the way.
+    Nobody,
+}
+
+impl Owner {
+    /// A bug in the code of one link ends only its connection, as it does for a connection with a task.
+    fn with_link<T>(&mut self, work: impl FnOnce(&mut LinkSocket) -> T) -> Option<T> {
+        let Self::Driver(link) = self else { return None };
+        let result = catch_unwind(AssertUnwindSafe(|| work(link))).ok();
+        if result.is_none() {
+            *self = Self::Nobody;
+        }
+        result
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -55,8 +83,16 @@ enum Opener {
 
 impl Streams {
     pub(crate) fn new(resources: Arc<PoolResources>) -> Self {
-        let link_reads = Arc::new(Semaphore::new(LINK_READS_MAX));
-        Self { open: BTreeMap::new(), inbound: 0, outbound: 0, unread: Arc::default(), link_reads, resources }
+        Self {
+            open: BTreeMap::new(),
+            inbound: 0,
+            outbound: 0,
+            unread: Arc::default(),
+            ready: ReadyLinks::default(),
+            allowance: Allowance::new(),
+            next_sweep: Time::FAR,
+            resources,
+        }
     }
 
     /// Whether one more inbound connection may be served.
@@ -71,16 +107,15 @@ impl Streams {
 
     /// Connects to `to` and runs `exchange` there.
     pub(crate) fn connect(&mut self, id: ExchangeId, exchange: Exchange, to: SocketAddr) {
-        let mut task = self.register(id, exchange, Opener::ThisNode);
-        tokio::spawn(async move { task.connect(to).await });
+        tokio::spawn(self.register(id, exchange, Opener::ThisNode).connect(to));
     }
 
     /// Runs `exchange` on an accepted connection.
     pub(crate) fn serve(&mut self, id: ExchangeId, exchange: Exchange, stream: TcpStream) {
-        let mut task = self.register(id, exchange, Opener::Peer);
+        let task = self.register(id, exchange, Opener::Peer);
         let mut unread = Some(Arc::clone(&self.unread));
         tokio::spawn(async move {
-            let mut running = pin!(task.run(stream, Duration::ZERO));
+            let mut running = pin!(task.serve(stream));
             let poll = poll_fn(|cx| {
                 let _until_polled = unread.take();
                 running.as_mut().poll(cx)
@@ -95,10 +130,79 @@ impl Streams {
     }
 
     /// Sends an instruction to an exchange.
-    pub(crate) fn instruct(&self, id: ExchangeId, input: ExchangeInput) {
-        if let Some(held) = self.open.get(&id) {
-            let _ = held.instructions.send(Box::new(input));
+    pub(crate) fn instruct(&mut self, now: Time, id: ExchangeId, input: ExchangeInput) {
+        let Some(held) = self.open.get_mut(&id) else { return };
+        if let Owner::Task(instructions) = &held.owner {
+            let _ = instructions.send(Box::new(input));
+            return;
         }
+        held.owner.with_link(|link| {
+            link.instruct(now, input, &mut self.allowance);
+            self.next_sweep = self.next_sweep.min(link.deadline());
+        });
+    }
+
+    /// Takes over the socket of a new link.
+    pub(crate) fn adopt(&mut self, now: Time, new: NewLink) {
+        let id = new.id();
+        let mut owner = Owner::Driver(LinkSocket::new(now, new, &self.ready));
+        match self.open.get_mut(&id) {
+            Some(held) => held.owner = owner,
+            None => _ = owner.with_link(|link| link.close(now)),
+        }
+    }
+
+    /// Whether a link has work. Otherwise the task is woken when one has.
+    pub(crate) fn poll_links(&self, cx: &Context<'_>) -> bool {
+        self.ready.poll(cx)
+    }
+
+    /// When [`begin_turn`](Self::begin_turn) must be called at the latest.
+    pub(crate) fn due(&self) -> Time {
+        self.next_sweep
+    }
+
+    /// Renews the allowance of the links, and queues those whose deadline has passed.
+    pub(crate) fn begin_turn(&mut self, now: Time) {
+        self.allowance = Allowance::new();
+        if now < self.next_sweep {
+            return;
+        }
+        let mut earliest = Time::FAR;
+        for held in self.open.values() {
+            match &held.owner {
+                Owner::Driver(link) if link.deadline() <= now => link.queue(),
+                Owner::Driver(link) => earliest = earliest.min(link.deadline()),
+                Owner::Task(_) | Owner::Nobody => {}
+            }
+        }
+        self.next_sweep = earliest.max(now + SWEEP_INTERVAL);
+    }
+
+    /// Whether the links have used their allowance for this turn.
+    pub(crate) fn is_allowance_spent(&self) -> bool {
+        self.allowance.is_spent()
+    }
+
+    /// Serves the links that have work, until one has frames or the allowance is spent.
+    pub(crate) fn next_frames(&mut self) -> Option<(Time, ExchangeId, Batch, Traffic)> {
+        while !self.allowance.is_spent() {
+            let id = self.ready.pop()?;
+            let Some(held) = self.open.get_mut(&id) else { continue };
+            let now = self.resources.clock.now();
+            let frames = held.owner.with_link(|link| {
+                let frames = link.serve(now, &mut self.allowance);
+                self.next_sweep = self.next_sweep.min(link.deadline());
+                frames
+            });
+            if let Some((batch, traffic)) = frames.flatten() {
+                // The peer has proved that it is a member, and links have their own limit.
+                let counted = held.counted.take_if(|opener| matches!(opener, Opener::Peer));
+                self.uncount(counted);
+                return Some((now, id, batch, traffic));
+            }
+        }
+        None
     }
 
     pub(crate) fn contains(&self, id: ExchangeId) -> bool {
@@ -112,17 +216,19 @@ impl Streams {
         self.uncount(counted);
     }
 
-    /// Like `exempt`, for the connection of a link that a peer has opened.
-    pub(crate) fn exempt_inbound(&mut self, id: ExchangeId) {
-        if self.open.get(&id).is_some_and(|held| matches!(held.counted, Some(Opener::Peer))) {
-            self.exempt(id);
+    /// Ends an exchange and closes its connection.
+    pub(crate) fn close(&mut self, now: Time, id: ExchangeId) {
+        if let Some(mut held) = self.open.remove(&id) {
+            held.owner.with_link(|link| link.close(now));
+            self.uncount(held.counted);
         }
     }
 
-    /// Ends an exchange and closes its connection.
-    pub(crate) fn close(&mut self, id: ExchangeId) {
-        let counted = self.open.remove(&id).and_then(|held| held.counted);
-        self.uncount(counted);
+    /// The pool ends.
+    pub(crate) fn close_all(&mut self, now: Time) {
+        while let Some((&id, _)) = self.open.first_key_value() {
+            self.close(now, id);
+        }
     }
 
     fn uncount(&mut self, counted: Option<Opener>) {
@@ -135,7 +241,7 @@ impl Streams {
 
     fn register(&mut self, id: ExchangeId, exchange: Exchange, opener: Opener) -> ConnectionTask {
         let (instructions, receiver) = unbounded_channel();
-        self.open.insert(id, StreamHandle { instructions, counted: Some(opener) });
+        self.open.insert(id, StreamHandle { owner: Owner::Task(instructions), counted: Some(opener) });
         let request = match opener {
             Opener::Peer => {
                 self.inbound += 1;
@@ -146,13 +252,8 @@ impl Streams {
                 FirstRequest::Made(Bytes::new())
             }
         };
-        ConnectionTask::new(
-            id,
-            exchange,
-            request,
-            receiver,
-            Arc::clone(&self.link_reads),
-            Arc::clone(&self.resources),
-        )
+        let own =
+            ReportingExchange { id, exchange, is_reported: false, resources: Arc::clone(&self.resources) };
+        ConnectionTask::new(own, request, receiver)
     }
 }

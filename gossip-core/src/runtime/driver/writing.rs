@@ -9,6 +9,9 @@ use tokio::net::TcpStream;
 
 use crate::wire::link::WriteBuffer;
 
+/// One write has up to about this many bytes of a long record.
+pub(super) const WRITE_MAX: usize = 512 * 1024;
+
 const SLICES_MAX: usize = 32;
 
 /// Unlike `send`, the standard library's `writev` can raise SIGPIPE. Apple's sockets have `SO_NOSIGPIPE` instead.

@@ -120,6 +120,17 @@ impl Exchange {
         matches!(&self.stage, ExchangeStage::Linked(channel) if channel.has_unread_frames())
     }
 
+    /// Whether a link has a further frame to write.
+    pub(crate) fn has_link_frame(&self) -> bool {
+        matches!(&self.stage, ExchangeStage::Linked(channel) if channel.has_frame())
+    }
+
+    /// How many bytes a link has compressed or decompressed since the last call.
+    pub(crate) fn take_coded_bytes(&mut self) -> usize {
+        let ExchangeStage::Linked(channel) = &mut self.stage else { return 0 };
+        std::mem::take(&mut channel.coded)
+    }
+
     /// The next news, if it consists of frames.
     pub(crate) fn poll_frames(&mut self) -> Option<crate::wire::link::Batch> {
         match self.news.pop_front()? {
