@@ -1242,7 +1242,8 @@ gossip_status_t gossip_addr_format(const gossip_addr_t *addr,
 GOSSIP_API gossip_status_t gossip_config_new(gossip_config_t **config);
 
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
-/// docs/reference/settings.md and `gossip_config_key_at` list the settings. On failure nothing changes.
+/// docs/reference/settings.md, its page of advanced settings and `gossip_config_key_at` list the settings.
+/// On failure nothing changes.
 ///
 /// Durations and sizes have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. A plain size is
 /// bytes. A plain duration is milliseconds if `key` ends in `_ms`; otherwise only 0 needs no unit.
@@ -1317,8 +1318,8 @@ gossip_status_t gossip_pool_config_further_pool(const gossip_pool_config_t *firs
 
 /// Changes the setting named `key`:
 /// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
-/// docs/reference/settings.md and `gossip_pool_config_key_at` list the settings. On failure nothing
-/// changes. Values are written as for `gossip_config_set`. An empty `key_file` is an error, so that an
+/// docs/reference/settings.md, its page of advanced settings and `gossip_pool_config_key_at` list the
+/// settings. On failure nothing changes. Values are written as for `gossip_config_set`. An empty `key_file` is an error, so that an
 /// unset variable can't turn encryption off. `(none)` means no file.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
@@ -1434,8 +1435,8 @@ gossip_status_t gossip_pool_config_key_at(size_t index,
 
 /// Connects this process to the other processes of the application `name`, and waits until it is
 /// ready. Any number of processes can call this with the same arguments. Each becomes a *worker*,
-/// and together they form one pool. docs/reference/settings.md lists the defaults, and
-/// docs/guides/start-and-stop.md the environment variables.
+/// and together they form one pool. docs/reference/settings.md lists the defaults and the
+/// environment variables.
 ///
 /// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
 /// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`

@@ -29,7 +29,7 @@ pub(crate) struct AgentOptions {
     /// address at which other members reach this node, behind NAT
     #[arg(long, value_name = "ADDR:PORT", help_heading = NODE)]
     pub(super) advertise: Option<Text>,
-    /// any other node setting; see reference/settings.md in the manual
+    /// any other node setting; see reference/advanced-settings.md in the manual
     #[arg(long, value_name = "KEY=VALUE", help_heading = NODE)]
     pub(super) set: Vec<Text>,
 

@@ -48,7 +48,8 @@ pub extern "C-unwind" fn gossip_config_new(
 }
 
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
-/// docs/reference/settings.md and `gossip_config_key_at` list the settings. On failure nothing changes.
+/// docs/reference/settings.md, its page of advanced settings and `gossip_config_key_at` list the settings.
+/// On failure nothing changes.
 ///
 /// Durations and sizes have units: `200ms`, `2min`, `1m30s`, `1h`, `512KiB`, `64MiB`. A plain size is
 /// bytes. A plain duration is milliseconds if `key` ends in `_ms`; otherwise only 0 needs no unit.

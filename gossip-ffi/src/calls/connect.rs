@@ -24,8 +24,8 @@ use crate::calls::queue::{Attachment, gossip_queue_t};
 
 /// Connects this process to the other processes of the application `name`, and waits until it is
 /// ready. Any number of processes can call this with the same arguments. Each becomes a *worker*,
-/// and together they form one pool. docs/reference/settings.md lists the defaults, and
-/// docs/guides/start-and-stop.md the environment variables.
+/// and together they form one pool. docs/reference/settings.md lists the defaults and the
+/// environment variables.
 ///
 /// `settings` may be NULL. Otherwise it alternates the names and values of settings, and ends with
 /// NULL: `const char *settings[] = {"map_file", "shop.map", NULL};`

@@ -93,8 +93,8 @@ pub extern "C-unwind" fn gossip_pool_config_further_pool(
 
 /// Changes the setting named `key`:
 /// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
-/// docs/reference/settings.md and `gossip_pool_config_key_at` list the settings. On failure nothing
-/// changes. Values are written as for `gossip_config_set`. An empty `key_file` is an error, so that an
+/// docs/reference/settings.md, its page of advanced settings and `gossip_pool_config_key_at` list the
+/// settings. On failure nothing changes. Values are written as for `gossip_config_set`. An empty `key_file` is an error, so that an
 /// unset variable can't turn encryption off. `(none)` means no file.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.

@@ -22,8 +22,7 @@ pub use settings::{ConnectSettings, OWN_KEYS, clean};
 pub use stop::{StopRule, lost_writes, lost_writes_beside, why_writes_may_be_lost};
 
 /// Makes this process a worker of the application `name`, and waits until it is ready. Any number of processes can do
-/// that with the same arguments. `docs/reference/settings.md` lists the defaults, and `docs/guides/start-and-stop.md` the environment
-/// variables.
+/// that with the same arguments. `docs/reference/settings.md` lists the defaults and the environment variables.
 ///
 /// `settings` are keys of [`Config`](crate::Config) and [`PoolConfig`](crate::PoolConfig) with their values as text,
 /// `keys` in base64, or `preset`. They override the environment.
