@@ -68,7 +68,7 @@ impl Wake for Ringer {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        // A connection's task runs on a network thread, which can run the driver next without any wake-up. In a forked
+        // Another task runs on a network thread, which can run the driver next without any wake-up. In a forked
         // child, the eventfd is closed, and its number may belong to the program.
         let rings = tokio::task::try_id().is_none() && self.origin.is_here();
         let eventfd = rings.then(|| self.eventfd.upgrade()).flatten();
