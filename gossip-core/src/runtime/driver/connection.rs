@@ -53,7 +53,7 @@ const RESET_WITHIN: [Duration; 2] = [Duration::from_millis(2), Duration::from_mi
 
 /// The state of the task that runs one exchange.
 pub(super) struct ConnectionTask {
-    own: ReportingExchange,
+    reporting: ReportingExchange,
     request: FirstRequest,
     /// `None` for an accepted connection.
     dialled: Option<SocketAddr>,
@@ -113,25 +113,29 @@ enum SocketEnd {
 
 impl ConnectionTask {
     pub(super) fn new(
-        own: ReportingExchange,
+        reporting: ReportingExchange,
         request: FirstRequest,
         instructions: UnboundedReceiver<Box<ExchangeInput>>,
     ) -> Self {
-        let deadline = Deadline::new(own.resources.clock);
-        Self { own, request, dialled: None, deadline, instructions }
+        let deadline = Deadline::new(reporting.resources.clock);
+        Self { reporting, request, dialled: None, deadline, instructions }
     }
 
     pub(super) async fn connect(mut self, to: SocketAddr) {
         self.dialled = Some(to);
-        let mut is_large = self.own.exchange.encoded_len() >= BLOCKING_BYTES;
+        let mut is_large = self.reporting.exchange.encoded_len() >= BLOCKING_BYTES;
         while let Some((stream, rtt)) = self.try_connect(to).await {
-            let now = self.own.resources.clock.now();
-            run_blocking(&self.own.resources.blocking_permits, self.own.exchange.encoded_len(), || {
-                self.own.exchange.handle_connected(now)
-            })
+            let now = self.reporting.resources.clock.now();
+            run_blocking(
+                &self.reporting.resources.blocking_permits,
+                self.reporting.exchange.encoded_len(),
+                || self.reporting.exchange.handle_connected(now),
+            )
             .await;
             // Nothing has been written yet, so the encoded request can move to a new connection.
-            if std::mem::take(&mut is_large) && is_stale(&stream, self.own.resources.clock.now().since(now)) {
+            if std::mem::take(&mut is_large)
+                && is_stale(&stream, self.reporting.resources.clock.now().since(now))
+            {
                 continue;
             }
             match self.run(stream, rtt).await {
@@ -139,7 +143,7 @@ impl ConnectionTask {
                 SocketEnd::Link(stream, unwritten) => return self.pass_to_driver(stream, unwritten),
                 SocketEnd::Repeat => {}
             }
-            self.own.resources.scope.enter(|| {
+            self.reporting.resources.scope.enter(|| {
                 info!(
                     %to,
                     hint = "look for packet loss, or raise sniff_timeout there",
@@ -156,14 +160,14 @@ impl ConnectionTask {
     }
 
     fn pass_to_driver(self, stream: TcpStream, unwritten: WriteBuffer) {
-        let inputs = self.own.resources.inputs.clone();
-        let new = NewLink { link: self.own, stream, unwritten, instructions: self.instructions };
+        let inputs = self.reporting.resources.inputs.clone();
+        let new = NewLink { reporting: self.reporting, stream, unwritten, instructions: self.instructions };
         let _ = inputs.send(Input::NewLink(Box::new(new)));
     }
 
     /// A connection to `to`, and the time that it took; `None` once the exchange is over.
     async fn try_connect(&mut self, to: SocketAddr) -> Option<(TcpStream, Duration)> {
-        let begun = self.own.resources.clock.now();
+        let begun = self.reporting.resources.clock.now();
         let connected = {
             let mut connecting = pin!(async {
                 match connect(to).await {
@@ -175,9 +179,9 @@ impl ConnectionTask {
             loop {
                 tokio::select! {
                     connected = &mut connecting => break connected,
-                    () = self.deadline.wait(self.own.exchange.poll_timeout()) => {
-                        self.own.exchange.handle_timeout(self.own.resources.clock.now());
-                        if self.own.exchange.is_over() {
+                    () = self.deadline.wait(self.reporting.exchange.poll_timeout()) => {
+                        self.reporting.exchange.handle_timeout(self.reporting.resources.clock.now());
+                        if self.reporting.exchange.is_over() {
                             self.report();
                             return None;
                         }
@@ -187,19 +191,21 @@ impl ConnectionTask {
                 }
             }
         };
-        let now = self.own.resources.clock.now();
+        let now = self.reporting.resources.clock.now();
         match connected {
             Ok(stream) => {
                 shed_surplus();
                 // A failure only costs time, and the exchange has a deadline.
                 let _ = set_stream_options(&stream);
-                self.own.exchange.set_source_port(|| stream.local_addr().map_or(0, |addr| addr.port()));
-                self.own.exchange.set_round_trip(|| gossip_os::round_trip(&stream));
-                self.own.exchange.set_segment_size(|| SockRef::from(&stream).tcp_mss().ok()?.try_into().ok());
+                self.reporting.exchange.set_source_port(|| stream.local_addr().map_or(0, |addr| addr.port()));
+                self.reporting.exchange.set_round_trip(|| gossip_os::round_trip(&stream));
+                self.reporting
+                    .exchange
+                    .set_segment_size(|| SockRef::from(&stream).tcp_mss().ok()?.try_into().ok());
                 Some((stream, now.since(begun)))
             }
             Err(error) => {
-                self.own.exchange.handle_failure(now, ExchangeError::Connect(broken(&error)));
+                self.reporting.exchange.handle_failure(now, ExchangeError::Connect(broken(&error)));
                 self.report();
                 None
             }
@@ -210,7 +216,7 @@ impl ConnectionTask {
     async fn run(&mut self, stream: TcpStream, rtt: Duration) -> SocketEnd {
         let mut socket = OpenSocket {
             stream,
-            opened: self.own.resources.clock.now(),
+            opened: self.reporting.resources.clock.now(),
             rtt,
             chunk: vec![0; CHUNK],
             unwritten: WriteBuffer::default(),
@@ -222,12 +228,12 @@ impl ConnectionTask {
         };
         socket.unwritten.share(self.request.repeated());
         if socket.unwritten.is_empty()
-            && let Some(first) = self.own.exchange.poll_write()
+            && let Some(first) = self.reporting.exchange.poll_write()
         {
             self.request.begin(&first);
             socket.unwritten.share(first);
         }
-        let guard = WatchGuard { socket: &mut socket, resources: Arc::clone(&self.own.resources) };
+        let guard = WatchGuard { socket: &mut socket, resources: Arc::clone(&self.reporting.resources) };
         let end = self.exchange_bytes(guard.socket).await;
         drop(guard);
         let Some(end) = end else { return SocketEnd::Link(socket.stream, socket.unwritten) };
@@ -241,16 +247,16 @@ impl ConnectionTask {
     /// Returns `None` when the connection has become a link.
     async fn exchange_bytes(&mut self, socket: &mut OpenSocket) -> Option<SocketEnd> {
         loop {
-            socket.is_watch = self.own.exchange.is_watch();
-            if socket.resets_on_close != self.own.exchange.ends_by_reset() {
+            socket.is_watch = self.reporting.exchange.is_watch();
+            if socket.resets_on_close != self.reporting.exchange.ends_by_reset() {
                 socket.resets_on_close = !socket.resets_on_close;
                 let _ = set_reset_on_close(&socket.stream, socket.resets_on_close);
             }
             self.report();
-            if self.own.exchange.is_over() {
+            if self.reporting.exchange.is_over() {
                 return Some(SocketEnd::Over);
             }
-            if self.own.exchange.is_link() {
+            if self.reporting.exchange.is_link() {
                 return None;
             }
             self.refill(socket);
@@ -265,7 +271,7 @@ impl ConnectionTask {
     /// Fetches the next bytes to write, if the earlier ones are written.
     fn refill(&mut self, socket: &mut OpenSocket) {
         if socket.unwritten.is_empty() {
-            self.own.exchange.poll_write_into(&mut socket.unwritten, WRITE_MAX);
+            self.reporting.exchange.poll_write_into(&mut socket.unwritten, WRITE_MAX);
         }
     }
 
@@ -280,7 +286,7 @@ impl ConnectionTask {
                 2 if !*at_eof => pin!(stream.read(chunk)).poll(cx).map(SocketEvent::Read),
                 3 => self
                     .deadline
-                    .poll_wait(cx, self.own.exchange.poll_timeout())
+                    .poll_wait(cx, self.reporting.exchange.poll_timeout())
                     .map(|()| SocketEvent::Timeout),
                 _ => Poll::Pending,
             };
@@ -292,16 +298,16 @@ impl ConnectionTask {
     }
 
     async fn handle(&mut self, socket: &mut OpenSocket, event: SocketEvent) -> ControlFlow<SocketEnd> {
-        let now = self.own.resources.clock.now();
+        let now = self.reporting.resources.clock.now();
         let is_ended = matches!(event, SocketEvent::Read(Ok(0) | Err(_)) | SocketEvent::Written(Err(_)));
-        if is_ended && self.own.exchange.may_ask_again() {
+        if is_ended && self.reporting.exchange.may_ask_again() {
             self.repeat_if_late(socket, now)?;
         }
         match event {
             SocketEvent::Instruction(input) => {
                 let is_urgent = matches!(*input, ExchangeInput::Verdict { .. } | ExchangeInput::Link(_));
-                run_blocking(&self.own.resources.blocking_permits, input.encoded_len(), || {
-                    self.own.exchange.handle_input(now, *input)
+                run_blocking(&self.reporting.resources.blocking_permits, input.encoded_len(), || {
+                    self.reporting.exchange.handle_input(now, *input)
                 })
                 .await;
                 if is_urgent && socket.unwritten.is_empty() {
@@ -309,16 +315,16 @@ impl ConnectionTask {
                 }
             }
             SocketEvent::Released => {
-                self.own.is_reported = true;
+                self.reporting.is_reported = true;
                 return Break(SocketEnd::Over);
             }
             SocketEvent::Written(Ok(count)) => self.on_written(socket, now, count),
             SocketEvent::Read(Ok(0)) => self.on_eof(socket, now).await,
             SocketEvent::Read(Ok(count)) => self.on_read(socket, now, count).await?,
             SocketEvent::Written(Err(error)) | SocketEvent::Read(Err(error)) => {
-                self.own.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
+                self.reporting.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
             }
-            SocketEvent::Timeout => self.own.exchange.handle_timeout(now),
+            SocketEvent::Timeout => self.reporting.exchange.handle_timeout(now),
         }
         Continue(())
     }
@@ -337,24 +343,24 @@ impl ConnectionTask {
     fn on_written(&mut self, socket: &mut OpenSocket, now: Time, count: usize) {
         socket.unwritten.advance(count);
         if !socket.unwritten.is_empty() {
-            return self.own.exchange.handle_partly_written(now, socket.unwritten.len());
+            return self.reporting.exchange.handle_partly_written(now, socket.unwritten.len());
         }
         self.refill(socket);
         if socket.unwritten.is_empty() {
-            self.own.exchange.handle_written(now);
+            self.reporting.exchange.handle_written(now);
         }
     }
 
     async fn on_eof(&mut self, socket: &mut OpenSocket, now: Time) {
         socket.at_eof = true;
         // A peer that closed before this node's bytes arrived sends a reset after its FIN. That is not a delivery.
-        if self.own.exchange.ends_well_by_eof() {
+        if self.reporting.exchange.ends_well_by_eof() {
             sleep((2 * socket.rtt).clamp(RESET_WITHIN[0], RESET_WITHIN[1])).await;
         }
         match socket.stream.take_error() {
-            Ok(None) => self.own.exchange.handle_eof(now),
+            Ok(None) => self.reporting.exchange.handle_eof(now),
             Ok(Some(error)) | Err(error) => {
-                self.own.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
+                self.reporting.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
             }
         }
     }
@@ -363,13 +369,15 @@ impl ConnectionTask {
         let bytes = socket.chunk.get(..count).unwrap_or_default();
         if let Some(answer) = self.request.foreign(bytes) {
             self.repeat_if_late(socket, now)?;
-            self.own.exchange.handle_failure(now, ExchangeError::Foreign(answer));
+            self.reporting.exchange.handle_failure(now, ExchangeError::Foreign(answer));
             return Continue(());
         }
         self.request = FirstRequest::Settled;
-        run_blocking(&self.own.resources.blocking_permits, self.own.exchange.decoded_len(bytes), || {
-            self.own.exchange.handle_bytes(now, bytes)
-        })
+        run_blocking(
+            &self.reporting.resources.blocking_permits,
+            self.reporting.exchange.decoded_len(bytes),
+            || self.reporting.exchange.handle_bytes(now, bytes),
+        )
         .await;
         if count == socket.chunk.len() && count < CHUNK_MAX {
             socket.chunk = vec![0; 4 * count];
@@ -380,7 +388,7 @@ impl ConnectionTask {
 
     /// Yields if the task has worked for long. Its latest step began at `begun`.
     async fn share_thread(&mut self, socket: &mut OpenSocket, begun: Time) {
-        socket.worked += self.own.resources.clock.now().since(begun);
+        socket.worked += self.reporting.resources.clock.now().since(begun);
         if socket.worked >= LONG_TURN {
             // A task that was woken on this thread cannot move to another one.
             socket.worked = Duration::ZERO;
@@ -395,20 +403,20 @@ impl ConnectionTask {
     }
 
     fn report(&mut self) {
-        while let Some(news) = self.own.exchange.poll_news() {
+        while let Some(news) = self.reporting.exchange.poll_news() {
             if let Some(to) = self.dialled {
                 self.compare_with_other_pools(to, &news);
             }
-            self.own.send_news(news);
+            self.reporting.send_news(news);
         }
     }
 
     fn compare_with_other_pools(&mut self, to: SocketAddr, news: &ExchangeNews) {
-        let (met, pool) = (&self.own.resources.port.met_nodes, self.own.resources.id);
+        let (met, pool) = (&self.reporting.resources.port.met_nodes, self.reporting.resources.id);
         match news {
             ExchangeNews::RemoteState(state) => met.add(to, pool, state.join),
             ExchangeNews::Failed(ExchangeError::OtherPool) if met.has_other_pool(to, pool) => {
-                self.own.send_news(ExchangeNews::Refusal(RefusalNews::SharesOtherPool));
+                self.reporting.send_news(ExchangeNews::Refusal(RefusalNews::SharesOtherPool));
             }
             _ => {}
         }

@@ -14,7 +14,6 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{ExchangeError, ExchangeInput};
@@ -25,21 +24,15 @@ use crate::wire::link::{Batch, WriteBuffer};
 
 /// What the task of a connection passes to the driver when it ends.
 pub(crate) struct NewLink {
-    pub(super) link: ReportingExchange,
+    pub(super) reporting: ReportingExchange,
     pub(super) stream: TcpStream,
     pub(super) unwritten: WriteBuffer,
     /// What the driver has sent to the task meanwhile.
     pub(super) instructions: UnboundedReceiver<Box<ExchangeInput>>,
 }
 
-impl NewLink {
-    pub(super) fn id(&self) -> ExchangeId {
-        self.link.id
-    }
-}
-
 pub(super) struct LinkSocket {
-    link: ReportingExchange,
+    reporting: ReportingExchange,
     stream: TcpStream,
     unwritten: WriteBuffer,
     /// The peer has closed the connection, and its last frames may still be unread.
@@ -60,20 +53,21 @@ impl Drop for LinkSocket {
 
 impl LinkSocket {
     /// The link is queued at once, because its socket hasn't been polled with its own waker yet.
-    pub(super) fn new(now: Time, new: NewLink, ready: &ReadyLinks) -> Box<Self> {
-        let NewLink { mut link, stream, unwritten, mut instructions } = new;
-        while let Ok(input) = instructions.try_recv() {
-            link.exchange.handle_input(now, *input);
-        }
-        let ticket = ready.ticket(link.id);
+    pub(super) fn new(
+        reporting: ReportingExchange,
+        stream: TcpStream,
+        unwritten: WriteBuffer,
+        ready: &ReadyLinks,
+    ) -> Box<Self> {
+        let ticket = ready.ticket(reporting.id);
         ticket.queue();
         let waker = Arc::clone(&ticket).into();
-        Box::new(Self { link, stream, unwritten, is_unwritable: false, must_write: true, ticket, waker })
+        Box::new(Self { reporting, stream, unwritten, is_unwritable: false, must_write: true, ticket, waker })
     }
 
     /// When the link must be served even if its socket isn't ready.
     pub(super) fn deadline(&self) -> Time {
-        self.link.exchange.poll_timeout().unwrap_or(Time::FAR)
+        self.reporting.exchange.poll_timeout().unwrap_or(Time::FAR)
     }
 
     pub(super) fn queue(&self) {
@@ -82,14 +76,15 @@ impl LinkSocket {
 
     /// Writes the instruction's frame at once, unless earlier ones wait or the allowance is spent.
     pub(super) fn instruct(&mut self, now: Time, input: ExchangeInput, allowance: &mut Allowance) {
-        self.link.exchange.handle_input(now, input);
+        self.reporting.exchange.handle_input(now, input);
         if !self.must_write {
             self.write(now, allowance);
         }
         self.report();
     }
 
-    /// Reads once and writes once, and returns the frames that have arrived. The link queues itself if there is more to do.
+    /// Continues a waiting write, reads once, and returns the frames that have arrived. The link queues itself if there is
+    /// more to do.
     pub(super) fn serve(&mut self, now: Time, allowance: &mut Allowance) -> Option<(Batch, Traffic)> {
         self.ticket.renew();
         // The write comes first, because a peer that sends without a pause would leave it no allowance.
@@ -97,33 +92,39 @@ impl LinkSocket {
             self.write(now, allowance);
         }
         self.read(now, allowance);
-        let frames = self.link.exchange.poll_frames().map(|batch| (batch, self.link.exchange.take_traffic()));
+        let frames = self
+            .reporting
+            .exchange
+            .poll_frames()
+            .map(|batch| (batch, self.reporting.exchange.take_traffic()));
         // The exchange itself answers a slow frame and the peer's last one.
-        if !self.must_write && self.link.exchange.has_link_frame() {
+        if !self.must_write && self.reporting.exchange.has_link_frame() {
             self.write(now, allowance);
         }
         if self.deadline() <= now {
-            self.link.exchange.handle_timeout(now);
+            self.reporting.exchange.handle_timeout(now);
         }
         self.report();
         frames
     }
 
-    /// The driver has ended the exchange. The socket gets as many frames as it takes, so that a shutdown doesn't cut off
-    /// the responses before it.
-    pub(super) fn close(&mut self, now: Time) {
-        self.link.is_reported = true;
-        self.refill(now);
-        while !self.unwritten.is_empty()
-            && let Ok(count @ 1..) = try_write(&self.stream, &self.unwritten)
-        {
-            self.unwritten.advance(count);
+    /// The driver has ended the exchange. The socket gets as many frames as it takes within the allowance, so that a shutdown
+    /// doesn't cut off the responses before it.
+    pub(super) fn close(&mut self, now: Time, allowance: &mut Allowance) {
+        self.reporting.is_reported = true;
+        while !allowance.is_spent() {
             self.refill(now);
+            if self.unwritten.is_empty() {
+                return;
+            }
+            let Ok(count @ 1..) = try_write(&self.stream, &self.unwritten) else { return };
+            self.unwritten.advance(count);
+            allowance.spend(count, self.reporting.exchange.take_coded_bytes());
         }
     }
 
     fn read(&mut self, now: Time, allowance: &mut Allowance) {
-        let (exchange, cx) = (&mut self.link.exchange, &mut Context::from_waker(&self.waker));
+        let (exchange, cx) = (&mut self.reporting.exchange, &mut Context::from_waker(&self.waker));
         let count = if exchange.has_unread_frames() {
             0
         } else {
@@ -137,7 +138,7 @@ impl LinkSocket {
         };
         exchange.handle_link_read(now, count);
         allowance.spend(count, exchange.take_coded_bytes());
-        // After a short read, tokio reports the socket as ready only if a FIN has arrived with the data.
+        // The socket stays ready after a read that has filled the buffer, and if a FIN has arrived with the data.
         if exchange.has_unread_frames() || self.stream.poll_read_ready(cx).is_ready() {
             self.ticket.queue();
         }
@@ -145,14 +146,14 @@ impl LinkSocket {
 
     fn on_eof(&mut self, now: Time) {
         match self.stream.take_error() {
-            Ok(None) => self.link.exchange.handle_eof(now),
+            Ok(None) => self.reporting.exchange.handle_eof(now),
             Ok(Some(error)) | Err(error) => self.fail(now, &error),
         }
     }
 
     fn write(&mut self, now: Time, allowance: &mut Allowance) {
         self.must_write = true;
-        if self.is_unwritable || self.link.exchange.is_over() {
+        if self.is_unwritable || self.reporting.exchange.is_over() {
             return;
         }
         if allowance.is_spent() {
@@ -161,16 +162,19 @@ impl LinkSocket {
         self.refill(now);
         if !self.unwritten.is_empty() {
             let written = try_write(&self.stream, &self.unwritten);
-            allowance.spend(*written.as_ref().unwrap_or(&0), self.link.exchange.take_coded_bytes());
+            allowance.spend(*written.as_ref().unwrap_or(&0), self.reporting.exchange.take_coded_bytes());
             match written {
                 Ok(count) => self.on_written(now, count),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 // Nothing would repeat the last results or confirmations. Reading ends after them.
-                Err(error) if is_closed_by_peer(&error) => return self.is_unwritable = true,
+                Err(error) if is_closed_by_peer(&error) => {
+                    self.is_unwritable = true;
+                    return;
+                }
                 Err(error) => return self.fail(now, &error),
             }
         }
-        self.must_write = !self.unwritten.is_empty() || self.link.exchange.has_link_frame();
+        self.must_write = !self.unwritten.is_empty() || self.reporting.exchange.has_link_frame();
         if !self.must_write {
             self.unwritten.trim();
         } else if self.stream.poll_write_ready(&mut Context::from_waker(&self.waker)).is_ready() {
@@ -181,28 +185,28 @@ impl LinkSocket {
     /// Fetches the next bytes to write, if the earlier ones are written.
     fn refill(&mut self, now: Time) {
         if self.unwritten.is_empty() {
-            self.link.exchange.note_time(now);
-            self.link.exchange.poll_write_into(&mut self.unwritten, WRITE_MAX);
+            self.reporting.exchange.note_time(now);
+            self.reporting.exchange.poll_write_into(&mut self.unwritten, WRITE_MAX);
         }
     }
 
     fn on_written(&mut self, now: Time, count: usize) {
         self.unwritten.advance(count);
-        if !self.unwritten.is_empty() {
-            self.link.exchange.handle_partly_written(now, self.unwritten.len());
-        } else if !self.link.exchange.has_link_frame() {
-            self.link.exchange.handle_written(now);
+        if self.unwritten.is_empty() {
+            self.reporting.exchange.handle_written(now);
+        } else {
+            self.reporting.exchange.handle_partly_written(now, self.unwritten.len());
         }
     }
 
     fn fail(&mut self, now: Time, error: &io::Error) {
-        self.link.exchange.handle_failure(now, ExchangeError::Reset(broken(error)));
+        self.reporting.exchange.handle_failure(now, ExchangeError::Reset(broken(error)));
     }
 
-    /// News other than frames is rare, so it takes the way of all other exchanges.
+    /// News other than frames is rare, so it goes through the driver's channel, like that of other exchanges.
     fn report(&mut self) {
-        while let Some(news) = self.link.exchange.poll_news() {
-            self.link.send_news(news);
+        while let Some(news) = self.reporting.exchange.poll_news() {
+            self.reporting.send_news(news);
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Decides which link's socket the driver serves next, and how much it may do for them in one turn.
 //!
 //! The links take turns, one read and one write at a time. When the turn's allowance is spent, the driver handles its
-//! datagrams and timers first. So large calls delay the answer to a ping only by the work for one allowance.
+//! datagrams and timers first. So large calls delay the answer to a ping only by the work for one allowance and
+//! one further write.
 
 use std::collections::VecDeque;
 use std::sync::atomic::AtomicBool;
@@ -19,7 +20,7 @@ const ALLOWANCE: usize = 512 * 1024;
 /// A system call costs about as much as this many bytes.
 const STEP_MIN: usize = 4096;
 
-/// LZW needs about so many times as long for a byte as the cipher and the socket together.
+/// LZW needs about this many times as long for a byte as the cipher and the socket together.
 const COMPRESSION_FACTOR: usize = 8;
 
 /// What is left of a turn's allowance.
@@ -29,6 +30,11 @@ pub(super) struct Allowance(usize);
 impl Allowance {
     pub(super) fn new() -> Self {
         Self(ALLOWANCE)
+    }
+
+    /// For the end of the pool, when no ping is answered any more.
+    pub(super) fn unlimited() -> Self {
+        Self(usize::MAX)
     }
 
     pub(super) fn is_spent(&self) -> bool {

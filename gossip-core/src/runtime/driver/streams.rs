@@ -31,7 +31,7 @@ use crate::wire::link::Batch;
 /// The limit on inbound connections that a pool serves at once.
 pub(crate) const INBOUND_MAX: usize = 256;
 
-/// The deadlines of links are checked at most this often, because that visits all connections.
+/// A check of the deadlines visits all connections, so it plans the next one at least this much later.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The driver's handles to the connections of a pool.
@@ -44,7 +44,7 @@ pub(crate) struct Streams {
     unread: Arc<()>,
     ready: ReadyLinks,
     allowance: Allowance,
-    /// No deadline of a link is earlier, by more than `SWEEP_INTERVAL`.
+    /// When the links' deadlines are checked next.
     next_sweep: Time,
     resources: Arc<PoolResources>,
 }
@@ -138,17 +138,21 @@ impl Streams {
         }
         held.owner.with_link(|link| {
             link.instruct(now, input, &mut self.allowance);
-            self.next_sweep = self.next_sweep.min(link.deadline());
+            self.next_sweep = self.next_sweep.min(link.deadline().max(now));
         });
     }
 
     /// Takes over the socket of a new link.
     pub(crate) fn adopt(&mut self, now: Time, new: NewLink) {
-        let id = new.id();
-        let mut owner = Owner::Driver(LinkSocket::new(now, new, &self.ready));
+        let NewLink { reporting, stream, unwritten, mut instructions } = new;
+        let id = reporting.id;
+        let mut owner = Owner::Driver(LinkSocket::new(reporting, stream, unwritten, &self.ready));
+        while let Ok(input) = instructions.try_recv() {
+            owner.with_link(|link| link.instruct(now, *input, &mut self.allowance));
+        }
         match self.open.get_mut(&id) {
             Some(held) => held.owner = owner,
-            None => _ = owner.with_link(|link| link.close(now)),
+            None => _ = owner.with_link(|link| link.close(now, &mut self.allowance)),
         }
     }
 
@@ -192,7 +196,7 @@ impl Streams {
             let now = self.resources.clock.now();
             let frames = held.owner.with_link(|link| {
                 let frames = link.serve(now, &mut self.allowance);
-                self.next_sweep = self.next_sweep.min(link.deadline());
+                self.next_sweep = self.next_sweep.min(link.deadline().max(now));
                 frames
             });
             if let Some((batch, traffic)) = frames.flatten() {
@@ -219,13 +223,14 @@ impl Streams {
     /// Ends an exchange and closes its connection.
     pub(crate) fn close(&mut self, now: Time, id: ExchangeId) {
         if let Some(mut held) = self.open.remove(&id) {
-            held.owner.with_link(|link| link.close(now));
+            held.owner.with_link(|link| link.close(now, &mut self.allowance));
             self.uncount(held.counted);
         }
     }
 
     /// The pool ends.
     pub(crate) fn close_all(&mut self, now: Time) {
+        self.allowance = Allowance::unlimited();
         while let Some((&id, _)) = self.open.first_key_value() {
             self.close(now, id);
         }
@@ -252,8 +257,8 @@ impl Streams {
                 FirstRequest::Made(Bytes::new())
             }
         };
-        let own =
+        let reporting =
             ReportingExchange { id, exchange, is_reported: false, resources: Arc::clone(&self.resources) };
-        ConnectionTask::new(own, request, receiver)
+        ConnectionTask::new(reporting, request, receiver)
     }
 }
