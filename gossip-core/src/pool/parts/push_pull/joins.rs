@@ -11,7 +11,7 @@ use crate::base::addr::Target;
 use crate::base::compact;
 use crate::base::ids::TaskId;
 use crate::pool::api::action::Outcome;
-use crate::pool::context::{Context, TaskKind, Timer};
+use crate::pool::context::{Context, TaskKind, Timer, UserKey};
 use crate::pool::exchange::ExchangeError;
 use crate::wire::error::Refused;
 
@@ -22,8 +22,8 @@ const PARALLEL: usize = 8;
 /// waiting for it, and tries further addresses meanwhile.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How often a join retries the seeds that closed the connection, if no seed has responded. A seed that many nodes
-/// join at once refuses some of them, as Go does (`maxPushPullRequests`).
+/// How often a join retries the seeds that closed the connection or had another generated key, if no seed has
+/// responded. A seed that many nodes join at once refuses some of them, as Go does (`maxPushPullRequests`).
 const PAUSES: u32 = 3;
 
 /// The longest wait before the first retry; it doubles.
@@ -203,14 +203,16 @@ impl Join {
         Some(self.running.swap_remove(place))
     }
 
-    /// Waits before it retries the seeds that closed the connection. False if there is no retry.
+    /// Waits before it retries the seeds that may accept it later. False if there is no retry.
     fn pause(&mut self, context: &mut Context, id: TaskId) -> bool {
         let is_own = context.tasks.kind(id) == Some(TaskKind::Join);
         let has_seed = self.report.reached.iter().any(|addr| *addr != context.swim.addr().socket_addr());
         if !is_own || self.silent.is_empty() || has_seed || self.pauses == PAUSES {
             return false;
         }
-        let wait = context.random_wait(FIRST_PAUSE * (1 << self.pauses));
+        let longest = FIRST_PAUSE * (1 << self.pauses);
+        let awaits_key = context.user_key == Some(UserKey::Provisional);
+        let wait = if awaits_key { longest } else { context.random_wait(longest) };
         self.pauses += 1;
         context.timers.set(context.now() + wait, Timer::JoinAgain(id));
         true
