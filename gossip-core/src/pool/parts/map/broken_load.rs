@@ -3,6 +3,8 @@
 //!
 //! The pool itself forgets a source that has ended for good. The node then becomes ready, but the [roll](super::roll) keeps
 //! the name of that source, and the map stays incomplete on all members until an operator forgets it.
+//!
+//! A node that is left alone with a part of the map [gives its load up](SharedMap::give_up_load) in the same way.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -26,8 +28,11 @@ const ASK_AGAIN: Duration = Duration::from_secs(1);
 pub(super) struct BrokenLoad {
     pub(super) sources: BTreeMap<NodeName, Source>,
     ask_at: Time,
-    /// A source that has left with entries that hadn't arrived, and whether it had a file.
-    pub(super) departed: Option<(NodeName, bool)>,
+    /// The nodes for which this one doesn't wait, although it has got less than the whole map from them: one that has left
+    /// in the middle of a load, or that had only a part itself. Each has the time at which this node learnt that.
+    pub(super) partial_sources: BTreeMap<NodeName, Time>,
+    /// The map lacks entries for a reason of this node's own, such as a lack of room. No source can be named for those.
+    pub(super) has_own_gap: bool,
     /// The lost source that the latest warning has named.
     reported: Option<NodeName>,
 }
@@ -84,6 +89,9 @@ impl SharedMap {
     pub(super) fn note_source(&mut self, context: &Context, ended: &Comparison) {
         let Some(record) = context.swim.roster().last_known(ended.peer.as_bytes()) else { return };
         let (host, has_file) = (record.node.addr.socket_addr().ip(), record.has_file());
+        if ended.result == Compared::Whole {
+            self.joining.broken_load.partial_sources.remove(&ended.peer);
+        }
         if ended.result.has_merged() {
             // A worker never returns under its name, but its successor has its file.
             let is_successor = has_file && context.may_be_worker(record.node.addr.port);
@@ -139,26 +147,28 @@ impl SharedMap {
         };
         for (name, source) in self.joining.broken_load.sources.extract_if(.., is_gone) {
             self.must_advance = true;
-            // One that has left has handed its map over.
+            // One that has left has handed its map over, if it has found an heir.
             if source.had_more && source.has_died {
                 self.roll.add_lost_source(context, &name, source.has_file);
             } else if source.had_more {
-                self.joining.broken_load.departed = Some((name, source.has_file));
+                self.joining.broken_load.partial_sources.insert(name, context.now());
             }
         }
     }
 
-    /// The load has failed, and the node knows of no other that could still supply the rest. So it goes on like one that has
-    /// met nobody. A source that has left had no other heir then, and counts as lost.
+    /// The node has no member and expects none that could supply the rest of the map. So it goes on like a new node without
+    /// members. The nodes from which it has only a part count as lost sources.
     pub(crate) fn give_up_load(&mut self, context: &Context) {
-        let MapLoaded::Partly(since) = self.joining.loaded else { return };
+        let MapLoaded::Partly(failed) = self.joining.loaded else { return };
         let broken = &mut self.joining.broken_load;
-        // A member that this node has never met may be the heir, and gets this time to find it.
-        if !broken.sources.is_empty() || context.now().since(since) < context.config.tcp_timeout * 3 {
+        // A member that this node has never met may be an heir, and gets this time to find it.
+        let latest = broken.partial_sources.values().copied().fold(failed, Time::max);
+        let may_be_found = context.now().since(latest) < context.config.tcp_timeout * 3;
+        if !broken.sources.is_empty() || broken.has_own_gap || may_be_found {
             return;
         }
-        if let Some((name, has_file)) = broken.departed.take() {
-            self.roll.add_lost_source(context, &name, has_file);
+        for name in std::mem::take(&mut broken.partial_sources).into_keys() {
+            self.roll.add_lost_source(context, &name, false);
         }
         self.must_advance = true;
         self.note(context, LoadEvent::GivenUp);
@@ -183,7 +193,9 @@ impl SharedMap {
             target.is_none_or(|it| it == name) || host == Some(source.host)
         };
         self.must_advance = true;
-        self.joining.broken_load.sources.extract_if(.., is_meant).count() > 0
+        let BrokenLoad { sources, partial_sources, .. } = &mut self.joining.broken_load;
+        let partial = partial_sources.extract_if(.., |name, _| target.is_none_or(|it| it == name)).count();
+        partial + sources.extract_if(.., is_meant).count() > 0
     }
 
     /// Equal checksums would lead to no comparison with a source that has returned.
