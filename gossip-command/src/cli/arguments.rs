@@ -113,7 +113,8 @@ pub(super) enum Command {
     #[command(subcommand, subcommand_value_name = "ACTION", subcommand_help_heading = "actions")]
     #[command(
         before_help = "rotate changes the key of the whole cluster; install, use and remove change one agent.\n\
-        Agents and workers save each change in their key files. See operations/key-rotation.md in the manual."
+        Agents and workers save each change in their key files.\n\
+        See operations/key-rotation.md in the manual."
     )]
     Keys(Keys),
     /// print a shell completion script
