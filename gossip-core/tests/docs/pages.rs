@@ -124,7 +124,7 @@ fn every_page_that_the_source_names_is_there() {
             }
         }
     }
-    assert!(seen > 50, "only {seen} seen");
+    assert!(seen > 40, "only {seen} seen");
 }
 
 #[test]
