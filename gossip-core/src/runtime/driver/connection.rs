@@ -60,6 +60,7 @@ pub(super) struct ConnectionTask {
     deadline: Deadline,
     /// Closed when the driver ends the exchange. Boxed, because the channel allocates 32 slots at once.
     instructions: UnboundedReceiver<Box<ExchangeInput>>,
+    resources: Arc<PoolResources>,
 }
 
 enum SocketEvent {
@@ -116,26 +117,23 @@ impl ConnectionTask {
         reporting: ReportingExchange,
         request: FirstRequest,
         instructions: UnboundedReceiver<Box<ExchangeInput>>,
+        resources: Arc<PoolResources>,
     ) -> Self {
-        let deadline = Deadline::new(reporting.resources.clock);
-        Self { reporting, request, dialled: None, deadline, instructions }
+        let deadline = Deadline::new(resources.clock);
+        Self { reporting, request, dialled: None, deadline, instructions, resources }
     }
 
     pub(super) async fn connect(mut self, to: SocketAddr) {
         self.dialled = Some(to);
         let mut is_large = self.reporting.exchange.encoded_len() >= BLOCKING_BYTES;
         while let Some((stream, rtt)) = self.try_connect(to).await {
-            let now = self.reporting.resources.clock.now();
-            run_blocking(
-                &self.reporting.resources.blocking_permits,
-                self.reporting.exchange.encoded_len(),
-                || self.reporting.exchange.handle_connected(now),
-            )
+            let now = self.resources.clock.now();
+            run_blocking(&self.resources.blocking_permits, self.reporting.exchange.encoded_len(), || {
+                self.reporting.exchange.handle_connected(now)
+            })
             .await;
             // Nothing has been written yet, so the encoded request can move to a new connection.
-            if std::mem::take(&mut is_large)
-                && is_stale(&stream, self.reporting.resources.clock.now().since(now))
-            {
+            if std::mem::take(&mut is_large) && is_stale(&stream, self.resources.clock.now().since(now)) {
                 continue;
             }
             match self.run(stream, rtt).await {
@@ -143,7 +141,7 @@ impl ConnectionTask {
                 SocketEnd::Link(stream, unwritten) => return self.pass_to_driver(stream, unwritten),
                 SocketEnd::Repeat => {}
             }
-            self.reporting.resources.scope.enter(|| {
+            self.resources.scope.enter(|| {
                 info!(
                     %to,
                     hint = "look for packet loss, or raise sniff_timeout there",
@@ -160,14 +158,13 @@ impl ConnectionTask {
     }
 
     fn pass_to_driver(self, stream: TcpStream, unwritten: WriteBuffer) {
-        let inputs = self.reporting.resources.inputs.clone();
         let new = NewLink { reporting: self.reporting, stream, unwritten, instructions: self.instructions };
-        let _ = inputs.send(Input::NewLink(Box::new(new)));
+        let _ = self.resources.inputs.send(Input::NewLink(Box::new(new)));
     }
 
     /// A connection to `to`, and the time that it took; `None` once the exchange is over.
     async fn try_connect(&mut self, to: SocketAddr) -> Option<(TcpStream, Duration)> {
-        let begun = self.reporting.resources.clock.now();
+        let begun = self.resources.clock.now();
         let connected = {
             let mut connecting = pin!(async {
                 match connect(to).await {
@@ -180,7 +177,7 @@ impl ConnectionTask {
                 tokio::select! {
                     connected = &mut connecting => break connected,
                     () = self.deadline.wait(self.reporting.exchange.poll_timeout()) => {
-                        self.reporting.exchange.handle_timeout(self.reporting.resources.clock.now());
+                        self.reporting.exchange.handle_timeout(self.resources.clock.now());
                         if self.reporting.exchange.is_over() {
                             self.report();
                             return None;
@@ -191,7 +188,7 @@ impl ConnectionTask {
                 }
             }
         };
-        let now = self.reporting.resources.clock.now();
+        let now = self.resources.clock.now();
         match connected {
             Ok(stream) => {
                 shed_surplus();
@@ -216,7 +213,7 @@ impl ConnectionTask {
     async fn run(&mut self, stream: TcpStream, rtt: Duration) -> SocketEnd {
         let mut socket = OpenSocket {
             stream,
-            opened: self.reporting.resources.clock.now(),
+            opened: self.resources.clock.now(),
             rtt,
             chunk: vec![0; CHUNK],
             unwritten: WriteBuffer::default(),
@@ -233,7 +230,7 @@ impl ConnectionTask {
             self.request.begin(&first);
             socket.unwritten.share(first);
         }
-        let guard = WatchGuard { socket: &mut socket, resources: Arc::clone(&self.reporting.resources) };
+        let guard = WatchGuard { socket: &mut socket, resources: Arc::clone(&self.resources) };
         let end = self.exchange_bytes(guard.socket).await;
         drop(guard);
         let Some(end) = end else { return SocketEnd::Link(socket.stream, socket.unwritten) };
@@ -298,7 +295,7 @@ impl ConnectionTask {
     }
 
     async fn handle(&mut self, socket: &mut OpenSocket, event: SocketEvent) -> ControlFlow<SocketEnd> {
-        let now = self.reporting.resources.clock.now();
+        let now = self.resources.clock.now();
         let is_ended = matches!(event, SocketEvent::Read(Ok(0) | Err(_)) | SocketEvent::Written(Err(_)));
         if is_ended && self.reporting.exchange.may_ask_again() {
             self.repeat_if_late(socket, now)?;
@@ -306,7 +303,7 @@ impl ConnectionTask {
         match event {
             SocketEvent::Instruction(input) => {
                 let is_urgent = matches!(*input, ExchangeInput::Verdict { .. } | ExchangeInput::Link(_));
-                run_blocking(&self.reporting.resources.blocking_permits, input.encoded_len(), || {
+                run_blocking(&self.resources.blocking_permits, input.encoded_len(), || {
                     self.reporting.exchange.handle_input(now, *input)
                 })
                 .await;
@@ -373,11 +370,9 @@ impl ConnectionTask {
             return Continue(());
         }
         self.request = FirstRequest::Settled;
-        run_blocking(
-            &self.reporting.resources.blocking_permits,
-            self.reporting.exchange.decoded_len(bytes),
-            || self.reporting.exchange.handle_bytes(now, bytes),
-        )
+        run_blocking(&self.resources.blocking_permits, self.reporting.exchange.decoded_len(bytes), || {
+            self.reporting.exchange.handle_bytes(now, bytes)
+        })
         .await;
         if count == socket.chunk.len() && count < CHUNK_MAX {
             socket.chunk = vec![0; 4 * count];
@@ -388,7 +383,7 @@ impl ConnectionTask {
 
     /// Yields if the task has worked for long. Its latest step began at `begun`.
     async fn share_thread(&mut self, socket: &mut OpenSocket, begun: Time) {
-        socket.worked += self.reporting.resources.clock.now().since(begun);
+        socket.worked += self.resources.clock.now().since(begun);
         if socket.worked >= LONG_TURN {
             // A task that was woken on this thread cannot move to another one.
             socket.worked = Duration::ZERO;
@@ -412,7 +407,7 @@ impl ConnectionTask {
     }
 
     fn compare_with_other_pools(&mut self, to: SocketAddr, news: &ExchangeNews) {
-        let (met, pool) = (&self.reporting.resources.port.met_nodes, self.reporting.resources.id);
+        let (met, pool) = (&self.resources.port.met_nodes, self.resources.id);
         match news {
             ExchangeNews::RemoteState(state) => met.add(to, pool, state.join),
             ExchangeNews::Failed(ExchangeError::OtherPool) if met.has_other_pool(to, pool) => {

@@ -258,7 +258,7 @@ impl Streams {
             }
         };
         let reporting =
-            ReportingExchange { id, exchange, is_reported: false, resources: Arc::clone(&self.resources) };
-        ConnectionTask::new(reporting, request, receiver)
+            ReportingExchange { id, exchange, is_reported: false, inputs: self.resources.inputs.clone() };
+        ConnectionTask::new(reporting, request, receiver, Arc::clone(&self.resources))
     }
 }
