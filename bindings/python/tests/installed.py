@@ -39,7 +39,8 @@ assert found.version == gossip.__version__, found.version
 assert not [need for need in found.requires or [] if "extra ==" not in need], found.requires
 # The stable ABI doesn't cover free-threaded builds.
 abi = f"cp{sys.version_info.major}{sys.version_info.minor}t" if sysconfig.get_config_var("Py_GIL_DISABLED") else "abi3"
-suffix = ".abi3.so" if abi == "abi3" else sysconfig.get_config_var("EXT_SUFFIX")
+stable_suffix = f".abi3-{sysconfig.get_config_var('MULTIARCH')}.so"
+suffix = stable_suffix if abi == "abi3" else sysconfig.get_config_var("EXT_SUFFIX")
 files = [str(file) for file in found.files or []]
 for part in (
     "gossip/py.typed",
