@@ -180,7 +180,7 @@ def test_hosts_that_start_without_waiting_for_each_other(shop: Shop) -> None:
     shop.start(third)
     shop.expect_price("4.50", third)
 
-    members, doctor = (inline("production", "Checklist for production", f"gossip {it}") for it in ("members", "doctor"))
+    members, doctor = (inline("production", "The first deployment", f"gossip {it}") for it in ("members", "doctor"))
     output = administer(first, f"{members}\n{doctor}")
     assert all(host.address in output for host in shop.hosts), output
 
