@@ -1,6 +1,7 @@
 /* The setting map_file, through gossip_open. */
 #include "queue.h"
 
+#include <glob.h>
 #include <unistd.h>
 
 static gossip_t *node;
@@ -28,6 +29,17 @@ static void is_refused(const char *map_file, const char *cause)
     gossip_error_free(err);
 }
 
+/* A journal that begins during the last save stays for the next one. */
+static void remove_journals()
+{
+    glob_t found = {};
+
+    if (glob("flags.map.jnl-*", 0, nullptr, &found) == 0)
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            CHECK(unlink(found.gl_pathv[i]) == 0);
+    globfree(&found);
+}
+
 int main()
 {
     const char *temporary = getenv("TMPDIR");
@@ -50,6 +62,7 @@ int main()
     is_refused(" ", "white space");
     is_refused("volume/flags.map", "needs the folder");
     CHECK(unlink("flags.map") == 0 && unlink("flags.map.lock") == 0 && unlink("flags.map.saver") == 0);
+    remove_journals();
     CHECK(chdir("..") == 0 && rmdir(folder) == 0);
     EVENTUALLY(is_single_threaded(SANITIZER));
     return 0;
