@@ -117,6 +117,8 @@ def test_the_daemon_serves_and_stops_in_order(patient_daemon: Path, begin: Begin
     def keeps_last_client_until_closed() -> bool:
         client = begin(addr, "view ")
         if ask(addr, "price tea0\n") != "200 3.50\n":
+            # The daemon may still have accepted this one, and would wait for its request.
+            client.close()
             return True
         for former in running:
             former.close()
