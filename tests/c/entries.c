@@ -10,6 +10,8 @@ static struct peer start_with_map(const char *name, const gossip_delegate_t *del
     gossip_pool_config_t *config = patient_pool();
 
     OK(gossip_pool_config_set(config, "map_size", "2097152", &err));
+    /* Under valgrind, the encryption of the largest value takes half of a join's time limit. */
+    OK(gossip_pool_config_set(config, "allow_unencrypted", "true", &err));
     return start_peer(open_node(name), config, delegate);
 }
 
