@@ -160,7 +160,8 @@ fn the_first_settings_are_those_of_the_source() {
             .or_else(|| describe(POOL_KEYS, &worker.pool, name))
             .or_else(of_call)
             .unwrap_or_else(|| panic!("{name} is no setting"));
-        let variable = variables.remove(name).map_or("none".to_owned(), |variable| format!("`{variable}`"));
+        let variable =
+            variables.remove(name).map_or_else(|| "none".to_owned(), |variable| format!("`{variable}`"));
         table += &row(&[&format!("`{name}`"), &default, &variable, &range, &meaning]);
     }
     assert!(variables.is_empty(), "add the settings of {variables:?} to FIRST");
