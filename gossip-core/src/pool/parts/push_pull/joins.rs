@@ -203,7 +203,7 @@ impl Join {
         Some(self.running.swap_remove(place))
     }
 
-    /// Waits before it retries the seeds that may accept it later. False if there is no retry.
+    /// Waits before it retries the seeds that may accept it later. Returns false if it retries none.
     fn pause(&mut self, context: &mut Context, id: TaskId) -> bool {
         let is_own = context.tasks.kind(id) == Some(TaskKind::Join);
         let has_seed = self.report.reached.iter().any(|addr| *addr != context.swim.addr().socket_addr());
