@@ -16,7 +16,7 @@ import random
 import shutil
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace
 from pathlib import Path
 
@@ -42,6 +42,8 @@ FIXED_STEPS = plans.SHORT_PLAN
 STEPS = 24
 # The checks have deadlines, so other jobs on the machine must not delay the workers.
 NICENESS = -10
+# The seconds between the beginnings of two runs. A cold start is the busiest part of a run, and many at once starve each other.
+STAGGER = 3
 
 
 def parse() -> argparse.Namespace:
@@ -51,7 +53,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--fresh", type=int, default=0, help="adds so many random seeds")
     parser.add_argument("--shapes", type=int, default=0, help="adds so many random shapes")
     parser.add_argument("--package", type=Path, default=ROOT / "bindings/python/src", help="for the shapes' commands")
-    parser.add_argument("--at-once", type=int, default=14, help="the number of runs side by side; they mostly wait")
+    parser.add_argument("--at-once", type=int, default=8, help="the number of runs side by side; they mostly wait")
     parser.add_argument("--out", type=Path, default=TARGET / "tests/campaign")
     parser.add_argument("--log-level", type=int, default=3, help="the workers' GOSSIP_LOG_* as a number")
     parser.add_argument("--steps", type=int, help=f"the length of a random plan; {STEPS} unless the seeds are fixed")
@@ -145,7 +147,11 @@ def main() -> int:
     # The runs must end with this process.
     namespaces.own_processes()
     with ThreadPoolExecutor(options.at_once) as threads:
-        results = list(threads.map(lambda deployment: play_apart(deployment, programs, folder), deployments))
+        runs = []
+        for deployment in deployments:
+            runs.append(threads.submit(play_apart, deployment, programs, folder))
+            wait(runs[-1:], timeout=STAGGER)
+        results = [run.result() for run in runs]
     failed = sum(not result.is_right for result in results)
     print(figures(results))
     print(f"{len(results) - failed} passed, {failed} failed")
