@@ -19,6 +19,8 @@ fn run_scripts(world: &mut World, count: usize, config: &PoolConfig, ending: End
     let deadline = world.now() + SECOND * 25;
     let (mut starting, mut leaving) = (Vec::new(), Vec::new());
     let mut unstarted = count;
+    // A worker that is killed with entries can be a lost source.
+    let mut may_lack_source = false;
     while unstarted + starting.len() + leaving.len() > 0 {
         if unstarted > 0 && world.rng().chance(0.3) {
             let node = world.spawn_workers(ip(1), 1, config)[0];
@@ -31,12 +33,19 @@ fn run_scripts(world: &mut World, count: usize, config: &PoolConfig, ending: End
         world.run_for(STEP);
         for node in starting.clone() {
             if world.is_ready(node) && world.rng().chance(0.1) {
-                assert!(config.map_size == 0 || is_complete(world, node), "{node:?} lacks the map");
+                assert!(
+                    config.map_size == 0 || may_lack_source || is_complete(world, node),
+                    "{node:?} lacks the map"
+                );
                 assert!(!has_other_host || has(world, node, "flag"));
                 starting.retain(|other| *other != node);
                 match ending {
                     Ending::Leave => leaving.push((node, world.leave_within(node, SECOND * 5))),
-                    Ending::Kill => world.kill(node),
+                    Ending::Kill => {
+                        may_lack_source |=
+                            !has_other_host && world.machine(node).map().is_ok_and(|map| !map.is_empty());
+                        world.kill(node);
+                    }
                 }
             }
         }
