@@ -260,3 +260,73 @@ fn a_lone_plain_node_becomes_ready_with_an_incomplete_map_when_its_unreachable_s
         assert!(len(world, node) < ENTRIES && !is_complete(world, node));
     });
 }
+
+/// The source begins a leave of `timeout` when the first of `new` has a part of the map, and exits afterwards.
+fn leave_when_loading(world: &mut World, source: HostId, new: &[HostId], timeout: Duration) {
+    let _slow = delay_all(world, Duration::from_millis(50));
+    let end = world.now() + SECOND * 5;
+    while new.iter().all(|&node| len(world, node) == 0) {
+        assert!(!world.run_some(end, 1));
+    }
+    let leave = world.leave_within(source, timeout);
+    world.run_until(timeout + SECOND, |world| world.outcome(source, leave).is_some());
+    world.shut_down(source);
+}
+
+/// Waits until all are ready. Until then and afterwards, a map may be complete only with all entries.
+fn expect_no_part_as_complete(world: &mut World, nodes: &[HostId]) {
+    let is_right =
+        |world: &World| nodes.iter().all(|&it| len(world, it) == ENTRIES || !is_complete(world, it));
+    world.run_until(SECOND * 90, |world| {
+        assert!(is_right(world));
+        are_ready(world, nodes)
+    });
+    world.run_for(SECOND * 60);
+    assert!(is_right(world));
+}
+
+#[test]
+fn workers_do_not_count_their_parts_as_complete_after_the_leave_of_their_source_has_timed_out() {
+    for count in [1, 3] {
+        for_each_seed(5, |world| {
+            let source = start_source(world);
+            let new = world.spawn_workers(ip(1), count, &large());
+
+            leave_when_loading(world, source, &new, SECOND / 50);
+
+            expect_no_part_as_complete(world, &new);
+            assert!(new.iter().all(|&node| len(world, node) < ENTRIES));
+            let name = world.name(source).clone();
+            world.command(new[0], |machine, now| machine.forget(now, &name)).unwrap();
+            world.run_until(SECOND * 2, |world| new.iter().all(|&node| is_complete(world, node)));
+        });
+    }
+}
+
+#[test]
+fn a_plain_node_does_not_count_its_part_as_complete_after_the_leave_of_its_source_has_timed_out() {
+    for_each_seed(5, |world| {
+        let (source, node) = plain_node_and_source(world);
+
+        leave_when_loading(world, source, &[node], SECOND / 50);
+
+        world.set_dns("source", &[node]);
+        expect_no_part_as_complete(world, &[node]);
+        assert!(len(world, node) < ENTRIES);
+    });
+}
+
+#[test]
+fn the_heirs_of_a_source_that_leaves_during_their_loads_have_a_complete_map_at_once() {
+    for count in [1, 3] {
+        for_each_seed(10, |world| {
+            let source = start_source(world);
+            let new = world.spawn_workers(ip(1), count, &large());
+
+            leave_when_loading(world, source, &new, SECOND * 30);
+
+            world.run_until(SECOND * 3, |world| new.iter().all(|&node| is_complete(world, node)));
+            assert!(new.iter().all(|&node| len(world, node) == ENTRIES));
+        });
+    }
+}

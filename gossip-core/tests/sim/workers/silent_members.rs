@@ -5,6 +5,7 @@ use gossip_core::internal::pool::api::action::Outcome;
 use gossip_core::sim::fabric::Carrier;
 use gossip_core::sim::link::{Latency, Quality};
 
+use super::rolls::{hosts, pods};
 use super::*;
 
 fn saving(min_hosts: usize) -> PoolConfig {
@@ -248,5 +249,56 @@ fn a_join_fails_if_the_only_neighbour_freezes_before_it_has_sent_the_map() {
         let has_reached =
             matches!(world.outcome(new, join), Some(Outcome::Join(it)) if !it.reached.is_empty());
         assert!(!has_reached && !has(world, new, "flag") && !world.is_ready(new));
+    });
+}
+
+/// Cuts the power of `failing` at any moment of the first load of `new`.
+fn cut_power_during_load(world: &mut World, new: HostId, failing: &[HostId]) {
+    let end = world.now() + SECOND * 2;
+    while failing.iter().all(|&node| world.state(new, node).is_none()) {
+        assert!(!world.run_some(end, 1));
+    }
+    let delay = world.rng().up_to(SECOND / 20);
+    world.run_for(delay);
+    failing.iter().for_each(|&node| world.power_off(node));
+}
+
+#[test]
+fn pods_with_a_roll_do_without_one_that_fails_during_a_cold_start() {
+    for_each_seed(30, |world| {
+        let config = pods(0);
+        world.set_host_records("pods", &[1, 2, 3].map(ip));
+        let old = [1, 2, 3].map(|host| world.spawn_workers(ip(host), 2, &config)).concat();
+        world.run_until(SECOND * 15, |world| are_ready(world, &old));
+        put(world, old[0], "flag");
+        world.run_for(SECOND * 5);
+        old.iter().for_each(|&node| world.power_off(node));
+        let _slow = delay_all(world, SECOND / 100);
+        let [a, b, c] = [1, 2, 3].map(|host| world.spawn_workers(ip(host), 2, &config));
+
+        cut_power_during_load(world, a[0], &c);
+
+        world.set_host_records("pods", &[1, 2].map(ip));
+        expect_ready_with(world, &[a, b].concat(), "flag", READY_TIMEOUT + SECOND * 2);
+    });
+}
+
+#[test]
+fn plain_nodes_with_files_do_without_a_host_that_fails_during_a_cold_start() {
+    for_each_seed(30, |world| {
+        let addrs = [1, 2, 3].map(|host| std::net::SocketAddr::new(ip(host), 7946));
+        let seeds = addrs.map(|addr| addr.to_string()).into();
+        let nodes = world.spawn(3, &PoolConfig { seeds, ready_timeout: Duration::ZERO, ..hosts(0) });
+        nodes.iter().zip(addrs).for_each(|(&node, addr)| world.restart_at(node, addr));
+        world.run_until(SECOND * 15, |world| are_ready(world, &nodes));
+        put(world, nodes[0], "flag");
+        world.run_for(SECOND * 5);
+        nodes.iter().for_each(|&node| world.power_off(node));
+        let _slow = delay_all(world, SECOND / 100);
+        nodes.iter().for_each(|&node| world.restart(node));
+
+        cut_power_during_load(world, nodes[0], &nodes[2..]);
+
+        expect_ready_with(world, &nodes[..2], "flag", READY_TIMEOUT + SECOND * 2);
     });
 }

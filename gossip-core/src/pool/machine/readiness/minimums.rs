@@ -157,11 +157,13 @@ impl Machine {
         }
     }
 
-    /// The workers of a host share its file, so the map of any of them ends the wait for a silent one.
+    /// The workers of a host share its file, so the map of any of them ends the wait for a silent one. A script may have no file.
     fn note_merged_hosts(&mut self) {
         let Some(map) = &self.map else { return };
         for record in map.merged_members(&self.context) {
-            if self.context.may_be_worker(record.node.addr.port) {
+            if self.context.may_be_worker(record.node.addr.port)
+                || !self.context.is_worker() && record.has_file()
+            {
                 self.rejoin.on_map_of_host(host_of(record));
             }
         }

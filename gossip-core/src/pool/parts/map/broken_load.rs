@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::SharedMap;
+use super::broken_hand_over::HandOvers;
 use super::comparison::{Compared, Comparison, ComparisonStage};
 use super::format::Standing;
 use super::loaded::{LoadEvent, MapLoaded};
@@ -24,6 +25,11 @@ use crate::swim::node::{Member, State};
 /// How often a source is asked again while it is a member.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 
+/// How long a node with a part of the map waits for a member that has more, but that it hasn't met.
+pub(super) fn search_time(context: &Context) -> Duration {
+    context.config.tcp_timeout * 3
+}
+
 #[derive(Debug, Default)]
 pub(super) struct BrokenLoad {
     pub(super) sources: BTreeMap<NodeName, Source>,
@@ -31,6 +37,7 @@ pub(super) struct BrokenLoad {
     /// The nodes for which this one doesn't wait, although it has got less than the whole map from them: one that has left
     /// in the middle of a load, or that had only a part itself. Each has the time at which this node learnt that.
     pub(super) partial_sources: BTreeMap<NodeName, Time>,
+    pub(super) hand_overs: HandOvers,
     /// The map lacks entries for a reason of this node's own, such as a lack of room. No source can be named for those.
     pub(super) has_own_gap: bool,
     /// The lost source that the latest warning has named.
@@ -66,16 +73,16 @@ impl SharedMap {
         if self.joining.loaded == MapLoaded::Yes || self.joining.outlook.is_founder {
             return false;
         }
-        if !context.is_worker() || self.table.file.is_none() {
+        if self.table.file.is_none() {
             return true;
         }
-        // A worker reads the entries of a neighbour from their file. It does without another host that isn't ready
-        // either, because it waits for the files of most hosts.
+        // A worker reads the entries of a neighbour from their file. A node that waits for the files of most hosts
+        // does without another host that isn't ready either.
         let record = context.swim.roster().last_known(comparison.peer.as_bytes());
         let shares_file = record.is_some_and(|it| {
             (it.has_file() || !it.keeps_rolls()) && context.shares_file_with(it.node.addr.socket_addr())
         });
-        !shares_file && (!context.trusts_host_count() || comparison.standing == Some(Standing::Ready))
+        !shares_file && (!self.counts_files(context) || comparison.standing == Some(Standing::Ready))
     }
 
     /// Whether this node has only a part of some source's map, because the transfer is running or has broken off.
@@ -91,6 +98,9 @@ impl SharedMap {
         let (host, has_file) = (record.node.addr.socket_addr().ip(), record.has_file());
         if ended.result == Compared::Whole {
             self.joining.broken_load.partial_sources.remove(&ended.peer);
+        }
+        if ended.has_supplied() {
+            self.joining.broken_load.hand_overs.on_whole_map();
         }
         if ended.result.has_merged() {
             // A worker never returns under its name, but its successor has its file.
@@ -112,6 +122,9 @@ impl SharedMap {
             let source = Source { host, has_file, had_more, has_died, until: Time::FAR };
             let known = self.joining.broken_load.sources.entry(ended.peer.clone()).or_insert(source);
             (known.had_more, known.until) = (known.had_more || had_more, Time::FAR);
+            if had_more {
+                self.joining.broken_load.hand_overs.on_broken_transfer(context, record);
+            }
         }
     }
 
@@ -126,7 +139,7 @@ impl SharedMap {
                     has_file: record.has_file(),
                     had_more: false,
                     has_died: false,
-                    until: context.now() + context.config.tcp_timeout * 3,
+                    until: context.now() + search_time(context),
                 };
                 self.joining.broken_load.sources.entry(comparison.peer).or_insert(source);
             }
@@ -163,7 +176,7 @@ impl SharedMap {
         let broken = &mut self.joining.broken_load;
         // A member that this node has never met may be an heir, and gets this time to find it.
         let latest = broken.partial_sources.values().copied().fold(failed, Time::max);
-        let may_be_found = context.now().since(latest) < context.config.tcp_timeout * 3;
+        let may_be_found = context.now().since(latest) < search_time(context);
         if !broken.sources.is_empty() || broken.has_own_gap || may_be_found {
             return;
         }
@@ -193,7 +206,8 @@ impl SharedMap {
             target.is_none_or(|it| it == name) || host == Some(source.host)
         };
         self.must_advance = true;
-        let BrokenLoad { sources, partial_sources, .. } = &mut self.joining.broken_load;
+        let BrokenLoad { sources, partial_sources, hand_overs, .. } = &mut self.joining.broken_load;
+        hand_overs.forget(target);
         let partial = partial_sources.extract_if(.., |name, _| target.is_none_or(|it| it == name)).count();
         partial + sources.extract_if(.., is_meant).count() > 0
     }
