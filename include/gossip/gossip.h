@@ -187,7 +187,7 @@
 #include <stdint.h>
 
 #define GOSSIP_VERSION_MAJOR 0
-#define GOSSIP_VERSION_MINOR 2
+#define GOSSIP_VERSION_MINOR 3
 #define GOSSIP_VERSION_PATCH 0
 
 /* Marks results that must be checked. */

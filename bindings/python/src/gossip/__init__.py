@@ -237,7 +237,7 @@ __all__ = [
     "sockets_from_systemd",
 ]
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 if _core.__version__ != __version__:
     raise ImportError(f"gossip {__version__} found a compiled part of version {_core.__version__}; reinstall it")
