@@ -330,3 +330,41 @@ fn the_heirs_of_a_source_that_leaves_during_their_loads_have_a_complete_map_at_o
         });
     }
 }
+
+#[test]
+fn a_worker_that_hands_over_its_part_does_not_make_the_map_of_its_heir_complete() {
+    for_each_seed(5, |world| {
+        let source = start_source(world);
+        let waiting = world.spawn_workers(ip(1), 2, &large());
+        let slow = delay_all(world, Duration::from_millis(50));
+        world.run_until(SECOND * 5, |world| waiting.iter().all(|&node| len(world, node) > 0));
+        world.power_off(source);
+        drop(slow);
+        world.run_for(SECOND * 26);
+        assert!(waiting.iter().all(|&node| len(world, node) < ENTRIES));
+        let heir = world.spawn_workers(ip(1), 1, &large())[0];
+
+        leave_when_loading(world, waiting[0], &[heir], SECOND * 5);
+
+        for _ in 0..600 {
+            world.run_for(SECOND / 10);
+            assert!(!is_complete(world, heir) && !is_complete(world, waiting[1]));
+        }
+    });
+}
+
+#[test]
+fn a_worker_beside_a_member_without_a_map_becomes_ready_after_the_leave_of_its_source_has_timed_out() {
+    for_each_seed(5, |world| {
+        let source = start_source(world);
+        let bystander = world.spawn(1, &PoolConfig { map_size: 0, ..large() })[0];
+        world.join(bystander, source);
+        world.run_for(SECOND * 5);
+        let new = world.spawn_workers(ip(1), 1, &large());
+        world.begin_task(new[0], Task::Ready, Some(SECOND * 120)).unwrap();
+
+        leave_when_loading(world, source, &new, SECOND / 50);
+
+        expect_no_part_as_complete(world, &new);
+    });
+}
