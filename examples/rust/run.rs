@@ -15,8 +15,12 @@ use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 fn printed(program: &str, arguments: &[&str]) -> String {
-    let ended = Command::new(program).args(arguments).output().unwrap();
-    assert!(ended.status.success(), "{program}: {}", String::from_utf8_lossy(&ended.stderr));
+    output_of(Command::new(program).args(arguments))
+}
+
+fn output_of(command: &mut Command) -> String {
+    let ended = command.output().unwrap();
+    assert!(ended.status.success(), "{command:?}: {}", String::from_utf8_lossy(&ended.stderr));
     String::from_utf8(ended.stdout).unwrap()
 }
 
@@ -79,4 +83,29 @@ fn a_node_prints_the_map_that_its_join_brought() {
 fn a_request_that_one_member_does_not_take_goes_to_the_next() {
     let output = printed(env!("CARGO_BIN_EXE_requests"), &[]);
     assert_eq!(output, "bob: HELLO\n");
+}
+
+/// Port 0 keeps the worker away from other programs on this host.
+fn printed_by_worker(program: &str) -> String {
+    output_of(Command::new(program).env("GOSSIP_BIND_PORT", "0"))
+}
+
+#[test]
+fn a_worker_calls_its_own_topic() {
+    assert_eq!(printed_by_worker(env!("CARGO_BIN_EXE_service")), "");
+}
+
+#[test]
+fn a_worker_lists_itself_and_receives_its_entry_and_its_publication() {
+    let output = printed_by_worker(env!("CARGO_BIN_EXE_everyday"));
+    assert!(output.ends_with(" has the metadata web\ndark-mode is on\nhello\n"), "{output}");
+}
+
+#[test]
+fn the_manual_shows_the_workers_as_they_are() {
+    let page = include_str!("../../docs/languages/rust.md");
+    for source in [include_str!("service.rs"), include_str!("everyday.rs")] {
+        let (_, program) = source.split_once("\n\n").unwrap();
+        assert!(page.contains(program), "{program}");
+    }
 }
