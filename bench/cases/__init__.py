@@ -20,6 +20,7 @@ from .map_redis import build_map_redis, map_redis
 from .map_write import map_write
 from .memory import memory
 from .messages import messages
+from .nodes import build_nodes, nodes
 from .port import build_port, port
 from .process import process
 from .publish import build_publish, publish
@@ -49,6 +50,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "pymap": (python_map, 120),
     "command": (command, 110),
     "workers": (workers, 20),
+    "nodes": (nodes, 90),
     "dial": (dial, 2),
     "port": (port, 30),
     "requests": (requests, 70),
@@ -90,6 +92,7 @@ OWN_BUILDS: dict[str, Callable[[], None]] = {
     "subscriptions": build_plain,
     "mapredis": build_map_redis,
     "workers": build_plain,
+    "nodes": build_nodes,
     "publish": build_publish,
     "chat": build_rooms,
     "rooms": build_rooms,
