@@ -197,7 +197,7 @@ def _with_cargo() -> Iterator[Job]:
     short = script(
         "bench/bench.py",
         "--short",
-        *"memory idle port publish rooms chat subscriptions workers mapredis command".split(),
+        *"memory idle port publish rooms chat subscriptions workers nodes mapredis command".split(),
     )
     for job in (
         Job(
