@@ -1,5 +1,6 @@
 //! Workers that end as soon as they are ready, as scripts do, while others on their host are still starting.
 
+use gossip_core::sim::fabric::Carrier;
 use gossip_core::sim::link::{Latency, Quality};
 
 use super::*;
@@ -152,5 +153,28 @@ fn a_worker_does_not_keep_loading_from_a_neighbour_that_has_dropped_entries() {
         world.run_until(SECOND * 20, |world| world.is_ready(new));
 
         assert_eq!(world.machine(new).stats().rejoins, 1);
+    });
+}
+
+/// A joiner has to answer a ping if it lists other nodes, or connects from another address than the one that it advertises.
+#[test]
+fn a_node_hands_its_write_to_a_joiner_that_it_does_not_list_yet() {
+    for_each_seed(5, |world| {
+        let [writer, reader] = world.spawn(2, &seeded(0))[..] else { unreachable!() };
+        let bystander = world.spawn(1, &PoolConfig { map_size: 0, ..seeded(0) })[0];
+        world.join(reader, bystander);
+        world.run_for(SECOND * 5);
+        let _slow_pings = world.rule(|packet: &Packet<'_>| match packet.carrier {
+            Carrier::Stream => PacketFate::Pass,
+            Carrier::Datagram => PacketFate::Deliver(STEP * 100),
+        });
+        world.join(reader, writer);
+        world.run_for(STEP * 50);
+        assert!(world.state(reader, writer).is_some() && world.state(writer, reader).is_none());
+
+        world.put(writer, "flag", b"on", Put::default()).unwrap();
+        stop(world, &[writer]);
+
+        assert!(has(world, reader, "flag"));
     });
 }
