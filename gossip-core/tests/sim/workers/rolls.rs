@@ -378,3 +378,29 @@ fn nodes_on_one_host_each_have_their_place_on_the_roll() {
         assert!(has(world, nodes[0], "late"));
     });
 }
+
+#[test]
+fn a_host_that_has_returned_to_the_roll_is_a_witness_even_if_it_never_became_ready() {
+    for_each_seed(5, |world| {
+        let addrs = [1, 2, 3].map(|host| std::net::SocketAddr::new(ip(host), 7946));
+        let nodes =
+            world.spawn(3, &PoolConfig { seeds: addrs.map(|addr| addr.to_string()).into(), ..hosts(0) });
+        nodes.iter().zip(addrs).for_each(|(&node, addr)| world.restart_at(node, addr));
+        world.run_until(SECOND * 15, |world| are_ready(world, &nodes));
+        put(world, nodes[0], "flag");
+        world.put(nodes[0], "load", b"0", Put { own: true, ttl: None }).unwrap();
+        world.run_for(SECOND * 5);
+        stop(world, &nodes[2..]);
+        world.run_for(SECOND * 5);
+        // The load waits for the dead host, because it has an own entry.
+        world.power_off(nodes[0]);
+        world.restart(nodes[2]);
+        world.run_for(SECOND * 3 / 2);
+        assert!(!world.is_ready(nodes[2]));
+
+        nodes[1..].iter().for_each(|&node| world.power_off(node));
+        nodes[1..].iter().for_each(|&node| world.restart(node));
+
+        world.run_until(SECOND * 15, |world| are_ready(world, &nodes[1..]));
+    });
+}

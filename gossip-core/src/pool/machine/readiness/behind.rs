@@ -29,9 +29,15 @@ impl Machine {
         if self.context.is_command() || self.context.config.seeds.is_empty() {
             return None;
         }
+        // Beside a roll that names this host, the note would say that its saves have failed.
+        if self.map.as_mut()?.roll_mut().take_stored_return() && !self.startup.behind.has_written_note {
+            self.startup.behind.has_removed_note = true;
+            return Some(false);
+        }
         let (has_left, state, map) = (self.has_left(), &mut self.startup.behind, self.map.as_ref()?);
         if has_left && map.roll().has_signed_off() {
-            return std::mem::take::<Behind>(state).ready_since.map(|_| true);
+            let Behind { ready_since, has_removed_note, .. } = std::mem::take(state);
+            return (ready_since.is_some() || has_removed_note).then_some(true);
         }
         if map.has_save_failed() && map.unsaved_since().is_some() {
             let is_due = self.startup.has_served && !state.has_written_note && has_other_host(&self.context);

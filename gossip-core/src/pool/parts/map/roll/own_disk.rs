@@ -43,6 +43,8 @@ pub(super) struct OwnDisk {
     pub(super) stored: StoredRoll,
     /// The roll names this file, although a note says that it is behind.
     is_outdated: bool,
+    /// The note is from this host's sign-off, and the stored roll hasn't named the host since.
+    has_note_of_sign_off: bool,
     /// The hosts of the latest roll, if it has named this node while it was current.
     current_hosts: Option<Vec<u64>>,
     /// The roll in memory waits until the map file has all changes up to this time.
@@ -110,6 +112,7 @@ impl RollKeeper {
             id: file.stored.disk,
             folder: file.folder,
             is_outdated: is_behind && self.roll.names(file.stored.disk),
+            has_note_of_sign_off: is_behind && self.has_hosts() && !self.roll.names(file.stored.disk),
             stored: file.stored,
             current_hosts: None,
             needs_save: None,
@@ -124,6 +127,13 @@ impl RollKeeper {
 
     pub(crate) fn is_outdated(&self) -> bool {
         !self.is_current && self.disk.as_ref().is_some_and(|disk| disk.is_outdated)
+    }
+
+    /// True once a host that had signed off has stored a roll that names it. Its map was saved before that.
+    pub(crate) fn take_stored_return(&mut self) -> bool {
+        let disk =
+            self.disk.as_mut().filter(|disk| disk.has_note_of_sign_off && disk.stored.roll.names(disk.id));
+        disk.is_some_and(|disk| std::mem::take(&mut disk.has_note_of_sign_off))
     }
 
     pub(crate) fn disk_id(&self) -> Option<u64> {
